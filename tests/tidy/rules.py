@@ -227,8 +227,8 @@ def check_ambient(sources):
 
 def check_folders(folders, readmes):
     """`folders`: those at the root; `readmes`: those of them that have a README.md."""
-    for folder in sorted(folders - set(FOLDERS)):
-        yield Finding(folder, 1, f"no folder but {', '.join(FOLDERS)} at the root")
+    for folder in sorted(folders - {*FOLDERS, "docs"}):
+        yield Finding(folder, 1, f"no folder but {', '.join(FOLDERS)} and docs at the root")
     for folder in FOLDERS:
         if folder not in readmes:
             yield Finding(folder, 1, "README.md is missing: what lives here, what it may depend on, how to add one")
