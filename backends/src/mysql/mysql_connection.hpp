@@ -35,6 +35,8 @@ class Connection {
   [[nodiscard]] std::string server_version() const { return mysql_get_server_info(handle_.get()); }
   /// The server's time, or the clock's of the options.
   [[nodiscard]] Timestamp now();
+  /// The next now() asks the server, whose clock may have been set.
+  void forget_time() noexcept { server_clock_ = {}; }
   /// With a clock of its own (tests): the session's UTC_TIMESTAMP() says what that clock says.
   void follow_clock();
 
