@@ -1,0 +1,49 @@
+#include "http/store_origin.hpp"
+
+#include <array>
+#include <cstdio>
+#include <mutex>
+#include <optional>
+#include <random>
+
+#include "waybill/origin.hpp"
+
+namespace waybill::transports {
+namespace {
+
+/// Of relays that do so at once, the first one counts.
+void give_origin(IEventRepository& store) {
+  std::random_device chance;
+  std::array<char, 17> name{};
+  std::snprintf(name.data(), name.size(), "%08x%08x", chance(), chance());
+  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->add_note(kOriginNote, name.data());
+  static std::mutex workers;
+  const std::lock_guard lock(workers);
+  if (!store.note(kOriginNote)) store.set_note(kOriginNote, name.data());
+}
+
+std::string read_origin(IEventRepository& store) {
+  if (!store.note(kOriginNote)) give_origin(store);
+  const std::string name = store.note(kOriginNote).value_or("");
+  return is_origin(name) ? name : "";
+}
+
+}  // namespace
+
+std::function<std::string()> origin_of_store(const OpenContext& context) {
+  if (!context.open_store) return {};
+  return [open = context.open_store, log = context.log, known = std::optional<std::string>{}]() mutable {
+    try {
+      if (!known) known = read_origin(*open());
+    } catch (const StorageError& error) {
+      const std::string why = std::string{"the store's origin can't be had: "} + error.what();
+      // Waiting mends neither, and it is delivery that makes room.
+      if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw TransportError(why);
+      if (log) log(LogLevel::warning, why + "; events go out without it");
+      known.emplace();
+    }
+    return *known;
+  };
+}
+
+}  // namespace waybill::transports
