@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -37,10 +38,14 @@ template <typename Routes>
   return static_cast<std::size_t>(found - routes.begin());
 }
 
+struct EndpointLimits;  // endpoint.hpp
+
 /// What a claim may take. Data, so that a store can turn it into its own query.
 struct RouteRule {
   RoutePattern pattern;
   bool take{true};  ///< false: matched, but left alone for now (destination down)
+  /// Empty: all its endpoints are up. Not heeded by accepts(): EndpointQuota counts against it.
+  std::shared_ptr<const EndpointLimits> endpoints{};
   bool operator==(const RouteRule&) const = default;
 };
 

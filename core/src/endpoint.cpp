@@ -1,0 +1,66 @@
+#include "waybill/endpoint.hpp"
+
+#include <algorithm>
+
+#include "utf8.hpp"
+
+namespace waybill {
+namespace {
+
+std::string_view text_or_nothing(const std::optional<std::string>& text) {
+  return text ? std::string_view{*text} : std::string_view{};
+}
+
+Endpoint endpoint_of(EndpointFields fields, std::string_view topic, std::string_view type, std::string_view key) {
+  return {std::string{fields.topic ? topic : ""}, std::string{fields.event_type ? type : ""},
+          std::string{fields.routing_key ? key : ""}};
+}
+
+}  // namespace
+
+Endpoint Endpoint::of(EndpointFields fields, const EventContent& event) {
+  return endpoint_of(fields, text_or_nothing(event.topic), event.event_type, text_or_nothing(event.routing_key));
+}
+
+std::string Endpoint::name(EndpointFields fields) const {
+  std::string text;
+  const auto add = [&](const char* field, const std::string& value) {
+    text.append(text.empty() ? "" : " ").append(field).append(utf8::for_message(value));
+  };
+  if (fields.topic) add("topic=", topic);
+  if (fields.event_type) add("event_type=", event_type);
+  if (fields.routing_key) add("routing_key=", routing_key);
+  return text;
+}
+
+EndpointQuota::EndpointQuota(const RouteFilter& routes) {
+  if (std::any_of(routes.begin(), routes.end(), [](const RouteRule& rule) { return rule.endpoints != nullptr; }))
+    routes_ = &routes;
+}
+
+bool EndpointQuota::allows(std::string_view publish_channel, const std::optional<std::string>& topic,
+                           std::string_view event_type, std::string_view routing_key) {
+  asked_ = nullptr;
+  if (routes_ == nullptr) return true;
+  const std::size_t route = first_match(*routes_, publish_channel, topic);
+  const EndpointLimits* listed = route < routes_->size() ? (*routes_)[route].endpoints.get() : nullptr;
+  if (listed == nullptr) return true;
+  const auto found = listed->most.find(endpoint_of(listed->fields, text_or_nothing(topic), event_type, routing_key));
+  if (found == listed->most.end()) return true;
+  const std::size_t& most = found->second;
+  if (most == 0 || (most == 1 && probes_ >= listed->probes) || taken_[&most] >= most) return false;
+  asked_ = &most;
+  return true;
+}
+
+bool EndpointQuota::allows(const EventContent& event) {
+  return allows(event.publish_channel, event.topic, event.event_type, text_or_nothing(event.routing_key));
+}
+
+void EndpointQuota::take() {
+  if (asked_ == nullptr) return;
+  ++taken_[asked_];
+  if (*asked_ == 1) ++probes_;
+}
+
+}  // namespace waybill
