@@ -65,10 +65,11 @@ struct ClaimShares {
 [[nodiscard]] ClaimShares claim_shares(std::size_t limit, unsigned retry_percent, std::uint64_t turn) noexcept;
 
 struct ClaimResult {
-  std::vector<Event> events;  ///< in id order, each in progress and held by the owner
-  bool more{false};           ///< the store stopped looking before it had seen all: claim again at once
-  std::optional<Timestamp>
-      next_due;  ///< when the earliest event that is not due yet will be; only set when fewer than `limit` were taken
+  std::vector<Event> events;          ///< in id order, each in progress and held by the owner
+  bool more{false};                   ///< the store stopped looking before it had seen all: claim again at once
+  std::optional<Timestamp> next_due;  ///< of the earliest event not due yet; only when fewer than `limit` were taken
+  /// Unfit rows of an adopted table that this claim made dead: only id, number, type, channel, topic and reason.
+  std::vector<Event> dead{};
 };
 
 /// The outcome of a claimed event.
@@ -120,6 +121,7 @@ class IDeliveryStore {
   /// Heartbeat: the leases end `lease` after now. A fenced token is not extended.
   [[nodiscard]] virtual std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) = 0;
   /// Events in progress whose lease has run out, longest first. Settle them with Command::expire.
+  /// Also starts again, from now, leases and retry times that began in the future (wait.hpp).
   [[nodiscard]] virtual std::vector<ExpiredLease> expired(std::size_t limit) = 0;
 
   /// The store's clock: leases and due times come from here and nowhere else.
@@ -218,6 +220,8 @@ class IEventQueries {
   /// index it needs (SQLite). Throws `invalid` on an adopted table.
   [[nodiscard]] virtual PublishedPage published(const PublishedRequest& request) = 0;
   [[nodiscard]] virtual std::vector<Finding> diagnose() = 0;
+  /// How many events were leased or told to wait at a time that is yet to come; of very many, not all.
+  [[nodiscard]] virtual std::size_t waits_ahead() { return 0; }
   /// Small facts kept with the store (the relay's routes, say). nullopt when never set.
   [[nodiscard]] virtual std::optional<std::string> note(std::string_view name) = 0;
   virtual void set_note(std::string_view name, std::string_view value) = 0;

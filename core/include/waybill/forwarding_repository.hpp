@@ -38,6 +38,7 @@ class ForwardingRepository : public IEventRepository {
   std::vector<Attempt> attempts(std::int64_t event_id) override { return inner_->attempts(event_id); }
   PublishedPage published(const PublishedRequest& request) override { return inner_->published(request); }
   std::vector<Finding> diagnose() override { return inner_->diagnose(); }
+  std::size_t waits_ahead() override { return inner_->waits_ahead(); }
   std::optional<std::string> note(std::string_view name) override { return inner_->note(name); }
   void set_note(std::string_view name, std::string_view value) override { inner_->set_note(name, value); }
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override { return inner_->requeue(filter, limit); }
