@@ -174,12 +174,12 @@ void MysqlRepository::remember(std::span<const Settlement> settlements, std::spa
 
 // In a transaction of its own: in that of a settlement two relays could wait for each other here.
 void MysqlRepository::trim_attempts() noexcept {
-  if (newest_attempt_ < trimmed_at_ + kTrimEvery) return;
+  // It walks all that stay.
+  if (newest_attempt_ < trimmed_at_ + std::max<std::int64_t>(kTrimEvery, options_.attempts / 16)) return;
   try {
     if (newest_attempt_ > options_.attempts)
-      (void)write("trim", [&] {
-        return statements().get(texts::trim_attempts).add(newest_attempt_ - options_.attempts).run();
-      });
+      (void)write("trim",
+                  [&] { return statements().get(texts::trim_attempts).add(std::int64_t{options_.attempts}).run(); });
     trimmed_at_ = newest_attempt_;
   } catch (const std::exception&) {
     // The next time. What was settled is settled.
@@ -208,7 +208,7 @@ std::vector<SettleStatus> MysqlRepository::settle_after_lost_commit(std::span<co
     for (const Settlement& settlement : settlements) {
       const bool was_ours = [&] {
         Statement& look = statements().get_list(texts::outcome_rows, 1);
-        const Query row(look.add(settlement.token.id));
+        const Query row(look.add_list(std::array{settlement.token.id}, kItself));
         if (!row->next()) return false;
         return stands_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))},
                               settlement);
