@@ -111,7 +111,11 @@ int run(const ShowOptions& options, const Session& session) {
     return kDone;
   }
   // The codec names the columns; one place knows them all.
-  const auto columns = nlohmann::ordered_json::parse(to_json(*event, false));
+  Event plain = *event;
+  // The table takes JSON that this parser does not.
+  if (plain.event_headers && !is_valid_json(*plain.event_headers)) plain.event_headers.reset();
+  auto columns = nlohmann::ordered_json::parse(to_json(plain, false));
+  if (event->event_headers && !plain.event_headers) columns["event_headers"] = *event->event_headers;
   for (const auto& [name, value] : columns.items()) print_field(name, value);
   if (options.payload)
     print_field("event_payload", to_payload_line(*event));

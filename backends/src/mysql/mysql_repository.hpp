@@ -15,6 +15,7 @@
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "waybill/event_repository.hpp"
+#include "waybill/origin.hpp"
 
 namespace waybill::mysql {
 
@@ -24,7 +25,7 @@ namespace waybill::mysql {
 /// jitter; a connection that breaks is opened again at once, and by the next call when that fails or the server kept
 /// silent for the whole time-out. A COMMIT whose answer was lost is looked up: append by its ids, claim and settle by
 /// their tokens.
-class MysqlRepository final : public IEventRepository {
+class MysqlRepository final : public IEventRepository, public IOriginStore {
  public:
   explicit MysqlRepository(MysqlOptions options);
 
@@ -49,6 +50,8 @@ class MysqlRepository final : public IEventRepository {
   std::vector<Finding> diagnose() override;
   std::optional<std::string> note(std::string_view name) override;
   void set_note(std::string_view name, std::string_view value) override;
+  void add_note(std::string_view name, std::string_view value) override;
+  std::vector<Event> find_all(std::span<const std::string> numbers) override;
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override;
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override;
