@@ -14,6 +14,7 @@
 #include "sqlite/sqlite_wakeup.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/event_repository.hpp"
+#include "waybill/origin.hpp"
 
 namespace waybill::sqlite {
 
@@ -23,7 +24,7 @@ namespace waybill::sqlite {
 [[nodiscard]] std::int64_t last_event_id(Statements& statements);
 
 /// Thread-compatible: one per thread; many may share a file, within and across processes.
-class SqliteRepository final : public IEventRepository {
+class SqliteRepository final : public IEventRepository, public IOriginStore {
  public:
   explicit SqliteRepository(SqliteOptions options);
 
@@ -48,6 +49,8 @@ class SqliteRepository final : public IEventRepository {
   std::vector<Finding> diagnose() override;
   std::optional<std::string> note(std::string_view name) override;
   void set_note(std::string_view name, std::string_view value) override;
+  void add_note(std::string_view name, std::string_view value) override;
+  std::vector<Event> find_all(std::span<const std::string> numbers) override;
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override;
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override;
