@@ -5,6 +5,7 @@
 
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
+#include "support/skip.hpp"
 
 namespace waybill::test {
 namespace {
@@ -92,7 +93,7 @@ TEST_CASE_METHOD(ReadOnly, "read-only: quarantine does not take a forbidden file
 TEST_CASE_METHOD(ReadOnly, "read-only: on a read-only mount") {
   const auto disk = SmallDisk::make("4m");
   if (disk == nullptr) {
-    WARN("mounting is not allowed here: the read-only mount was not tested");
+    skip("mounting is not allowed here: the read-only mount was not tested");
     return;
   }
   fs::copy(file.path(), disk->path() / "store.db");

@@ -4,6 +4,7 @@
 
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
+#include "support/skip.hpp"
 
 namespace waybill::test {
 namespace {
@@ -158,7 +159,7 @@ TEST_CASE("doctor: a WAL that grew out of hand") {
 TEST_CASE("doctor: a disk that is nearly full") {
   const auto disk = SmallDisk::make("8m");
   if (disk == nullptr) {
-    WARN("mounting is not allowed here: the nearly full disk was not tested");
+    skip("mounting is not allowed here: the nearly full disk was not tested");
     return;
   }
   StoreFile file(disk->path());

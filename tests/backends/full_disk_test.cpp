@@ -7,6 +7,7 @@
 #include "backends/fault_vfs.hpp"
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
+#include "support/skip.hpp"
 
 namespace waybill::test {
 namespace {
@@ -169,7 +170,7 @@ class FullDisk {
   /// False: mounting is not allowed here.
   bool mount() {
     disk = SmallDisk::make("1500k");
-    if (disk == nullptr) WARN("mounting is not allowed here: a full disk was only imitated, not tested");
+    if (disk == nullptr) skip("mounting is not allowed here: a full disk was only imitated, not tested");
     return disk != nullptr;
   }
   void fill() {

@@ -6,17 +6,13 @@
 #include <iostream>
 
 #include "backends/ordered_world.hpp"
+#include "support/seed.hpp"
 
 namespace waybill::test {
 namespace {
 
-std::uint64_t pick_seed() {
-  const char* given = std::getenv("WAYBILL_TEST_SEED");
-  return given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device{}();
-}
-
 void run_world(WorldOptions options, int steps) {
-  options.seed = pick_seed();
+  options.seed = test_seed();
   INFO("repeat with WAYBILL_TEST_SEED=" << options.seed);
   OrderedWorld world(options);
   if (options.start_with_one_down || options.all_timed) world.check_all_found();

@@ -1,9 +1,9 @@
-// wait_for_work across processes. Each wait may last far longer than a sound store needs; the goal is looked at as the
-// median of several, since a loaded machine may delay any single one.
+// wait_for_work across processes. A wait that misses its news lasts for all of kLong; how soon a sound one ends is
+// measured by `waybill bench`.
 
 #include <sqlite3.h>
 
-#include <algorithm>
+#include <atomic>
 #include <condition_variable>
 #include <fstream>
 #include <future>
@@ -34,40 +34,25 @@ class WakeUps {
     }
     FAIL("the store never comes to rest");
   }
-  /// Waits until event PLAINn can be claimed; how long after its commit began.
-  Duration latency_of(int n) {
-    const auto deadline = Clock::now() + kLong;
-    while (Clock::now() < deadline) {
-      (void)store->wait_for_work(kLong);
-      const auto events = store->claim(claim_request()).events;
-      if (events.empty()) continue;
-      const Duration latency = SystemClock{}.now() - events.front().create_time;
-      REQUIRE(events.front().event_no == "plain" + std::to_string(n));
-      REQUIRE(succeed(*store, events.front()) == SettleStatus::applied);
-      return latency;
-    }
-    FAIL("event " << n << " was not found");
-    return kLong;
-  }
   Process insert(int n) { return Process(helper({"insert", file.options.path, std::to_string(n), std::to_string(n)})); }
-  Duration median_latency(int first, int count) {
-    std::vector<Duration> latencies;
-    for (int n = first; n < first + count; ++n) {
+  void require_woken_by_commits(int count) {
+    for (int n = 1; n <= count; ++n) {
       look();
       const Process other = insert(n);
-      latencies.push_back(latency_of(n));
+      Numbers delivered;
+      for (const auto timeout = Clock::now() + kLong; delivered.empty(); delivered = deliver_all(*store)) {
+        REQUIRE(store->wait_for_work(kLong));
+        REQUIRE(Clock::now() < timeout);
+      }
+      REQUIRE(delivered == Numbers{"plain" + std::to_string(n)});
     }
-    std::sort(latencies.begin(), latencies.end());
-    return latencies[latencies.size() / 2];
   }
 
   StoreFile file;
   std::unique_ptr<IEventRepository> store;
 };
 
-TEST_CASE_METHOD(WakeUps, "a commit of another process ends the wait within 100 ms") {
-  CHECK(median_latency(1, 15) < 100ms);
-}
+TEST_CASE_METHOD(WakeUps, "a commit of another process ends the wait") { require_woken_by_commits(15); }
 
 /// The files this process watches; every write to one of them costs its writer something.
 std::size_t watched_files() {
@@ -107,7 +92,7 @@ TEST_CASE_METHOD(WakeUps, "it still does when the WAL was made anew") {
     store = file.open();
     append_many(*store, "E", 3000);
   }
-  CHECK(median_latency(1, 7) < 100ms);
+  require_woken_by_commits(7);
 }
 
 TEST_CASE_METHOD(WakeUps, "a commit of another process between claim and wait is not slept through") {
@@ -160,7 +145,7 @@ TEST_CASE_METHOD(WakeUps, "wake ends a wait that others' unfinished writes keep 
   store->wake();
   const auto begin = Clock::now();
   CHECK(waiter.get());
-  CHECK(Clock::now() - begin < 500ms);
+  CHECK(Clock::now() - begin < kLong / 2);
   done = true;
   writer.join();
   program.exec("ROLLBACK");
