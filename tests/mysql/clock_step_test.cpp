@@ -55,5 +55,40 @@ TEST_CASE_METHOD(OnSharedServers, "a step of the client's clock ends no lease, a
   CHECK(settled == SettleStatus::applied);
 }
 
+TEST_CASE_METHOD(OnSharedServers, "a writer's time zone is not taken for a step of the clock", "[session]") {
+  const auto store = open();
+  for (const Command command : {Command::fail, Command::release}) {
+    Settlement later = settlement_of(claimed(*store, std::string(to_string(command))), command);
+    later.next_retry_time = store->now() + 24h;
+    REQUIRE(settle(*store, later) == SettleStatus::applied);
+  }
+  (void)claimed(*store, "held");
+  PlainClient program(database.options());
+  for (const std::string zone : {"+01:00", "+13:00", "-08:00"}) {
+    CAPTURE(zone);
+    program.run("SET time_zone = '" + zone + "'");
+    program.run("UPDATE biz_outbox_event SET remark = '" + zone + "'");
+    const std::vector<Event> before = store->query({}, {});
+    CHECK(store->waits_ahead() == 0);
+    (void)store->expired(10);
+    CHECK(store->query({}, {}) == before);
+  }
+}
+
+TEST_CASE_METHOD(OnSharedServers, "a wait from the future is found in a row that was changed since", "[session]") {
+  const auto store = open();
+  Settlement later = settlement_of(claimed(*store, "failed"), Command::fail);
+  later.next_retry_time = store->now() + 1h;
+  REQUIRE(settle(*store, later) == SettleStatus::applied);
+  (void)claimed(*store, "held");
+  database.run(
+      "UPDATE biz_outbox_event SET last_publish_time = last_publish_time + INTERVAL 3650 DAY, "
+      "lock_until = lock_until + INTERVAL 3650 DAY, next_retry_time = next_retry_time + INTERVAL 3650 DAY");
+  CHECK(store->expired(10).empty());
+  const Event held = store->find("held").value();
+  CHECK(held.lock_until == held.update_time + 30s);
+  CHECK(std::chrono::abs(store->find("failed").value().next_retry_time.value() - store->now() - 1h) < 5min);
+}
+
 }  // namespace
 }  // namespace waybill::test

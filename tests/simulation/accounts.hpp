@@ -23,6 +23,7 @@ struct Account {
   std::string holder;
   int holder_life{0};  ///< of the caller who knows that he holds it; 0: he never got the answer
   Timestamp lease_end{};
+  Timestamp claimed{};
   Timestamp created{};
   Timestamp changed{};
   Timestamp recovered_by{};  ///< once faults are over: see Auditor::set_deadlines

@@ -39,6 +39,8 @@ class Auditor {
   void claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp now, const Caller& caller, bool heard);
   void settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses, Timestamp now);
   void extended(std::span<const Token> tokens, std::span<const SettleStatus> statuses, Timestamp now, Duration lease);
+  /// The store has looked for expired leases; it is asked which waits it has started again.
+  void restarted(IEventRepository& store, Timestamp now);
   void expired(std::span<const ExpiredLease> leases, std::size_t limit, Timestamp now) const;
   /// `filter` names an event or asks for dead ones, no more.
   void requeued(const EventFilter& filter, std::size_t count, Timestamp now);

@@ -173,6 +173,7 @@ std::vector<ExpiredLease> FaultyStore::expired(std::size_t limit) {
   {
     const StoreClock::Reader reader(*world_.clock, process_.skew, 0);
     leases = inner_->expired(limit);
+    world_.auditor.restarted(*inner_, world_.clock->now());
     world_.auditor.expired(leases, limit, world_.clock->now());
   }
   if (leases.empty()) return leases;

@@ -137,7 +137,7 @@ void Auditor::claimed(const ClaimRequest& request, const ClaimResult& result, Ti
     account.holder = request.owner;
     account.holder_life = heard ? caller.life : 0;
     account.lease_end = now + request.lease;
-    account.changed = now;
+    account.claimed = account.changed = now;
     attempts_[{id, account.claims}].due = account.due;
   }
 }
@@ -196,6 +196,27 @@ void Auditor::extended(std::span<const Token> tokens, std::span<const SettleStat
     if (!valid) continue;
     account->lease_end = now + lease;
     account->changed = now;
+  }
+}
+
+// Only a wait that began in the future may move, and keeps its length. compare() finds any other that did.
+void Auditor::restarted(IEventRepository& store, Timestamp now) {
+  for (auto& entry : accounts_.all()) {
+    Account& account = entry.second;
+    const bool held = account.status == Status::in_progress;
+    if (account.claims == 0 || !(held || (account.waiting() && account.due))) continue;
+    Timestamp& end = held ? account.lease_end : *account.due;
+    if (end <= now || (account.changed <= now && (held || account.claimed <= now))) continue;
+    const std::optional<Event> row = store.find(account.given.event_no);
+    if (!row || row->update_time != now) continue;
+    const Timestamp stored = (held ? row->lock_until : row->next_retry_time).value_or(end);
+    if (stored == end) continue;
+    const auto runs_from = [&](Timestamp start) { return stored - now == std::max(end - start, Duration{0}); };
+    demand(runs_from(account.changed) || (!held && runs_from(account.claimed)), "books",
+           about(account, ": its wait was started again with another length"));
+    end = stored;
+    account.changed = now;
+    if (!held) account.claimed = std::min(account.claimed, now);
   }
 }
 

@@ -37,6 +37,7 @@ struct CheckOptions {
   Thresholds<std::size_t> backlog{10000, 100000};
   Thresholds<Duration> age{std::chrono::minutes{5}, std::chrono::minutes{30}};
   Thresholds<std::size_t> dead{1, 100};
+  Thresholds<std::size_t> ahead{1, 0};
 };
 
 std::uint64_t plain(std::size_t value) { return value; }
@@ -80,9 +81,14 @@ std::vector<Measure> ask(const CheckOptions& options, const Session& session) {
   const Duration age = backlog.oldest ? age_of(*backlog.oldest, repository->now()) : Duration{0};
   const auto depth = static_cast<std::size_t>(backlog.depth());
   const auto dead = static_cast<std::size_t>(stats.dead);
-  return {measure("backlog", "backlog " + std::to_string(depth), "", depth, options.backlog),
-          measure("oldest", "oldest " + format_age(age), "s", age, options.age),
-          measure("dead", "dead " + std::to_string(dead), "", dead, options.dead)};
+  std::vector<Measure> measures{measure("backlog", "backlog " + std::to_string(depth), "", depth, options.backlog),
+                                measure("oldest", "oldest " + format_age(age), "s", age, options.age),
+                                measure("dead", "dead " + std::to_string(dead), "", dead, options.dead)};
+  if (const std::size_t ahead = repository->waits_ahead(); ahead > 0)
+    measures.push_back(measure("ahead",
+                               "clock set back: " + counted(ahead, "event") + " leased or put off in the future", "",
+                               ahead, options.ahead));
+  return measures;
 }
 
 void print_plugin_line(const std::vector<Measure>& measures, State state) {
@@ -122,6 +128,8 @@ Action define_check(CLI::App& app, Session& session) {
   add_duration(app, "--age-crit", options->age.crit, "critical from here on");
   add_count(app, "--dead-warn", options->dead.warn, "dead events: warning from here on");
   add_count(app, "--dead-crit", options->dead.crit, "critical from here on");
+  add_count(app, "--ahead-warn", options->ahead.warn,
+            "leases and retry times that began in the future: warning from here on");
   app.footer(kCheckExamples);
   return [options, &session] { return run(*options, session); };
 }

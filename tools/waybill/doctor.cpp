@@ -69,6 +69,15 @@ Finding progress_finding(IEventRepository& store) {
           "see what that relay waits for; when it is gone, its lease runs out and another one takes over"};
 }
 
+Finding ahead_finding(IEventRepository& store) {
+  const std::size_t ahead = store.waits_ahead();
+  if (ahead == 0) return {Level::ok, "clock-step", "no lease or retry time began in the future", {}};
+  return {Level::warning, "clock-step",
+          "the lease or retry time of " + counted(ahead, "event") +
+              " began in the future: the clock was set back, now is " + format_time(store.now()),
+          "if that time is right, let a relay run: each of them then waits for its own length at most"};
+}
+
 Finding route_finding(IEventRepository& store) {
   const auto routes = saved_routes(store);
   if (!routes) return {Level::ok, "routes", "no relay has run yet", {}};
@@ -83,8 +92,11 @@ struct Check {
   Finding (*look)(IEventRepository& store);
 };
 
-constexpr Check kChecks[] = {
-    {"backlog", backlog_finding}, {"dead", dead_finding}, {"in-progress", progress_finding}, {"routes", route_finding}};
+constexpr Check kChecks[] = {{"backlog", backlog_finding},
+                             {"dead", dead_finding},
+                             {"in-progress", progress_finding},
+                             {"clock-step", ahead_finding},
+                             {"routes", route_finding}};
 
 /// A check that can't run, or a store that can't be opened.
 Finding failure(const char* name, const StorageError& error, const Session& session) {

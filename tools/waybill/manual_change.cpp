@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "waybill/wait.hpp"
+
 namespace waybill::cli {
 namespace {
 
@@ -14,14 +16,37 @@ std::size_t ManualChange::apply_once(const EventFilter& filter, std::size_t limi
                                               : store_.cancel(filter, options_.reason, limit);
 }
 
+// An event that was leased in the future. Its owner may be alive, so the lease has to run its length first.
+std::string ManualChange::take_back(Event event) {
+  if (!options_.dry_run) {
+    (void)store_.expired(1);  // starts that lease again
+    event = store_.find(event.event_no).value_or(event);
+  }
+  const Timestamp now = store_.now();
+  const Duration left = length_if_ahead(event, now).value_or(event.lock_until.value_or(now) - now);
+  if (left > Duration{0})
+    return "it is in_progress, and the clock was set back: try again in " +
+           format_duration(std::chrono::ceil<std::chrono::seconds>(left)) + ", when its lease has run out";
+  const Settlement expiry{token_of(event), Command::expire, now, "lease expired"};
+  if (!options_.dry_run) (void)store_.settle({&expiry, 1});  // when it is fenced, the change that follows tells
+  return {};
+}
+
 std::string ManualChange::one(const std::string& event_no) {
   EventFilter filter;
   filter.event_no = event_no;
   const auto event = store_.find(event_no);
   if (!event) return "there is no such event";
   if (event->archived) return "it is in the archive";
-  if (!from().contains(event->publish_status)) return "it is " + std::string{to_string(event->publish_status)};
+  if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
+    if (std::string why = take_back(*event); !why.empty()) return why;
+  } else if (!from().contains(event->publish_status)) {
+    return "it is " + std::string{to_string(event->publish_status)};
+  }
   if (options_.dry_run || apply_once(filter, 1) == 1) return {};
+  // A row of an adopted table that is still unfit stays dead.
+  if (const auto still = store_.find(event_no); still && is_dead(*still) && still->fail_reason)
+    return "it stays dead: " + *still->fail_reason;
   return "it changed meanwhile, try again";
 }
 

@@ -31,6 +31,7 @@ class ManualChange {
   [[nodiscard]] StatusSet from() const { return transition(options_.command).from; }
 
  private:
+  [[nodiscard]] std::string take_back(Event event);
   [[nodiscard]] std::size_t apply_once(const EventFilter& filter, std::size_t limit);
   [[nodiscard]] std::size_t count(EventFilter filter, std::size_t limit);
 

@@ -11,6 +11,7 @@
 #include "verb.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/lifecycle.hpp"
+#include "waybill/wait.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -51,8 +52,19 @@ std::string failed_sentence(const Event& event, Timestamp now, const std::string
          "` gives it a fresh start, `waybill cancel` gives it up";
 }
 
+std::string ahead_sentence(const Event& event, Duration length) {
+  const std::string after =
+      format_age(std::chrono::ceil<std::chrono::seconds>(length)) + " after a relay has seen that";
+  if (event.publish_status == Status::in_progress)
+    return "in progress: the lease of " + event.locked_by.value_or("?") +
+           " began in the future, so the clock was set back; it runs out " + after;
+  return std::string{to_string(event.publish_status)} +
+         ": its wait began in the future, so the clock was set back; it is due " + after;
+}
+
 /// Where the event is and what happens next.
 std::string whereabouts(const Event& event, Timestamp now, const std::string& store) {
+  if (const auto length = length_if_ahead(event, now)) return ahead_sentence(event, *length);
   const std::string archived = event.archived ? "; moved to the archive" : "";
   switch (event.publish_status) {
     case Status::pending:

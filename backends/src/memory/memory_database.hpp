@@ -14,12 +14,13 @@
 #include "memory_stats.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/lifecycle.hpp"
+#include "waybill/wait.hpp"
 
 namespace waybill {
 
 using IdsByTime = std::set<std::pair<Timestamp, std::int64_t>>;
 
-/// The main table with its indexes. Rows change through insert, erase, run and extend only, so the indexes always fit.
+/// The main table with its indexes. Rows change through its methods only, so the indexes always fit.
 /// Nothing marks a row deleted here: no command of the port does.
 class MemoryTable {
  public:
@@ -59,6 +60,15 @@ class MemoryTable {
     event.update_time = now;
     index(event, true);
     return true;
+  }
+
+  void restart(std::int64_t id, const Wait& wait) {
+    Event& event = rows_.at(id);
+    index(event, false);
+    (wait.status == Status::in_progress ? event.lock_until : event.next_retry_time) = wait.end;
+    event.update_time = wait.changed.value_or(event.update_time);
+    event.last_publish_time = wait.claimed;
+    index(event, true);
   }
 
   [[nodiscard]] const std::map<std::int64_t, Event>& rows() const { return rows_; }

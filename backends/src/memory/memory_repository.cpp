@@ -6,6 +6,7 @@
 #include "common/requests.hpp"
 #include "memory_database.hpp"
 #include "memory_selection.hpp"
+#include "memory_waits.hpp"
 
 namespace waybill {
 namespace {
@@ -91,6 +92,7 @@ class MemoryRepository final : public IEventRepository {
   std::vector<Attempt> attempts(std::int64_t event_id) override;
   PublishedPage published(const PublishedRequest& request) override;
   std::vector<Finding> diagnose() override;
+  std::size_t waits_ahead() override;
   std::optional<std::string> note(std::string_view name) override;
   void set_note(std::string_view name, std::string_view value) override;
 
@@ -109,6 +111,7 @@ class MemoryRepository final : public IEventRepository {
     if (event.publish_status == Status::succeeded) db_->last_gone = std::max(db_->last_gone, position_of(event));
   }
   std::shared_ptr<MemoryDatabase> db_;
+  backends::ClockWatch clock_watch_{db_->options.clock.get()};
   std::uint64_t turn_{0};  ///< claims made
   std::uint64_t seen_{0};  ///< the database's `changes` as of the last claim
   bool woken_{false};      ///< guarded by the database's mutex
@@ -258,16 +261,13 @@ std::vector<SettleStatus> MemoryRepository::extend(std::span<const Token> tokens
 }
 
 std::vector<ExpiredLease> MemoryRepository::expired(std::size_t limit) {
-  const std::lock_guard lock(db_->mutex);
-  const Timestamp at = now();
-  std::vector<ExpiredLease> leases;
-  for (const auto& [until, id] : db_->table.leases()) {
-    if (until > at || leases.size() >= limit) break;
-    const Event& event = db_->table.at(id);
-    leases.push_back({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
-                      event.publish_channel, event.topic});
-  }
-  return leases;
+  MemoryWaits waits(*db_);
+  return clock_watch_.expired(waits, limit);
+}
+
+std::size_t MemoryRepository::waits_ahead() {
+  MemoryWaits waits(*db_);
+  return backends::ClockWatch::count_ahead(waits);
 }
 
 bool MemoryRepository::wait_for_work(Duration timeout) {

@@ -34,7 +34,8 @@ void pause_before(int attempt) {
 
 MysqlRepository::Session::Session(const MysqlOptions& options)
     : connection(options),
-      scanner(connection, !options.table && claim_index_is_the_seeds(connection)),
+      seed_index(!options.table && claim_index_is_the_seeds(connection)),
+      scanner(connection, seed_index),
       insert_facts(connection.statements()) {
   require_current(connection.statements(), "'" + options.database + "'");
   if (!options.table) return;
@@ -120,6 +121,11 @@ ClaimResult MysqlRepository::claim_within(const ClaimRequest& request) {
   const auto scan = [&](const ClaimRequest& what) { return session_->scanner.claim(what); };
   ClaimResult result = adopted() ? adopted()->claim(request, scan) : scan(request);
   short_claim_ = result.events.size() < request.limit && !result.more;
+  // The server's clock was set since it was last asked: retry times of these events must not be reckoned by the old
+  // one.
+  Connection& connection = session_->connection;
+  if (!result.events.empty() && std::chrono::abs(result.events.back().update_time - connection.now()) > kClockTolerance)
+    connection.forget_time();
   return result;
 }
 
@@ -179,7 +185,7 @@ std::vector<SettleStatus> MysqlRepository::extend(std::span<const Token> tokens,
   });
 }
 
-std::vector<ExpiredLease> MysqlRepository::expired(std::size_t limit) {
+std::vector<ExpiredLease> MysqlRepository::run_out(std::size_t limit) {
   return read("expired", [&] {
     std::vector<ExpiredLease> leases;
     const Query rows(statements().get(texts::expired).add(static_cast<std::int64_t>(limit)));

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "common/clock_watch.hpp"
 #include "mysql/mysql_adopted.hpp"
 #include "mysql/mysql_claim.hpp"
 #include "mysql/mysql_connection.hpp"
@@ -48,6 +49,7 @@ class MysqlRepository final : public IEventRepository, public IOriginStore {
   std::vector<Attempt> attempts(std::int64_t event_id) override;
   PublishedPage published(const PublishedRequest& request) override;
   std::vector<Finding> diagnose() override;
+  std::size_t waits_ahead() override;
   std::optional<std::string> note(std::string_view name) override;
   void set_note(std::string_view name, std::string_view value) override;
   void add_note(std::string_view name, std::string_view value) override;
@@ -65,6 +67,7 @@ class MysqlRepository final : public IEventRepository, public IOriginStore {
     explicit Session(const MysqlOptions& options);
     Connection connection;
     std::optional<Adopted> adopted;  ///< when the store is somebody else's table
+    bool seed_index;                 ///< the claim index has retry_count as third column
     ClaimScanner scanner;
     InsertFacts insert_facts;
   };
@@ -108,6 +111,8 @@ class MysqlRepository final : public IEventRepository, public IOriginStore {
   std::vector<SettleStatus> settle_each(std::span<const Settlement> settlements, bool together);
   std::vector<SettleStatus> settle_after_lost_commit(std::span<const Settlement> settlements);
   std::vector<Token> held(std::span<const Token> tokens);
+  class Waits;
+  std::vector<ExpiredLease> run_out(std::size_t limit);
   void hint(std::span<const Settlement> settlements);
 
   [[nodiscard]] std::string_view published_index();
@@ -126,6 +131,7 @@ class MysqlRepository final : public IEventRepository, public IOriginStore {
   std::vector<std::int64_t> resting_before(std::string_view text, Timestamp before, std::size_t limit);
 
   MysqlOptions options_;
+  backends::ClockWatch clock_watch_{options_.clock.get(), options_.log};
   std::unique_ptr<Session> session_;
   bool broken_{false};
   bool settle_in_doubt_{false};  ///< a settle's COMMIT was lost and could not be looked up yet

@@ -350,7 +350,7 @@ std::vector<SettleStatus> SqliteRepository::extend(std::span<const Token> tokens
   });
 }
 
-std::vector<ExpiredLease> SqliteRepository::expired(std::size_t limit) {
+std::vector<ExpiredLease> SqliteRepository::run_out(std::size_t limit) {
   return guarded("expired", [&] {
     std::vector<ExpiredLease> leases;
     const Query query(statements().get(texts::expired));

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "common/clock_watch.hpp"
 #include "sqlite/sqlite_adopted.hpp"
 #include "sqlite/sqlite_buffer.hpp"
 #include "sqlite/sqlite_claim.hpp"
@@ -47,6 +48,7 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   std::vector<Attempt> attempts(std::int64_t event_id) override;
   PublishedPage published(const PublishedRequest& request) override;
   std::vector<Finding> diagnose() override;
+  std::size_t waits_ahead() override;
   std::optional<std::string> note(std::string_view name) override;
   void set_note(std::string_view name, std::string_view value) override;
   void add_note(std::string_view name, std::string_view value) override;
@@ -113,6 +115,8 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   std::vector<SettleStatus> settle_within(std::span<const Settlement> settlements, Rows rows);
   void succeed_together(std::span<const Settlement> settlements, Timestamp now);
   SettleStatus settle_one(const Settlement& settlement, Timestamp now);
+  class Waits;
+  std::vector<ExpiredLease> run_out(std::size_t limit);
   void prepare_claim(const ClaimRequest& request);
   [[nodiscard]] bool has_wal_room(std::uint64_t incoming);
   void make_wal_room(std::uint64_t incoming, int& restarts_left);
@@ -137,6 +141,7 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   bool cut_off_{false};  ///< nobody had closed the file when it was opened last
   std::unique_ptr<Session> session_;
   WakeUp wakeup_;
+  backends::ClockWatch clock_watch_{options_.clock.get(), options_.log};
   std::shared_ptr<WriterQueue> writers_;
   bool broken_{false};
   bool changed_{true};  ///< this instance changed something since its last claim

@@ -1,0 +1,132 @@
+#include "common/clock_watch.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace waybill::backends {
+namespace {
+
+std::optional<Duration> believed_length(WaitRows& rows, StoredWait row, Timestamp now) {
+  if (!length_if_ahead(row.wait, now)) return std::nullopt;
+  if (!rows.believes(row, now)) row.wait.changed.reset();
+  return length_if_ahead(row.wait, now);
+}
+
+WaitRows::Restart restart_of(StoredWait row, Timestamp now, Duration length) {
+  row.wait.end = now + length;
+  row.wait.changed = now;
+  // The claim's time of an event in progress is its place in the order of publication.
+  if (row.wait.status != Status::in_progress && row.wait.claimed > now) row.wait.claimed = now;
+  return {row.place, row.wait};
+}
+
+std::size_t restart_those_ahead(WaitRows& rows, const std::vector<StoredWait>& page, Timestamp earlier) {
+  const auto seems_ahead = [&](const StoredWait& row) { return length_if_ahead(row.wait, earlier).has_value(); };
+  if (std::none_of(page.begin(), page.end(), seems_ahead)) return 0;
+  const Timestamp now = rows.now();  // others have written since the look began
+  std::vector<WaitRows::Restart> restarts;
+  for (const StoredWait& row : page)
+    if (const auto length = believed_length(rows, row, now)) restarts.push_back(restart_of(row, now, *length));
+  return restarts.empty() ? 0 : rows.restart(restarts);
+}
+
+/// Goes on from `place` for one look. True at the end.
+template <class Use>
+bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitPlace& place, Use use) {
+  for (std::size_t read = 0; read < ClockWatch::kMostPerLook; read += ClockWatch::kPage) {
+    const std::vector<StoredWait> page = rows.read(status, after, place, ClockWatch::kPage);
+    if (!page.empty()) use(page);
+    if (page.size() < ClockWatch::kPage) return true;
+    place = page.back().place;
+  }
+  return false;
+}
+
+}  // namespace
+
+ClockWatch::ClockWatch(const IClock* clock, LogSink log)
+    : real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr), log_(std::move(log)) {}
+
+std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit) {
+  // Before the clock is read, so that a step which ended them is seen.
+  std::vector<ExpiredLease> leases = rows.run_out(limit);
+  const Timestamp now = rows.now();
+  const auto at = std::chrono::steady_clock::now();
+  const Duration passed = real_time_ ? std::chrono::duration_cast<Duration>(at - last_at_) : Duration{0};
+  const Timestamp unstepped = last_ ? *last_ + passed : now;
+  // Twice: the caller may hold outcomes from before the step, and settles them after this look.
+  if (is_ahead(unstepped, now))
+    for (Round& round : rounds_) round = {round.status, {}, 2};
+  try {
+    if (real_time_ && is_ahead(now, unstepped) && keep_leases(rows, unstepped, now)) leases = rows.run_out(limit);
+    last_ = now;
+    last_at_ = at;
+    restart_waits(rows, now);
+  } catch (const StorageError& error) {
+    // Delivery is what makes room, and must go on. The next look tries again.
+    if (error.code() != ErrorCode::full) throw;
+  }
+  return leases;
+}
+
+// A step forward ends all leases at once, though their owners are still delivering: they keep what they had left.
+bool ClockWatch::keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now) {
+  bool any = false;
+  WaitPlace place;
+  (void)each_page_of_waits(rows, Status::in_progress, unstepped, place, [&](const std::vector<StoredWait>& page) {
+    any = true;  // also when another worker was first
+    std::vector<WaitRows::Restart> restarts;
+    for (const StoredWait& row : page)
+      if (!is_ahead(row.wait.changed, unstepped) && row.wait.end < WaitPlace{}.end - (now - unstepped))
+        restarts.push_back(restart_of(row, now, row.wait.end - unstepped));
+    if (!restarts.empty()) (void)rows.restart(restarts);
+  });
+  return any;
+}
+
+void ClockWatch::restart_waits(WaitRows& rows, Timestamp now) {
+  std::size_t restarted = 0;
+  for (Round& round : rounds_)
+    if (round.passes == 0) restarted += patrol(rows, round, now);
+  // Where there is one there are more.
+  for (Round& round : rounds_)
+    if (restarted > 0 && round.passes == 0) round = {round.status, {}, 1};
+  for (Round& round : rounds_)
+    if (round.passes > 0) restarted += pass(rows, round, now);
+  if (restarted > 0 && log_)
+    log_(LogLevel::warning, "the clock was set back: the lease or retry time of " + std::to_string(restarted) +
+                                (restarted == 1 ? " event" : " events") + " began in the future, and begins again now");
+}
+
+std::size_t ClockWatch::pass(WaitRows& rows, Round& round, Timestamp now) {
+  std::size_t restarted = 0;
+  const auto use = [&](const std::vector<StoredWait>& page) { restarted += restart_those_ahead(rows, page, now); };
+  if (each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
+  return restarted;
+}
+
+std::size_t ClockWatch::patrol(WaitRows& rows, Round& round, Timestamp now) {
+  const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kFew);
+  const std::size_t restarted = restart_those_ahead(rows, farthest, now);
+  if (restarted > 0 || farthest.size() < kFew) return restarted;
+  const std::vector<StoredWait> in_turn = rows.read(round.status, now, round.place, kFew);
+  round.place = (in_turn.size() < kFew ? farthest : in_turn).back().place;
+  return restart_those_ahead(rows, in_turn, now);
+}
+
+std::size_t ClockWatch::count_ahead(WaitRows& rows) {
+  std::size_t count = 0;
+  for (const Status status : {Status::in_progress, Status::failed, Status::pending}) {
+    WaitPlace place;
+    (void)each_page_of_waits(rows, status, rows.now(), place, [&](const std::vector<StoredWait>& page) {
+      const Timestamp now = rows.now();
+      for (const StoredWait& row : page)
+        if ((status == Status::in_progress && is_ahead(row.wait.claimed, now)) || believed_length(rows, row, now))
+          ++count;
+    });
+  }
+  return count;
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,54 @@
+#include "waybill/wait.hpp"
+
+#include <algorithm>
+
+#include "waybill/lifecycle.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr Duration kNearestZone = std::chrono::minutes{30};
+constexpr Duration kFarthestZone = std::chrono::hours{14} + kClockTolerance;
+
+// A lease must never come out shorter than its owner thinks. A heartbeat after a small step leaves the claim ahead and
+// the lease right, so the claim's time counts only where `changed` can't be a heartbeat's.
+std::optional<Timestamp> start_of_lease(const Wait& wait, Timestamp now) {
+  const bool fits = wait.changed && *wait.changed < wait.end;
+  if (fits && is_ahead(wait.changed, now)) return wait.changed;
+  if (!is_ahead(wait.claimed, now) || *wait.claimed >= wait.end) return std::nullopt;
+  return fits && *wait.changed > *wait.claimed - kFarthestZone ? std::nullopt : wait.claimed;
+}
+
+// The claim is the later one when the clock went back between it and the settlement.
+std::optional<Timestamp> start_of_wait(const Wait& wait, Timestamp now) {
+  if (wait.status == Status::in_progress) return start_of_lease(wait, now);
+  if (wait.status == Status::pending && !wait.claimed && !wait.has_failed) return std::nullopt;
+  // A retry time before its claim was reckoned by the new clock. A release hands back a time of the old one.
+  if (wait.status == Status::failed && wait.claimed > wait.end) return wait.changed;
+  return std::max(wait.changed, wait.claimed);
+}
+
+}  // namespace
+
+std::optional<Duration> length_if_ahead(const Wait& wait, Timestamp now) noexcept {
+  const Timestamp start = start_of_wait(wait, now).value_or(now);
+  if (wait.end <= now || !is_ahead(start, now)) return std::nullopt;
+  return std::max(wait.end - start, Duration{0});
+}
+
+std::optional<Duration> length_if_ahead(const Event& event, Timestamp now) noexcept {
+  const auto end = event.publish_status == Status::in_progress ? event.lock_until : event.next_retry_time;
+  if (!end || is_final(event.publish_status) || is_dead(event)) return std::nullopt;
+  Wait wait{event.publish_status, *end, event.update_time, event.last_publish_time, event.fail_reason.has_value()};
+  if (may_be_local_time(wait, now)) wait.changed.reset();
+  return length_if_ahead(wait, now);
+}
+
+bool may_be_local_time(const Wait& wait, Timestamp now) noexcept {
+  const Timestamp changed = wait.changed.value_or(now);
+  if (wait.status == Status::in_progress || !is_ahead(changed, now) || changed > now + kFarthestZone) return false;
+  const bool requeued = changed == wait.end;
+  return !requeued && wait.claimed < changed - kNearestZone;
+}
+
+}  // namespace waybill

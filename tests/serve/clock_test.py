@@ -1,0 +1,128 @@
+"""The command under a clock that is wrong, and is set while it runs (libfaketime)."""
+
+import json
+import os
+import subprocess
+import unittest
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+
+from world import World, event, eventually
+
+LIBRARY = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+TEN_YEARS = 3650 * 86400
+# Notes each event, and holds it while the file `hold` is there.
+TAKER = 'echo "$WAYBILL_EVENT_NO" >> taken; while test -e hold; do sleep 0.05; done; test ! -e refuse\n'
+
+
+def from_now(text):
+    return datetime.fromisoformat(text) - datetime.now(timezone.utc)
+
+
+class WrongClock(unittest.TestCase):
+    def setUp(self):
+        self.world = World()
+        self.addCleanup(self.world.close)
+        self.folder = self.world.folder
+        (self.folder / "taker").write_text(TAKER)
+        (self.folder / "taken").touch()
+        self.set_clock(TEN_YEARS)
+        self.faked = {"LD_PRELOAD": str(LIBRARY), "FAKETIME_TIMESTAMP_FILE": str(self.folder / "clock"),
+                      "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1",
+                      "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
+        # A sanitizer's allocator asks for the time, at which libfaketime starts and allocates: a deadlock.
+        for name in ("ASAN_OPTIONS", "TSAN_OPTIONS"):
+            self.faked[name] = os.environ.get(name, "") + ":allocator_release_to_os_interval_ms=-1"
+        self.faked["ASAN_OPTIONS"] += ":verify_asan_link_order=0"
+
+    def set_clock(self, seconds):
+        (self.folder / "next").write_text(f"{seconds:+}\n")
+        (self.folder / "next").replace(self.folder / "clock")
+
+    def relay(self, *words, to="exec:sh taker?timeout=5m"):
+        return self.world.start(os.environ["WAYBILL_COMMAND"], "relay", "--store", "sqlite:events.db", "--order",
+                                "aggregate", "--to", to, *words,
+                                env={**os.environ, **self.faked}, stderr=subprocess.DEVNULL)
+
+    def taken(self):
+        return (self.folder / "taken").read_text().split()
+
+    def row(self, number):
+        return self.world.lines("show", number)[0]
+
+    def die_with_a_lease(self, lease):
+        self.world.put([event(1), event(2)])
+        (self.folder / "hold").touch()
+        relay = self.relay("--lease", lease, "--batch", "1")
+        eventually(self.taken)
+        relay.kill()
+        relay.wait()
+        (self.folder / "hold").unlink()
+
+    def said(self, *words, status=0):
+        done = self.world.waybill(*words, status=status)
+        return done.stdout + done.stderr
+
+    def drain(self, **environment):
+        lines = self.world.waybill("relay", "--drain", "--order", "aggregate", "--to", "stdout:", **environment).stdout
+        return [json.loads(line)["id"] for line in lines.splitlines()]
+
+    def test_a_lease_from_the_future_is_told_and_lasts_its_own_length(self):
+        self.die_with_a_lease("10m")
+        self.assertRegex(self.said("show", "E1"), "the clock was set back; it runs out 10m")
+        self.assertRegex(self.said("doctor", status=1), "warning +clock-step .* 1 event began in the future")
+        self.assertRegex(self.said("check", status=1), r"clock set back: 1 event .* ahead=1;")
+        self.said("check", "--ahead-warn", "0")
+        self.assertEqual(self.drain(), [])
+        self.set_clock(601)
+        self.assertEqual(self.drain(**self.faked), ["E1", "E2"])
+        self.assertNotIn("ahead", self.said("check"))
+
+    def test_cancel_needs_no_relay_to_get_at_such_an_event(self):
+        self.die_with_a_lease("10m")
+        before = self.row("E1")
+        self.assertIn("try again in 10m", self.said("cancel", "E1", "--dry-run", status=1))
+        self.assertEqual(self.row("E1"), before)
+        self.assertIn("try again in", self.said("retry", "E1", status=1))
+        self.set_clock(601)
+        self.world.waybill("cancel", "E1", **self.faked)
+        self.assertEqual(self.drain(), ["E2"])
+
+    def test_a_running_relay_brings_retry_times_back_and_leaves_schedules(self):
+        wanted = (datetime.now(timezone.utc) + timedelta(days=4000)).strftime("%Y-%m-%dT00:00:00.000000Z")
+        self.world.waybill("put", stdin=json.dumps(event(0, 0, next_retry_time=wanted)), **self.faked)
+        self.world.put([event(1), event(2)])
+        (self.folder / "refuse").touch()
+        self.relay()
+        eventually(lambda: self.row("E1")["retry_count"] == 1)
+        (self.folder / "refuse").unlink()
+        self.set_clock(0)
+        eventually(lambda: from_now(self.row("E1")["next_retry_time"]) <= timedelta(seconds=66))
+        self.set_clock(67)
+        eventually(lambda: self.taken() == ["E1", "E1", "E2"])
+        self.assertEqual(self.row("E0")["next_retry_time"], wanted)
+
+    def test_no_step_takes_an_event_from_a_worker_that_is_delivering_it(self):
+        self.set_clock(0)
+        self.world.put([event(1), event(2)])
+        (self.folder / "hold").touch()
+        self.relay("--lease", "10m")
+        eventually(self.taken)
+        # The other relay has looked at the clock once it has delivered something.
+        self.world.put([event(3, 3)])
+        self.relay(to="exec:true")
+        eventually(lambda: self.row("E3")["published_time"])
+        for error in (TEN_YEARS, 0):
+            self.set_clock(error)
+            eventually(lambda error=error: 0 < from_now(self.row("E1")["lock_until"]).total_seconds() - error <= 601)
+            self.assertEqual(self.row("E1")["version"], 1)
+        (self.folder / "hold").unlink()
+        eventually(lambda: self.row("E2")["published_time"])
+        self.assertEqual(self.taken(), ["E1", "E2"])
+
+
+if __name__ == "__main__":
+    if LIBRARY is None:
+        print("TEST SKIPPED: libfaketime is not installed")
+    else:
+        unittest.main()
