@@ -19,6 +19,11 @@
 namespace waybill::test {
 namespace {
 
+[[maybe_unused]] std::string status_update(const std::optional<TableModel>& table, Status status) {
+  return "UPDATE " + (table ? table->delivery_table : "biz_outbox_event") +
+         " SET publish_status = " + std::to_string(static_cast<int>(status));
+}
+
 class MemoryTestDatabase final : public TestDatabase {
  public:
   explicit MemoryTestDatabase(const StoreSettings& settings) {
@@ -68,6 +73,10 @@ class SqliteTestDatabase : public TestDatabase {
     created_ = true;
     return repository;
   }
+  bool set_status_by_hand(Status status) override {
+    SQLite::Database(options_.path, SQLite::OPEN_READWRITE).exec(status_update(options_.table, status));
+    return true;
+  }
 
  private:
   TempDir directory_{"waybill-contract", quick_root()};
@@ -107,6 +116,10 @@ class MysqlTestDatabase : public TestDatabase {
     for (const char* table : {"shop_event", "waybill_delivery"}) database_.run(std::string("DELETE FROM ") + table);
   }
   std::unique_ptr<IEventRepository> open() override { return open_mysql(options_); }
+  bool set_status_by_hand(Status status) override {
+    database_.run(status_update(options_.table, status));
+    return true;
+  }
 
  protected:
   MysqlDatabase database_;

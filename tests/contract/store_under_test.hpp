@@ -24,6 +24,8 @@ class TestDatabase {
   virtual ~TestDatabase() = default;
   /// Another connection. Close all and open one to see what the database itself remembers.
   [[nodiscard]] virtual std::unique_ptr<IEventRepository> open() = 0;
+  /// Of all events, by plain SQL, and nothing else of them. False: this store has no such way.
+  [[nodiscard]] virtual bool set_status_by_hand(Status /*status*/) { return false; }
   [[nodiscard]] ManualClock& clock() { return *clock_; }
 
  protected:
