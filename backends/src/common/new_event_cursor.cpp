@@ -31,10 +31,13 @@ void NewEventCursor::hint(std::int64_t event_id) {
 
 bool NewEventCursor::take(Rows& rows, Timestamp now, std::size_t most) {
   more_ = false;
+  const bool set_back = now < std::exchange(last_time_, now) - std::chrono::seconds{1};
+  if (set_back) sweep_rest_until_ = Timestamp{};
   if (tail_ != 0) most -= take_hinted(rows, most);
+  if (sweep_ == 0 && std::exchange(sweep_again_, false)) sweep_rest_until_ = Timestamp{};
   if (tail_ != 0) most -= sweep(rows, now, most);
   take_tail(rows, now, most);
-  return more_;
+  return more_ || sweep_again_;
 }
 
 void NewEventCursor::take_tail(Rows& rows, Timestamp now, std::size_t most) {
@@ -49,8 +52,7 @@ void NewEventCursor::take_tail(Rows& rows, Timestamp now, std::size_t most) {
 }
 
 std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
-  // A clock that stepped back must not put the sweep to rest for years.
-  const bool resting = now < sweep_rest_until_ && sweep_rest_until_ - now <= kLongestSweepRest;
+  const bool resting = now < sweep_rest_until_;
   const bool midway = sweep_ != 0;
   if (most == 0 || (resting && (tail_fills_claims_ || !midway))) {
     more_ = more_ || midway;

@@ -48,6 +48,8 @@ class NewEventCursor {
   void hint(std::int64_t event_id);
   /// Something in front may have changed (a requeue, say): look again from the start.
   void start_over() noexcept;
+  /// The same for what may happen all the time: the tail keeps its place, and a whole sweep follows without a rest.
+  void sweep_again() noexcept { sweep_again_ = true; }
 
  private:
   std::size_t take_hinted(Rows& rows, std::size_t most);
@@ -60,9 +62,11 @@ class NewEventCursor {
   std::size_t sweep_walked_{0};
   std::size_t sweep_unrested_{0};  ///< rows walked that it has not rested for
   Timestamp sweep_rest_until_{};
+  Timestamp last_time_{};
   bool tail_fills_claims_{false};    ///< as of the last take()
   std::vector<std::int64_t> hints_;  ///< ids of settled events whose aggregates may move
   bool more_{false};
+  bool sweep_again_{false};
 };
 
 }  // namespace waybill::backends

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "memory_database.hpp"
+#include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill {
@@ -12,7 +13,7 @@ namespace waybill {
 class Selection {
  public:
   Selection(const MemoryTable& table, const ClaimRequest& request, Timestamp now)
-      : table_(table), request_(request), now_(now) {}
+      : table_(table), request_(request), now_(now), endpoints_(request.routes) {}
 
   void take_due(const IdsByTime& candidates, std::size_t quota) {
     for (const auto& [time, id] : candidates) {
@@ -35,8 +36,9 @@ class Selection {
   bool take(std::int64_t id) {
     if (taken_.count(id) != 0) return false;
     const Event& event = table_.at(id);
-    if (!accepts(request_.routes, event.publish_channel, event.topic)) return false;
+    if (!accepts(request_.routes, event.publish_channel, event.topic) || !endpoints_.allows(event)) return false;
     if (request_.ordering == Ordering::aggregate && head_of(MemoryTable::aggregate_of(event)) != id) return false;
+    endpoints_.take();
     return taken_.insert(id).second;
   }
 
@@ -56,6 +58,7 @@ class Selection {
   const MemoryTable& table_;
   const ClaimRequest& request_;
   Timestamp now_;
+  EndpointQuota endpoints_;
   MemoryTable::Ids taken_;
   std::map<MemoryTable::AggregateKey, MemoryTable::Ids::const_iterator> heads_;
 };

@@ -12,7 +12,8 @@ namespace {
 
 namespace texts = sql::mysql;
 
-constexpr std::string_view kLean = "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic";
+constexpr std::string_view kLean =
+    "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
 constexpr std::string_view kId = "id";
 constexpr int kTimeColumn = 27;  // behind kEventColumns: the server's time
 constexpr std::size_t kQuantum = backends::NewEventCursor::kQuantum;
@@ -51,6 +52,8 @@ void ClaimScanner::begin(const ClaimRequest& request) {
   for (Timed* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
   constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes);
   if (terms_.changed(request)) start_over();
+  if (terms_.widened(request)) cursor_.sweep_again();
+  quota_ = EndpointQuota(request.routes);
   begun_ = std::chrono::steady_clock::now();
   looking_ = request.limit < kLargeClaim || begun_ >= look_again_;
 }
@@ -260,7 +263,9 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::read_candidates(Statement& sc
                           rows->optional_time(1),
                           {std::string(rows->text(2)), std::string(rows->text(3))},
                           std::string(rows->text(4)),
-                          rows->optional_text(5)});
+                          rows->optional_text(5),
+                          std::string(rows->text(6)),
+                          rows->optional_text(7).value_or("")});
   return candidates;
 }
 
@@ -293,11 +298,14 @@ ClaimScanner::Looked ClaimScanner::take_candidates(const std::vector<Candidate>&
   Looked looked;
   while (looked.seen < candidates.size() && chosen.size() < most && passed + looked.passed < kQuantum) {
     const Candidate& one = candidates[looked.seen++];
-    const bool open = accepts(request_->routes, one.publish_channel, one.topic);
-    if (request_->ordering == Ordering::none ? open : may_go(one, open, fronts))
+    const bool open = accepts(request_->routes, one.publish_channel, one.topic) &&
+                      quota_.allows(one.publish_channel, one.topic, one.event_type, one.routing_key);
+    if (request_->ordering == Ordering::none ? open : may_go(one, open, fronts)) {
       chosen.push_back(&one);
-    else
+      quota_.take();
+    } else {
       ++looked.passed;
+    }
   }
   looked.taken = lock_and_take(chosen, chosen.size());
   return looked;

@@ -14,6 +14,7 @@
 #include "common/claim_terms.hpp"
 #include "common/new_event_cursor.hpp"
 #include "mysql/mysql_connection.hpp"
+#include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::mysql {
@@ -63,6 +64,8 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
     AggregateKey aggregate{};
     std::string publish_channel{};
     std::optional<std::string> topic{};
+    std::string event_type{};
+    std::string routing_key{};
   };
   /// What stands unsettled in an aggregate, in order; `at` is the first that this claim has not passed.
   struct Front {
@@ -119,6 +122,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   // Of the running claim:
   const ClaimRequest* request_{nullptr};
   ClaimResult result_;
+  EndpointQuota quota_;
   std::unordered_set<std::int64_t> taken_;
   bool constrained_{false};  ///< there may be events to pass over
   bool looking_{true};       ///< from the front, and not only behind the last one taken

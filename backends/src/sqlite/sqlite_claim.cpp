@@ -16,7 +16,8 @@ constexpr std::size_t kQuantum = backends::NewEventCursor::kQuantum;
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
 // What a constrained scan looks at: columns of the row's front, in this order.
-constexpr std::string_view kLean = "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic";
+constexpr std::string_view kLean =
+    "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
 constexpr std::string_view kWhole = "{columns}";
 
 std::string aggregate_key(const Statement& lean_row) {
@@ -41,6 +42,8 @@ void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
   for (Timed* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
   constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes);
   if (terms_.changed(request)) start_over();
+  if (terms_.widened(request)) cursor_.sweep_again();
+  quota_ = EndpointQuota(request.routes);
 }
 
 ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now) {
@@ -123,11 +126,16 @@ void ClaimScanner::take_timed(Source source, std::size_t most) {
 }
 
 bool ClaimScanner::may_take(const Statement& row) {
-  const bool open = accepts(request_->routes, row.text(4), row.optional_text(5));
-  if (request_->ordering == Ordering::none) return open;
-  Aggregate& aggregate = aggregates_[aggregate_key(row)];
-  if (!open || aggregate.closed || blocked(row, aggregate)) return false;
-  aggregate.last_taken = row.integer(0);
+  const std::optional<std::string> topic = row.optional_text(5);
+  if (!accepts(request_->routes, row.text(4), topic)) return false;
+  if (quota_.limits() && !quota_.allows(row.text(4), topic, row.text(6), row.optional_text(7).value_or("")))
+    return false;
+  if (request_->ordering == Ordering::aggregate) {
+    Aggregate& aggregate = aggregates_[aggregate_key(row)];
+    if (aggregate.closed || blocked(row, aggregate)) return false;
+    aggregate.last_taken = row.integer(0);
+  }
+  quota_.take();
   return true;
 }
 

@@ -9,6 +9,7 @@
 #include "common/claim_terms.hpp"
 #include "common/new_event_cursor.hpp"
 #include "sqlite/sqlite_statement.hpp"
+#include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::sqlite {
@@ -65,6 +66,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   const ClaimRequest* request_{nullptr};
   Timestamp now_{};
   ClaimResult result_;
+  EndpointQuota quota_;
   std::unordered_map<std::string, Aggregate> aggregates_;
   bool constrained_{false};
   // Kept between claims:
