@@ -93,6 +93,32 @@ TEST_CASE_METHOD(Contract, "a wait from the future is found among many scheduled
   CHECK(get("paused").next_retry_time == now() + 1min);
 }
 
+TEST_CASE_METHOD(Contract, "what others write while a wait is started again stands", "[clock]") {
+  const Token token = token_of(add_in(Status::in_progress, "E1"));
+  if (!database->set_status_by_hand(Status::in_progress)) return;  // in memory a look is one step
+  const auto other = database->open();
+  for (const bool heartbeat : {true, false})
+    for (int moment = 1; moment <= 7; ++moment) {
+      CAPTURE(heartbeat, moment);
+      REQUIRE(database->set_status_by_hand(Status::in_progress));
+      (void)store->extend(std::vector{token}, 30s);
+      clock().advance(-1h);
+      std::optional<Event> written;
+      int readings = 0;
+      database->at_each_reading([&] {
+        if (++readings != moment) return;
+        if (heartbeat)
+          (void)other->extend(std::vector{token}, 10min);
+        else
+          (void)database->set_status_by_hand(Status::cancelled);
+        written = other->find("E1");
+      });
+      (void)store->expired(10);
+      database->at_each_reading({});
+      if (written) CHECK(get("E1") == *written);
+    }
+}
+
 /// Two events of each aggregate, claimed in order, while the clock is set at random. `passed_` is the true time.
 class SteppingClock : public Contract {
  protected:

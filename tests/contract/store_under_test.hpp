@@ -26,13 +26,23 @@ class TestDatabase {
   [[nodiscard]] virtual std::unique_ptr<IEventRepository> open() = 0;
   /// Of all events, by plain SQL, and nothing else of them. False: this store has no such way.
   [[nodiscard]] virtual bool set_status_by_hand(Status /*status*/) { return false; }
-  [[nodiscard]] ManualClock& clock() { return *clock_; }
+  [[nodiscard]] ManualClock& clock() { return clock_->manual; }
+  /// Called whenever a store reads the clock: a way into the middle of a call.
+  void at_each_reading(std::function<void()> action) { clock_->action = std::move(action); }
 
  protected:
   [[nodiscard]] std::shared_ptr<const IClock> shared_clock() const { return clock_; }
 
  private:
-  std::shared_ptr<ManualClock> clock_ = std::make_shared<ManualClock>();
+  struct Clock final : IClock {
+    [[nodiscard]] Timestamp now() const override {
+      if (action) action();
+      return manual.now();
+    }
+    ManualClock manual;
+    std::function<void()> action;
+  };
+  std::shared_ptr<Clock> clock_ = std::make_shared<Clock>();
 };
 
 struct StoreKind {

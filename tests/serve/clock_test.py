@@ -1,7 +1,9 @@
 """The command under a clock that is wrong, and is set while it runs (libfaketime)."""
 
+import contextlib
 import json
 import os
+import sqlite3
 import subprocess
 import unittest
 from datetime import datetime, timedelta, timezone
@@ -101,6 +103,19 @@ class WrongClock(unittest.TestCase):
         self.set_clock(67)
         eventually(lambda: self.taken() == ["E1", "E1", "E2"])
         self.assertEqual(self.row("E0")["next_retry_time"], wanted)
+
+    def test_a_requeued_event_is_found_behind_more_scheduled_ones_than_one_look_reads(self):
+        self.world.put([event(1, max_retry_count=1)])
+        self.world.waybill("relay", "--drain", "--to", "exec:false")
+        self.world.waybill("retry", "E1", **self.faked)
+        with contextlib.closing(sqlite3.connect(self.folder / "events.db")) as database, database:
+            database.executemany(
+                "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source,"
+                " publish_channel, event_payload, next_retry_time) VALUES (?, 'A', '1', 'T', 's', 'MQ', '1', ?)",
+                ((f"S{number}", 2**53) for number in range(25000)))
+        self.set_clock(0)
+        self.relay(to="exec:true")
+        eventually(lambda: self.row("E1")["published_time"])
 
     def test_no_step_takes_an_event_from_a_worker_that_is_delivering_it(self):
         self.set_clock(0)
