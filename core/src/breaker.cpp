@@ -57,4 +57,12 @@ void Breaker::unavailable(Timestamp now, Duration wish) noexcept {
   open_until_ = now + pause_;
 }
 
+void Breaker::prolong(Timestamp now, Duration wish) noexcept {
+  wish = std::min(wish, kLongestWish);
+  if (wish <= Duration{0} || (state(now) == State::open && now + wish <= open_until_)) return;
+  tripped_ = true;
+  pause_ = std::max(pause_, wish);
+  open_until_ = now + wish;
+}
+
 }  // namespace waybill

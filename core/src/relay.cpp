@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <map>
 
+#include "rounds.hpp"
+#include "utf8.hpp"
+
 namespace waybill {
 namespace {
 
@@ -33,6 +36,18 @@ const char* counter_of(Outcome::Kind kind) {
 std::optional<Timestamp> earlier(std::optional<Timestamp> a, std::optional<Timestamp> b) {
   if (!a || !b) return a ? a : b;
   return std::min(*a, *b);
+}
+
+/// How long the store itself must keep an event of a paused endpoint away, as claims won't: there was no room to
+/// remember the endpoint, or the store does not heed EndpointLimits.
+std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* limits, const Event& event,
+                                       const Outcome& outcome) {
+  constexpr Duration kShortest = std::chrono::seconds{30};
+  if (outcome.kind == Outcome::Kind::unavailable && outcome.endpoint.any() && !gate.remembers(event))
+    return std::clamp<Duration>(outcome.retry_after.value_or(kShortest), kShortest, std::chrono::hours{24});
+  if (limits == nullptr) return std::nullopt;
+  const auto found = limits->most.find(Endpoint::of(limits->fields, event));
+  return found != limits->most.end() && found->second == 0 ? std::optional{kShortest} : std::nullopt;
 }
 
 }  // namespace
@@ -68,7 +83,9 @@ Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptio
     : repository_(repository),
       routes_(std::move(routes)),
       one_by_one_(routes_.size()),
+      deaths_(routes_.size()),
       options_(std::move(options)),
+      credit_(static_cast<double>(options_.claim.limit)),
       random_(std::move(random)),
       telemetry_(telemetry),
       log_(std::move(log)) {
@@ -85,7 +102,12 @@ Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptio
 
 StepResult Relay::step() {
   StepResult result;
-  const Timestamp now = last_time_ = repository_.now();
+  const Timestamp now = repository_.now();
+  // Retry times that are not stored yet go back with a clock that was set back.
+  if (last_time_ - now > std::chrono::seconds{1})
+    for (Settlement& outcome : outcomes_)
+      if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_time_ - now;
+  last_time_ = now;
   recover(now, result);
   {
     ClaimRequest request = options_.claim;
@@ -101,9 +123,10 @@ void Relay::say_when(StepResult& result, Timestamp now) {
   for (const Route& route : routes_) {
     if (!route.transport) continue;
     if (result.finished.empty()) result.finished = route.transport->finished();
+    result.next_due = earlier(result.next_due, route.gate->next_probe(now));
     const Timestamp next = route.gate->next_time(now);
     if (next <= now) continue;
-    result.limited = result.limited || !route.gate->state().down_since;
+    result.limited = result.limited || !route.gate->is_down();
     result.next_due = earlier(result.next_due, next);
   }
 }
@@ -116,6 +139,8 @@ Timestamp Relay::last_known_time() noexcept {
   }
   return last_time_;
 }
+
+Duration Relay::since(Timestamp time) noexcept { return std::max(Duration{0}, last_known_time() - time); }
 
 StepResult Relay::finish() {
   StepResult result;
@@ -136,7 +161,7 @@ void Relay::recover(Timestamp now, StepResult& result) {
     const std::size_t route = first_match(routes_, lease.publish_channel, lease.topic);
     telemetry_.count("leases_recovered_total", {name_of(route), lease.event_type}, 1);
     Settlement settlement{lease.token, Command::expire, now, "lease expired", cancels_dead(lease.event_type, route)};
-    if (lease.retry_count + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();
+    if (std::int64_t{lease.retry_count} + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();
     push_outcome(std::move(settlement), route, lease.event_type);
   }
   result.recovered += leases.size();
@@ -146,11 +171,12 @@ void Relay::recover(Timestamp now, StepResult& result) {
 Relay::Passes Relay::narrow(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
+  if (credit_ < static_cast<double>(request.limit)) request.limit = static_cast<std::size_t>(credit_);
   request.routes.clear();
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
     if (route.transport && !stop_.load(std::memory_order_relaxed)) passes[at] = route.gate->admit(request.limit, now);
-    request.routes.push_back({route.pattern, passes[at].events() > 0});
+    request.routes.push_back({route.pattern, passes[at].events() > 0, passes[at].endpoints()});
     most = std::max(most, passes[at].events());
   }
   request.limit = std::min(request.limit, most);
@@ -168,6 +194,12 @@ std::vector<Event> Relay::settle_and_claim(const ClaimRequest& request, StepResu
   std::vector<Event> claimed = std::move(exchanged.claimed.events);
   in_flight_.add(claimed);
   account(exchanged.settled, result);
+  for (const Event& event : exchanged.claimed.dead) {
+    const std::size_t route = first_match(routes_, event.publish_channel, event.topic);
+    ++result.dead;
+    telemetry_.count("events_dead_total", {name_of(route), event.event_type}, 1);
+    log(LogLevel::warning, utf8::for_message(event.event_no) + " is dead: " + event.fail_reason.value_or(""));
+  }
   result.claimed = claimed.size();
   result.looked = request.limit > 0;
   result.more = exchanged.claimed.more;
@@ -234,31 +266,65 @@ void Relay::deliver(std::vector<Event> claimed, Passes& passes, StepResult& resu
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::vector<std::vector<Event>> by_route = split(std::move(claimed), result);
   for (std::size_t at = 0; at < routes_.size(); ++at) passes[at].reduce(by_route[at].size());
+  std::size_t shut_out = 0;
   const std::size_t first = turn_++;  // a slow route must not always be
   for (std::size_t place = 0; place < routes_.size(); ++place) {
     const std::size_t at = (first + place) % routes_.size();
     if (by_route[at].empty()) continue;
-    const Duration left = options_.delivery_budget - (last_known_time() - started);
+    const Duration left = options_.delivery_budget - since(started);
     if (stop_.load(std::memory_order_relaxed) || left <= Duration{0})
       for (const Event& event : by_route[at]) release(event, result);
     else
-      deliver_route(at, by_route[at], passes[at], std::min(left, routes_[at].budget.value_or(left)), result);
+      shut_out +=
+          deliver_route(at, by_route[at], passes[at], std::min(left, routes_[at].budget.value_or(left)), result);
   }
+  adapt_claims(result, shut_out);
 }
 
-void Relay::deliver_route(std::size_t at, std::span<const Event> events, Gate::Pass& pass, Duration budget,
-                          StepResult& result) {
+// An event that is given back untried (for order, time or a rate) is written twice for nothing, and the next claim
+// would often do the same. Each costs one credit, each attempt earns half of one: so claims exceed one and a half times
+// the attempts by a batch at most. Outages cost none: their breakers keep claims small.
+void Relay::adapt_claims(const StepResult& result, std::size_t shut_out) {
+  const auto attempts = static_cast<double>(result.delivered + result.retried + result.rejected);
+  const auto wasted = static_cast<double>(result.released - std::min(result.released, shut_out));
+  credit_ = std::clamp(credit_ + attempts / 2 - wasted, 1.0, 2 * static_cast<double>(options_.claim.limit));
+}
+
+std::size_t Relay::deliver_route(std::size_t at, std::span<const Event> events, Gate::Pass& pass, Duration budget,
+                                 StepResult& result) {
   Route& route = routes_[at];
   const Timestamp started = last_known_time();
   // A claim for several routes may bring one of them more than it takes.
-  std::vector<Outcome> outcomes = attempt(at, events.first(std::min(events.size(), pass.events())), started, budget);
+  const std::span<const Event> admitted = events.first(std::min(events.size(), pass.events()));
+  Rounds rounds(admitted, options_.claim, route.gate->screen(admitted, started));
+  go_through(rounds, at, started, budget);
+  std::vector<Outcome>& outcomes = rounds.outcomes();
   const Timestamp now = last_known_time();
-  const Attempted attempted{at, now, std::max(Duration{0}, now - started)};
+  const Attempted attempted{at, now, std::max(Duration{0}, now - started), pass.endpoints().get()};
   telemetry_.observe("delivery_seconds", {route.name}, {&attempted.took, 1});
-  tell(route, route.gate->report(pass, outcomes, now));
+  tell(route, route.gate->report(pass, admitted, outcomes, now));
   outcomes.resize(events.size(), Outcome::not_attempted("waits until its destination takes more"));
   measure(route, events, outcomes, now);
   for (std::size_t event = 0; event < events.size(); ++event) keep(attempted, events[event], outcomes[event], result);
+  return rounds.shut_out();
+}
+
+void Relay::go_through(Rounds& rounds, std::size_t at, Timestamp started, Duration budget) {
+  std::span<const Event> events = rounds.next();
+  if (!events.empty()) rounds.record(attempt(at, events, started, budget));
+  for (events = rounds.next(); !events.empty() && !stop_.load(std::memory_order_relaxed); events = rounds.next()) {
+    const Duration left = budget - since(started);
+    if (left <= budget / 2) return;
+    const Timestamp begun = last_time_;
+    std::vector<Outcome> outcomes = attempt(at, events, begun, left);
+    // Who may have failed for want of the time that earlier rounds took gets another chance, with all of it.
+    const bool cut_short = since(begun) >= left - left / 50;
+    for (Outcome& outcome : outcomes)
+      if (cut_short && outcome.kind == Outcome::Kind::retry && !outcome.retry_after)
+        outcome = Outcome::not_attempted("the batch's time was up");
+    rounds.record(std::move(outcomes));
+    if (cut_short) return;
+  }
 }
 
 // Neighbours of one type and outcome are counted at once.
@@ -275,10 +341,17 @@ void Relay::measure(const Route& route, std::span<const Event> events, std::span
   if (!ages.empty()) telemetry_.observe("event_age_at_delivery_seconds", {route.name}, ages);
 }
 
-void Relay::tell(const Route& route, Gate::News news) const {
+void Relay::tell(const Route& route, const Gate::Report& report) const {
+  const Gate::News news = report.destination;
   if (news == Gate::News::back) log(LogLevel::info, route.name + " is available again");
+  for (const std::string& name : report.endpoints.back)
+    log(LogLevel::info, route.name + " is available again for " + name);
+  for (const PausedEndpoint& one : report.endpoints.paused)
+    log(LogLevel::warning, route.name + " is unavailable for " + one.name + ": " + one.error + "; next try at " +
+                               format_time(one.next_try));
+  if (news == Gate::News::down || !report.endpoints.paused.empty())
+    telemetry_.count("destination_unavailable_total", {route.name}, 1);
   if (news != Gate::News::down) return;
-  telemetry_.count("destination_unavailable_total", {route.name}, 1);
   const DestinationState state = route.gate->state();
   log(LogLevel::warning, route.name + " is unavailable: " + state.last_error +
                              (state.next_try ? "; next try at " + format_time(*state.next_try) : std::string{}));
@@ -313,7 +386,7 @@ std::vector<Outcome> Relay::attempt(std::size_t at, std::span<const Event> event
   StoppedAggregates stopped;
   Duration left = budget;
   for (const Event& event : events) {
-    left = budget - (last_known_time() - started);
+    left = budget - since(started);
     if (left <= Duration{0} || stopped.contains(event))
       outcomes.push_back(Outcome::not_attempted("waits for an earlier event of its aggregate, or for time"));
     else
@@ -331,10 +404,11 @@ void Relay::keep(const Attempted& attempted, const Event& event, const Outcome& 
   switch (outcome.kind) {
     case Outcome::Kind::delivered:
       ++result.delivered;
+      deaths_[attempted.route].delivered(event);
       break;
     case Outcome::Kind::retry:
       settlement.command = Command::fail;
-      if (event.retry_count + 1 < event.max_retry_count)
+      if (!is_fatal(event, outcome))
         settlement.next_retry_time =
             route.retry.next_time(attempted.now, event.retry_count + 1, random_(), outcome.retry_after);
       ++result.retried;
@@ -346,8 +420,13 @@ void Relay::keep(const Attempted& attempted, const Event& event, const Outcome& 
     case Outcome::Kind::unavailable:
     case Outcome::Kind::not_attempted:
       release(event, result);
+      if (const auto pause = pause_in_store(*route.gate, attempted.limits, event, outcome))
+        outcomes_.back().next_retry_time = attempted.now + *pause;
       return;
   }
+  if (is_fatal(event, outcome))
+    if (const std::string run = deaths_[attempted.route].died(event, outcome); !run.empty())
+      log(LogLevel::warning, route.name + ": " + run + (route.advice.empty() ? "" : "; " + route.advice));
   if (is_failure(settlement.command)) {
     settlement.route = route.name;
     settlement.took = attempted.took;

@@ -101,8 +101,11 @@ RunSummary RelayRunner::run() {
   for (const auto& worker : workers_) {
     if (!worker->ended) continue;
     worker->thread.join();
-    for (const Route& route : worker->relay.routes())
-      if (options_.drain && route.transport && route.gate->state().down_since) summary_.breaker_open = true;
+    for (const Route& route : worker->relay.routes()) {
+      if (!options_.drain || !route.transport) continue;
+      const DestinationState state = route.gate->state();
+      if (state.down_since || state.endpoints_paused > 0) summary_.breaker_open = true;
+    }
   }
   const std::lock_guard lock(mutex_);
   return summary_;

@@ -85,6 +85,27 @@ TEST_CASE("what was sent before an outage was noticed says nothing new about it"
   CHECK(gate.state().down_since == kNow);
 }
 
+TEST_CASE("the longest wish counts, of a batch and of all workers") {
+  Gate gate;
+  Gate::Pass first = gate.admit(10, kNow);
+  Gate::Pass second = gate.admit(10, kNow);
+  Gate::Pass third = gate.admit(10, kNow);
+  const std::vector mixed{Outcome::unavailable("502"), Outcome::unavailable("429", 1min),
+                          Outcome::unavailable("429", 5s)};
+  (void)gate.report(first, mixed, kNow);
+  CHECK(gate.next_time(kNow) == kNow + 1min);
+  (void)gate.report(second, all(1, Outcome::unavailable("429", 1h)), kNow);
+  (void)gate.report(third, mixed, kNow);
+  CHECK(gate.next_time(kNow) == kNow + 1h);
+  CHECK(gate.admit(10, kNow - 1ms).events() == 0);  // a worker that read the clock a moment before
+}
+
+TEST_CASE("events that were held back use up nothing of the rate") {
+  Gate gate{{}, RateLimit::parse("100/s")};
+  CHECK(send(gate, kNow, Outcome::not_attempted("behind a failure")) == 100);
+  CHECK(send(gate, kNow) == 100);
+}
+
 TEST_CASE("the rate is that of all workers together, and what did not go is not counted") {
   Gate gate{{}, RateLimit::parse("100/s")};
   {

@@ -80,6 +80,7 @@ class Auditor {
     std::optional<Outcome> outcome;
     std::uint64_t disturbances{0};  ///< of the clock, when the outcome was known
     Timestamp at{};
+    int offers{0};  ///< after the first with less than the whole time
   };
 
   [[nodiscard]] bool is_blocked(const Account& account, const std::set<std::int64_t>& taken) const;

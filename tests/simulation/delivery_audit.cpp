@@ -30,6 +30,7 @@ void Auditor::offered(std::size_t destination, std::span<const Event> events, Du
   for (const Event& event : events) {
     demand(destination_of(event.topic.value_or("")) == destination, "delivery",
            [&] { return event.event_no + " came to the wrong destination"; });
+    ++attempts_.at({event.id, event.version}).offers;
     const Account* account = accounts_.find(event.id);
     demand(account == nullptr || same_content(event, account->given), "content",
            [&] { return event.event_no + " was delivered, and is not what was appended"; });
@@ -51,6 +52,11 @@ void Auditor::answered(const Event& event, const Outcome& outcome, Timestamp now
   attempt.outcome = outcome;
   attempt.disturbances = clock_.disturbances();
   attempt.at = now;
+  // Where dead events are passed, the answer that kills one lets its followers go, before it is recorded.
+  const bool fatal = outcome.kind == Outcome::Kind::rejected ||
+                     (outcome.kind == Outcome::Kind::retry && event.retry_count + 1 >= event.max_retry_count);
+  Account* account = accounts_.find(event.id);
+  if (account != nullptr && fatal && scenario_.dead_head == DeadHead::skip) account->excused = true;
 }
 
 void Auditor::check_outcome(const Settlement& settlement, const Account* account, Timestamp now) const {
@@ -58,7 +64,9 @@ void Auditor::check_outcome(const Settlement& settlement, const Account* account
     const auto found = attempts_.find({settlement.token.id, settlement.token.version});
     demand(found != attempts_.end(), "outcome", [] { return "a relay settles what it never claimed"; });
     const Attempt& attempt = found->second;
-    demand(settlement.command == command_for(attempt.outcome), "outcome", [&] {
+    const Command due = command_for(attempt.outcome);
+    const bool spared = attempt.offers > 1 && due == Command::fail && settlement.command == Command::release;
+    demand(settlement.command == due || spared, "outcome", [&] {
       return "event " + std::to_string(settlement.token.id) + " was " +
              (attempt.outcome ? "answered" : "never offered") + ", and " + settlement.token.owner + " records " +
              std::string(to_string(settlement.command));

@@ -175,12 +175,56 @@ TEST_CASE("http: a receiver that says when to come back costs no attempt, but to
   CHECK(std::vector{alone(), alone(), alone()} == std::vector{Kind::unavailable, Kind::unavailable, Kind::retry});
 }
 
-TEST_CASE("http: an address of its own that is gone is the event's failure when others are taken") {
-  HttpServer server([](const HttpRequest& request) { return http_reply(request.target == "/gone" ? 410 : 204); });
-  std::vector<Event> events = sample_events(3);
-  events[1].topic = "gone";
-  CHECK(kinds(open_http(server.url("/{topic}?concurrency=1"))->deliver(events, kBudget)) ==
-        std::vector{Kind::delivered, Kind::retry, Kind::delivered});
+TEST_CASE("http: what an address of its own answers is said of it alone, and costs no attempt") {
+  for (const int status : {301, 401, 403, 410, 429, 502, 503}) {
+    INFO(status);
+    HttpServer server([&](const HttpRequest& request) {
+      return request.target == "/gone" ? http_reply(status, {}, retry_after("5")) : http_reply(204);
+    });
+    std::vector<Event> events = sample_events(3);
+    events[1].topic = "gone";
+    const auto outcomes = open_http(server.url("/{topic}?concurrency=1"))->deliver(events, kBudget);
+    CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::unavailable, Kind::delivered});
+    CHECK(outcomes[1].endpoint == EndpointFields{.topic = true});
+    CHECK(outcomes[1].maybe_all == (status == 502));
+  }
+  const DeadAddress dead;
+  CHECK_FALSE(deliver_one(*open_http(dead.url() + "{topic}")).endpoint.any());
+  CHECK_FALSE(meet(http_reply(407), "query=t={topic}").endpoint.any());
+  CHECK(meet(http_reply(429), "query=t={event_type}{routing_key}").endpoint == EndpointFields{false, true, true});
+}
+
+TEST_CASE("http: a 429 costs no attempt, however often an event meets it alone") {
+  HttpServer server([](const HttpRequest&) { return http_reply(429); });
+  const auto transport = open_http(server.url("/{topic}?retry_on=4xx"));
+  for (int time = 0; time < 10; ++time) CHECK(deliver_one(*transport).kind == Kind::unavailable);
+}
+
+TEST_CASE("http: a class of statuses yields to a single one, and leaves out those that say nothing of the event") {
+  for (const int status : {400, 403, 404, 413, 499})
+    CHECK(meet(http_reply(status), "retry_on=4xx").kind == Kind::retry);
+  for (const int status : {401, 407, 410, 429})
+    CHECK(meet(http_reply(status), "reject_on=4xx").kind == Kind::unavailable);
+  CHECK(meet(http_reply(413, {}, retry_after("7")), "retry_on=4xx").retry_after == Duration{7s});
+  CHECK(meet(http_reply(422), "retry_on=4xx&reject_on=422").kind == Kind::rejected);
+  CHECK(meet(http_reply(404), "deliver_on=4xx&wait_on=404").kind == Kind::unavailable);
+  CHECK(meet(http_reply(410), "reject_on=4xx,410").kind == Kind::rejected);
+  CHECK(meet(http_reply(500), "wait_on=4xx,5XX").kind == Kind::unavailable);
+  for (const std::string word : {"1xx", "6xx", "xx", "40x", "44xx"})
+    CHECK_THROWS_AS(meet(http_reply(204), "retry_on=" + word), ConfigError);
+}
+
+TEST_CASE("http: no event fails at a receiver that closes each connection after one answer") {
+  HttpServer server([](const HttpRequest&) {
+    thread_local int on_this_connection = 0;
+    return ++on_this_connection == 1 ? http_reply(204) : HttpReply{"", HttpReply::Then::close};
+  });
+  for (const std::string options : {"concurrency=1", "concurrency=16", "mode=batch&batch_events=1"}) {
+    INFO(options);
+    const auto transport = open_http(server.url("/?" + options));
+    CHECK(kinds(transport->deliver(sample_events(50), kBudget)) == std::vector(50, Kind::delivered));
+    CHECK(deliver_one(*transport).kind == Kind::delivered);  // it may meet all kept connections in turn
+  }
 }
 
 TEST_CASE("http: a host that can't be found, reached or trusted is unavailable, and told apart") {

@@ -40,8 +40,9 @@ Signals: SIGINT and SIGTERM stop claiming, let deliveries end within --shutdown-
 attempt is counted. SIGHUP does the same when the file of --config has changed, and then goes on as it says.
 With --json the summary is one JSON object on standard error: standard output may carry events.
 
-Exit status: 0 stopped by a signal, or drained; 1 a destination was down at the end of a --drain or is gone for good
-(its reader ended, say). Whatever was not delivered is kept, also when a delivery did not end in time.
+Exit status: 0 stopped by a signal, or drained; 1 a destination or one of its endpoints was down at the end of a
+--drain, or is gone for good (its reader ended, say); 3 with --fail-on-dead: events died. Whatever was not delivered is
+kept, also when a delivery did not end in time.
 
 Examples:
   waybill relay --store sqlite:events.db --to stdout:
@@ -80,6 +81,7 @@ struct RelayArguments {
   std::vector<std::string> cancel_dead;
   std::vector<std::string> critical;
   bool drain{false};
+  bool fail_on_dead{false};
   bool check{false};
 };
 
@@ -128,6 +130,18 @@ void allow_open_files(const std::vector<unsigned>& workers) {
   ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
+std::string revival_advice(const Session& session) {
+  std::string store;
+  for (const char c : session.store_name()) store += c == '\'' ? "'\\''" : std::string(1, c);
+  return "`waybill retry --store '" + store + "' --status dead` gives dead events a fresh start, unless cancelled";
+}
+
+std::string advice_for(const RouteArgument& route, const Session& session) {
+  const bool refuses = route.url.starts_with("http") && route.url.find("retry_on=4xx") == std::string::npos;
+  return (refuses ? "with retry_on=4xx in the URL refused events are tried again; " : "") +
+         ("--retry spreads attempts over a longer time; " + revival_advice(session));
+}
+
 class RelayJob {
  public:
   RelayJob(const RelayArguments& arguments, const Session& session)
@@ -172,6 +186,7 @@ std::vector<Route> RelayJob::open_routes(std::size_t only) const {
     route.gate = gates_[routes.size()];
     route.budget = argument.deadline;
     route.cancel_dead = argument.cancel_dead;
+    route.advice = advice_for(argument, session_);
     routes.push_back(std::move(route));
   }
   return routes;
@@ -220,6 +235,9 @@ std::optional<std::uint64_t> left_in(IEventRepository& store) {
 int RelayJob::report(const RunSummary& summary, IEventRepository& store) const {
   const StepResult& total = summary.total;
   const std::optional<std::uint64_t> left = left_in(store);
+  // With --json the summary says it, and programs read that from where the log goes.
+  if (total.dead > 0 && !session_.common.json)
+    session_.log()(LogLevel::warning, counted(total.dead, "event") + " died; " + revival_advice(session_));
   if (session_.common.json)
     print_json(summary, left);
   else
@@ -233,7 +251,7 @@ int RelayJob::report(const RunSummary& summary, IEventRepository& store) const {
     problem = summary.store_error;
   else if (summary.breaker_open)
     problem = "ended with a destination down; what was not delivered is kept";
-  if (problem.empty()) return kDone;
+  if (problem.empty()) return arguments_.fail_on_dead && total.dead > 0 ? kNotAccepted : kDone;
   session_.complain(arguments_.verb, problem);
   return kFailed;
 }
@@ -317,6 +335,7 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   add_count(app, "--workers", arguments.workers, "threads that claim and deliver, for each route", {1, kMostWorkers});
   app.add_flag("--check", arguments.check, "only say whether options and routes are sound");
   app.add_flag("--drain", arguments.drain, "end when nothing is left to do now");
+  app.add_flag("--fail-on-dead", arguments.fail_on_dead, "end with status 3 when events died in this run");
   app.add_option("--order", arguments.order, "none, or aggregate: the events of an aggregate in the order they came")
       ->type_name("ORDER")
       ->check(CLI::IsMember({"none", "aggregate"}))

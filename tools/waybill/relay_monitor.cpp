@@ -54,6 +54,9 @@ void RelayMonitor::write_routes(MetricsPage& page) const {
   page.metric("waybill_destination_up", Type::gauge, "0 while a route's breaker is open.");
   for (std::size_t at = 0; at < gates_.size(); ++at)
     page.sample(gates_[at]->state().down_since ? 0 : 1, {{"route", routes_[at].name}});
+  page.metric("waybill_endpoints_paused", Type::gauge, "Addresses of a route that take nothing now.");
+  for (std::size_t at = 0; at < gates_.size(); ++at)
+    page.sample(static_cast<double>(gates_[at]->state().endpoints_paused), {{"route", routes_[at].name}});
   const auto figures = figures_.latest();
   if (figures == nullptr) return;
   const std::vector<std::uint64_t> counts = count_by_route(figures->by_channel, filter_of(routes_));

@@ -22,6 +22,16 @@ std::string text_of(const Json& object, const char* key) {
   return found != object.end() && found->is_string() ? found->get<std::string>() : std::string{};
 }
 
+void read_endpoints(const Json& route, DestinationState& state) {
+  const auto count = route.find("endpoints_paused");
+  if (count == route.end() || !count->is_number_unsigned()) return;
+  state.endpoints_paused = count->get<std::size_t>();
+  for (const Json& one : route.value("endpoints", Json::array())) {
+    const auto time = [&](const char* key) { return parse_time(text_of(one, key)).value_or(Timestamp{}); };
+    state.endpoints.push_back({text_of(one, "endpoint"), time("since"), time("next_try"), text_of(one, "last_error")});
+  }
+}
+
 void refuse_idle(const std::vector<RouteArgument>& routes) {
   for (auto late = routes.begin(); late != routes.end(); ++late) {
     const auto early = std::find_if(routes.begin(), late,
@@ -68,6 +78,16 @@ std::vector<RouteState> states_of(const std::vector<RouteArgument>& routes) {
   return states;
 }
 
+nlohmann::json endpoints_json(const DestinationState& state) {
+  Json list = Json::array();
+  for (const PausedEndpoint& one : state.endpoints)
+    list.push_back({{"endpoint", one.name},
+                    {"since", format_time(one.since)},
+                    {"next_try", format_time(one.next_try)},
+                    {"last_error", one.error}});
+  return list;
+}
+
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes) {
   Json list = Json::array();
   for (const RouteState& route : routes) {
@@ -76,6 +96,8 @@ void save_routes(IEventQueries& store, const std::vector<RouteState>& routes) {
     if (state.last_error_time) object["error_time"] = format_time(*state.last_error_time);
     if (state.down_since) object["down_since"] = format_time(*state.down_since);
     if (state.next_try) object["next_try"] = format_time(*state.next_try);
+    object["endpoints_paused"] = state.endpoints_paused;
+    object["endpoints"] = endpoints_json(state);
     list.push_back(std::move(object));
   }
   store.set_note(kRoutesNote, list.dump(-1, ' ', false, Json::error_handler_t::replace));
@@ -94,6 +116,7 @@ std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
                       text_of(one, "name"),
                       {parse_time(text_of(one, "down_since")), parse_time(text_of(one, "next_try")),
                        text_of(one, "error"), parse_time(text_of(one, "error_time"))}});
+    read_endpoints(one, routes.back().destination);
   }
   return routes;
 }

@@ -1,6 +1,7 @@
 #pragma once
 // Where events go, as `--to [PATTERN=]URL` or [[route]] says, and what a relay leaves in the store about its routes.
 
+#include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,9 @@ struct RouteState {
   DestinationState destination{};
   bool operator==(const RouteState&) const = default;
 };
+
+/// The paused endpoints that a state names, as the note and `stats --json` have them.
+[[nodiscard]] nlohmann::json endpoints_json(const DestinationState& state);
 
 /// The note "routes" of the store.
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes);

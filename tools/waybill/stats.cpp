@@ -79,6 +79,11 @@ void print_routes(const StoreCounts& answer) {
     table.add({route.name, std::to_string(answer.by_route[at]),
                state.down_since ? "down since " + time(state.down_since) : "up", time(state.next_try),
                time(state.last_error_time), state.last_error});
+    for (const PausedEndpoint& one : state.endpoints)
+      table.add({"  " + one.name, "", "paused since " + time(one.since), time(one.next_try), "", one.error});
+    if (state.endpoints_paused > state.endpoints.size())
+      table.add({"  and " + std::to_string(state.endpoints_paused - state.endpoints.size()) + " more", "", "paused", "",
+                 "", ""});
   }
   table.print();
 }

@@ -44,6 +44,9 @@ nlohmann::ordered_json to_json(const StoreCounts& counts) {
                                 {"next_try", time(state.next_try)},
                                 {"last_error", state.last_error_time ? Json(state.last_error) : Json(nullptr)},
                                 {"last_error_time", time(state.last_error_time)}});
+    if (state.endpoints_paused == 0) continue;
+    object["routes"].back()["endpoints_paused"] = state.endpoints_paused;
+    object["routes"].back()["endpoints"] = endpoints_json(state);
   }
   return object;
 }

@@ -37,6 +37,8 @@ class Breaker {
   void succeeded() noexcept;
   /// `wish`: the destination's own idea of the pause (Retry-After); the longer one counts, at most a day.
   void unavailable(Timestamp now, Duration wish = Duration{0}) noexcept;
+  /// A further wish in the same outage: the pause lasts at least so long from now, and does not double.
+  void prolong(Timestamp now, Duration wish) noexcept;
 
  private:
   BreakerOptions options_;

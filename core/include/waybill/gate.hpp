@@ -2,26 +2,20 @@
 // The way to one destination: whether it is up, how fast it takes events, what was last wrong with it.
 
 #include <cstdint>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "waybill/breaker.hpp"
+#include "waybill/endpoint_breakers.hpp"
 #include "waybill/rate_limit.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill {
-
-/// What is known of a destination.
-struct DestinationState {
-  std::optional<Timestamp> down_since;  ///< empty: it is up, as far as anybody knows
-  std::optional<Timestamp> next_try;    ///< while it is down
-  std::string last_error;               ///< why an event was not delivered, the last time; empty: never
-  std::optional<Timestamp> last_error_time;
-  bool operator==(const DestinationState&) const = default;
-};
 
 /// Lets so many events through to a destination as its breaker and its rate allow. All workers of a route share one:
 /// the rate is the route's, and after an outage one worker tries the destination for all. Thread-safe.
@@ -35,6 +29,8 @@ class Gate {
     Pass& operator=(Pass&& other) noexcept;
     ~Pass() { reduce(0); }
     [[nodiscard]] std::size_t events() const noexcept { return events_; }
+    /// For the claim; empty when all endpoints are up.
+    [[nodiscard]] const std::shared_ptr<const EndpointLimits>& endpoints() const noexcept { return endpoints_; }
     /// No more than so many will go: the rest is given back now.
     void reduce(std::size_t events) noexcept;
 
@@ -44,31 +40,51 @@ class Gate {
     std::size_t events_{0};
     std::uint64_t outage_{0};  ///< the gate's count when it was given
     bool trial_{false};
+    std::shared_ptr<const EndpointLimits> endpoints_;
   };
   /// What a report changed.
   enum class News { none, down, back };
+  struct Report {
+    News destination{News::none};
+    EndpointBreakers::News endpoints;
+  };
 
-  explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {}) : breaker_(breaker), rate_(rate) {}
+  explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {})
+      : breaker_(breaker), rate_(rate), endpoints_(breaker) {}
 
   /// For at most `most` events; for none while the destination is down, is being tried by another worker, or has had
   /// all that its rate allows.
   [[nodiscard]] Pass admit(std::size_t most, Timestamp now);
-  /// So many events went as there are outcomes, and this became of them. News are `down` with each failed trial.
+  /// This became of the events; those not attempted use up nothing. News are `down` with each failed trial.
+  Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
+  /// The same for a destination with one endpoint.
   News report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
 
   /// When admit() may have more to give; `now`: at once.
   [[nodiscard]] Timestamp next_time(Timestamp now);
   [[nodiscard]] DestinationState state() const;
+  /// As a whole, whatever its endpoints are.
+  [[nodiscard]] bool is_down() const;
+
+  // As in EndpointBreakers.
+  [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
+  [[nodiscard]] bool remembers(const Event& event) const;
+  [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
 
  private:
+  [[nodiscard]] News conclude(Pass& pass, std::optional<Duration> down_for, Timestamp now);
   void give_back(const Pass& pass, std::size_t events) noexcept;
+  /// Workers read the clock before they get here: a time just before the latest is no clock that was set back.
+  [[nodiscard]] Timestamp steadied(Timestamp now) noexcept;
   [[nodiscard]] bool on_trial(Timestamp now) const noexcept;
 
   mutable std::mutex mutex_;
   Breaker breaker_;
   RateLimit rate_;
+  EndpointBreakers endpoints_;
   std::uint64_t outages_{0};  ///< failed trials included; what was sent before the last one says nothing new
   Timestamp trial_until_{};   ///< somebody tries whether it takes events again; others wait, but not for ever
+  Timestamp latest_{};
   DestinationState state_;
 };
 

@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "waybill/death_runs.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/gate.hpp"
 #include "waybill/retry_policy.hpp"
@@ -16,6 +17,8 @@
 #include "waybill/transport.hpp"
 
 namespace waybill {
+
+class Rounds;
 
 /// Where matching events go.
 struct Route {
@@ -26,6 +29,7 @@ struct Route {
   std::shared_ptr<Gate> gate{std::make_shared<Gate>()};  ///< breaker and rate; one for all workers of the route
   std::optional<Duration> budget{};  ///< for one batch; by default RelayOptions::delivery_budget, and never longer
   bool cancel_dead{false};           ///< dead events are cancelled, whatever their type, but for critical ones
+  std::string advice{};              ///< ends the warning of a run of dead events: what an operator can do
 };
 
 struct RelayOptions {
@@ -94,6 +98,7 @@ class Relay {
     std::size_t route;
     Timestamp now;
     Duration took;
+    const EndpointLimits* limits;  ///< of its claim; may be none
   };
   struct Origin {
     std::size_t route;
@@ -102,6 +107,8 @@ class Relay {
 
   /// The store's time; while the store does not answer, the last it said: an outcome must not be lost for want of it.
   [[nodiscard]] Timestamp last_known_time() noexcept;
+  /// Not below 0, whatever the clock does.
+  [[nodiscard]] Duration since(Timestamp time) noexcept;
   [[nodiscard]] Passes narrow(ClaimRequest& request, Timestamp now);
   void say_when(StepResult& result, Timestamp now);
   void recover(Timestamp now, StepResult& result);
@@ -109,15 +116,18 @@ class Relay {
   void account(std::span<const SettleStatus> statuses, StepResult& result);
   [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, StepResult& result);
   void deliver(std::vector<Event> claimed, Passes& passes, StepResult& result);
-  void deliver_route(std::size_t route, std::span<const Event> events, Gate::Pass& pass, Duration budget,
-                     StepResult& result);
+  /// Returns Rounds::shut_out().
+  [[nodiscard]] std::size_t deliver_route(std::size_t route, std::span<const Event> events, Gate::Pass& pass,
+                                          Duration budget, StepResult& result);
+  void go_through(Rounds& rounds, std::size_t at, Timestamp started, Duration budget);
+  void adapt_claims(const StepResult& result, std::size_t shut_out);
   void keep(const Attempted& attempted, const Event& event, const Outcome& outcome, StepResult& result);
   void release(const Event& event, StepResult& result);
   void push_outcome(Settlement settlement, std::size_t route, const std::string& event_type);
   void measure(const Route& route, std::span<const Event> events, std::span<const Outcome> outcomes,
                Timestamp now) const;
   [[nodiscard]] std::string_view name_of(std::size_t route) const;
-  void tell(const Route& route, Gate::News news) const;
+  void tell(const Route& route, const Gate::Report& report) const;
   [[nodiscard]] bool cancels_dead(std::string_view event_type, std::size_t route) const;
   [[nodiscard]] std::vector<Outcome> attempt(std::size_t at, std::span<const Event> events, Timestamp started,
                                              Duration budget);
@@ -127,8 +137,10 @@ class Relay {
 
   IEventRepository& repository_;
   std::vector<Route> routes_;
-  std::vector<bool> one_by_one_;  ///< by route: whether a batch has made its transport throw
+  std::vector<bool> one_by_one_;   ///< by route: whether a batch has made its transport throw
+  std::vector<DeathRuns> deaths_;  ///< by route
   RelayOptions options_;
+  double credit_;  ///< a claim takes no more events than this: see adapt_claims()
   std::function<double()> random_;
   ITelemetry& telemetry_;
   LogSink log_;

@@ -27,7 +27,7 @@ struct RunnerOptions {
 struct RunSummary {
   StepResult total;
   std::string finished;      ///< why a destination is gone for good; empty otherwise
-  bool breaker_open{false};  ///< drained, but a destination was down
+  bool breaker_open{false};  ///< drained, but a destination or one of its endpoints was down
   std::string store_error;   ///< drain only: the store error that ended the run; empty otherwise
   bool stuck{false};         ///< a delivery did not end within the shutdown deadline; its events were released
 };

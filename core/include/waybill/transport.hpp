@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "waybill/endpoint.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event.hpp"
 
@@ -26,6 +27,12 @@ struct Outcome {
   Kind kind{Kind::not_attempted};
   std::string reason;                   ///< why not delivered; no payload, no secret
   std::optional<Duration> retry_after;  ///< retry, unavailable: the destination's wish
+  /// A failure speaks only of the endpoint that these fields of the event choose: `unavailable` pauses it alone.
+  /// None: of the whole destination. A transport names the same fields each time.
+  EndpointFields endpoint{};
+  /// With `endpoint`: it gave no answer of its own, so all of them may be down. Pauses it also with `retry`.
+  bool maybe_all{false};
+  bool claim_again{false};  ///< not_attempted: must not be offered again under this claim
 
   [[nodiscard]] static Outcome delivered() { return {Kind::delivered, {}, {}}; }
   [[nodiscard]] static Outcome retry(std::string why, std::optional<Duration> after = {}) {
@@ -46,6 +53,7 @@ class ITransport {
   /// Delivers within `budget` (a length of time, shorter than the lease) and returns one outcome per event, in order.
   /// Events of one aggregate are delivered in the order given; after the first that is not delivered, the rest of that
   /// aggregate come back not_attempted. Throws TransportError when the destination as a whole is down.
+  /// What was not attempted may be offered again at once, without the event that failed.
   [[nodiscard]] virtual std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) = 0;
 
   /// Empty while this instance may still deliver; else why it never will again (its pipe was closed, say).

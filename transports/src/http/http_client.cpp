@@ -8,6 +8,7 @@
 #include <fstream>
 #include <stdexcept>
 #include <system_error>
+#include <utility>
 
 #include "waybill/error.hpp"
 
@@ -79,6 +80,25 @@ class HttpClient::Transfer {
     set(CURLOPT_POSTFIELDS, request_.body.data());
     timeout_ = timeout;
     set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
+    begun_ = std::chrono::steady_clock::now();
+    if (std::exchange(fresh_, false)) set(CURLOPT_FRESH_CONNECT, 0L);
+  }
+
+  /// True when the request met only kept connections that the receiver had closed: it is then ready to go once more, on
+  /// a new one. libcurl repeats such a request itself, but only five times, which 7.88 counts over a handle's life.
+  [[nodiscard]] bool prepare_again(CURLcode code) {
+    if (fresh_ || (code != CURLE_SEND_ERROR && code != CURLE_RECV_ERROR && code != CURLE_GOT_NOTHING)) return false;
+    long connects = 0;
+    long status = 0;
+    curl_easy_getinfo(easy_, CURLINFO_NUM_CONNECTS, &connects);
+    curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &status);
+    const auto left =
+        std::chrono::floor<std::chrono::milliseconds>(begun_ + timeout_ - std::chrono::steady_clock::now());
+    if (connects != 0 || status != 0 || left.count() <= 0) return false;
+    fresh_ = true;
+    set(CURLOPT_FRESH_CONNECT, 1L);
+    set(CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
+    return true;
   }
 
   [[nodiscard]] Ended ended(CURLcode code) {
@@ -202,6 +222,8 @@ class HttpClient::Transfer {
   Request request_;
   std::vector<curl_slist> headers_;
   std::chrono::milliseconds timeout_{0};
+  std::chrono::steady_clock::time_point begun_;
+  bool fresh_{false};        ///< it is on its second way
   std::string head_;         ///< of the answer's body
   std::size_t received_{0};  ///< bytes of it
   std::array<char, CURL_ERROR_SIZE> error_{};
@@ -252,8 +274,10 @@ Ended HttpClient::next() {
       char* self = nullptr;
       curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &self);
       Transfer& transfer = *reinterpret_cast<Transfer*>(self);
-      Ended ended = transfer.ended(message->data.result);
+      const CURLcode code = message->data.result;
+      Ended ended = transfer.ended(code);
       curl_multi_remove_handle(multi_->handle, transfer.easy());
+      if (transfer.prepare_again(code) && curl_multi_add_handle(multi_->handle, transfer.easy()) == CURLM_OK) continue;
       free_.push_back(&transfer);
       return ended;
     }

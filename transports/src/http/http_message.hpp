@@ -25,8 +25,7 @@ class RequestWriter {
   /// Throws ConfigError as make_http_transport() says.
   explicit RequestWriter(const HttpOptions& options);
 
-  /// False when events may have addresses of their own.
-  [[nodiscard]] bool has_one_address() const noexcept { return address_.is_fixed(); }
+  [[nodiscard]] const UrlTemplate& address() const noexcept { return address_; }
   /// Throws InvalidEvent when the event can't be sent.
   [[nodiscard]] Request write(const Event& event, Timestamp now) const;
   /// All in one, each as `objects` has it (to_cloudevent()); `first` is an event of it.

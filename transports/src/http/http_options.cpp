@@ -32,13 +32,14 @@ constexpr std::array<OptionSpec, 23> kHttpOptions{{
     {"verify", OptionType::boolean, "yes", "no: any certificate will do, which protects from nobody who listens in"},
     {"proxy", OptionType::text, "",
      "proxy's URL; without it http_proxy, https_proxy and no_proxy of the environment count"},
-    {"deliver_on", OptionType::text, "", "statuses that count as delivered, as 409,412"},
-    {"retry_on", OptionType::text, "", "statuses that count as failed, to be tried again"},
+    {"deliver_on", OptionType::text, "", "statuses that count as delivered, as 409,412, or classes, as 3xx"},
+    {"retry_on", OptionType::text, "",
+     "statuses that count as failed, to be tried again; 4xx: all but 401, 407, 410 and 429, which wait"},
     {"reject_on", OptionType::text, "", "statuses that are final"},
     {"wait_on", OptionType::text, "",
-     "statuses of a destination that takes nothing now: the route pauses, events wait"},
+     "statuses of a destination that takes nothing now: the address pauses, events wait"},
     {"retry_after_max", OptionType::duration, "1h", "the longest Retry-After that counts", "0s..24h"},
-    {"gone_pause", OptionType::duration, "1h", "how long the route pauses after a 410", "1s..24h"},
+    {"gone_pause", OptionType::duration, "1h", "how long an address pauses after a 410", "1s..24h"},
     {"response_limit", OptionType::bytes, "64KiB", "at most so much of an answer is read", "0..64MiB"},
 }};
 
@@ -57,17 +58,40 @@ std::vector<std::string> lines_of(const std::string& path, const char* option) {
   return lines;
 }
 
-std::set<long> statuses(const Options& given, const char* option) {
-  std::set<long> list;
+/// Single statuses into `list`; returns the first status of each class.
+std::vector<long> read_statuses(const Options& given, const char* option, std::set<long>& list) {
+  std::vector<long> classes;
   std::istringstream words(given.text(option));
   for (std::string word; std::getline(words, word, ',');) {
+    const bool is_class = word.ends_with("xx") || word.ends_with("XX");
+    const std::string number = is_class ? word.substr(0, word.size() - 2) + "00" : word;
     long status = 0;
-    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), status);
-    if (error != std::errc{} || end != word.data() + word.size() || status < 200 || status > 599)
-      throw ConfigError(std::string(option) + ": '" + word + "' is no status from 200 to 599; write 409,412");
-    list.insert(status);
+    const auto [end, error] = std::from_chars(number.data(), number.data() + number.size(), status);
+    if (error != std::errc{} || end != number.data() + number.size() || status < 200 || status > 599)
+      throw ConfigError(std::string(option) + ": '" + word + "' is no status from 200 to 599; write 409,412 or 4xx");
+    if (is_class)
+      classes.push_back(status);
+    else
+      list.insert(status);
   }
-  return list;
+  return classes;
+}
+
+/// A class stands for those of its statuses that no option names singly.
+void read_meanings(const Options& given, HttpOptions& options) {
+  std::set<long> single{401, 407, 410, 429};  // they say nothing of the event
+  std::vector<std::pair<long, std::set<long>*>> classes;
+  const auto read = [&](const char* option, std::set<long>& list) {
+    for (const long first : read_statuses(given, option, list)) classes.emplace_back(first, &list);
+    single.insert(list.begin(), list.end());
+  };
+  read("deliver_on", options.deliver_on);
+  read("retry_on", options.retry_on);
+  read("reject_on", options.reject_on);
+  read("wait_on", options.wait_on);
+  for (const auto& [first, list] : classes)
+    for (long status = first; status < first + 100; ++status)
+      if (!single.contains(status)) list->insert(status);
 }
 
 HttpMode mode_of(const std::string& name) {
@@ -101,10 +125,7 @@ HttpOptions http_options(const Url& url) {
   options.client_key_file = given.text("client_key_file");
   options.verify = given.boolean("verify");
   options.proxy = given.text("proxy");
-  options.deliver_on = statuses(given, "deliver_on");
-  options.retry_on = statuses(given, "retry_on");
-  options.reject_on = statuses(given, "reject_on");
-  options.wait_on = statuses(given, "wait_on");
+  read_meanings(given, options);
   options.retry_after_max = given.duration("retry_after_max");
   options.gone_pause = given.duration("gone_pause");
   options.response_limit = given.bytes("response_limit");

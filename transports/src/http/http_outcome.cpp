@@ -26,14 +26,14 @@ struct StatusRange {
 /// the event: it waits. Some of them are given to a single bad event, too, by a firewall or a gateway.
 constexpr std::array<StatusRange, 12> kStatuses{{
     {200, 299, Kind::delivered, Blames::nobody},
-    {300, 399, Kind::unavailable, Blames::destination},
-    {401, 401, Kind::unavailable, Blames::destination},
+    {300, 399, Kind::unavailable, Blames::endpoint},
+    {401, 401, Kind::unavailable, Blames::endpoint},
     {403, 403, Kind::unavailable, Blames::either},
-    {407, 407, Kind::unavailable, Blames::destination},
+    {407, 407, Kind::unavailable, Blames::host},
     {408, 408, Kind::retry, Blames::event},
-    {kGone, kGone, Kind::unavailable, Blames::destination},
+    {kGone, kGone, Kind::unavailable, Blames::endpoint},
     {425, 425, Kind::retry, Blames::event},
-    {429, 429, Kind::unavailable, Blames::destination},
+    {429, 429, Kind::unavailable, Blames::endpoint},
     {502, 504, Kind::unavailable, Blames::either},
     {500, 599, Kind::retry, Blames::event},
     {0, 999, Kind::rejected, Blames::event},
@@ -43,7 +43,7 @@ StatusRange meaning_of(long status, const HttpOptions& options) {
   if (options.deliver_on.count(status) != 0) return {status, status, Kind::delivered, Blames::nobody};
   if (options.retry_on.count(status) != 0) return {status, status, Kind::retry, Blames::event};
   if (options.reject_on.count(status) != 0) return {status, status, Kind::rejected, Blames::event};
-  if (options.wait_on.count(status) != 0) return {status, status, Kind::unavailable, Blames::destination};
+  if (options.wait_on.count(status) != 0) return {status, status, Kind::unavailable, Blames::endpoint};
   return *std::find_if(kStatuses.begin(), kStatuses.end(),
                        [&](const StatusRange& range) { return status >= range.from && status <= range.to; });
 }
@@ -96,7 +96,7 @@ bool repeats(std::string_view answer, std::string_view sent) {
 }
 
 Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
-  if (ended.kind == Ended::Kind::away) return {Blames::destination, Outcome::unavailable(ended.reason)};
+  if (ended.kind == Ended::Kind::away) return {Blames::host, Outcome::unavailable(ended.reason)};
   if (ended.kind == Ended::Kind::silent) return {Blames::either, Outcome::unavailable(ended.reason)};
   const StatusRange meaning = meaning_of(ended.status, options);
   if (meaning.kind == Kind::delivered) return {meaning.blames, Outcome::delivered()};
@@ -110,7 +110,7 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
   verdict.put_off = ended.status == kBusy && outcome.retry_after;
   if (ended.status == kGone && outcome.kind == Kind::unavailable) {
     outcome.retry_after = options.gone_pause;
-    outcome.reason += "; the receiver wants no more: the route pauses for " + format_duration(options.gone_pause);
+    outcome.reason += "; the receiver wants no more: this address pauses for " + format_duration(options.gone_pause);
   }
   return verdict;
 }

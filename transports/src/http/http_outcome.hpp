@@ -29,8 +29,9 @@ struct Verdict {
   enum class Blames {
     nobody,
     event,
-    either,       ///< the destination is down, or this event is what it can't take
-    destination,  ///< it takes nothing now, whatever the event
+    either,    ///< the destination is down, or this event is what it can't take
+    endpoint,  ///< this address takes nothing now, whatever the event
+    host,      ///< none of its addresses does
   };
   Blames blames{Blames::nobody};
   Outcome outcome{};

@@ -20,6 +20,8 @@ using std::chrono::milliseconds;
 /// Failures in a row after which a batch asks no further: more than it takes to halve 10,000 events down to one.
 constexpr int kEnough = 16;
 constexpr int kPatience = 3;
+constexpr std::size_t kMostLoners = 10'000;  ///< beyond, all are counted anew
+constexpr long kForbidden = 403;
 constexpr std::size_t kNone = static_cast<std::size_t>(-1);
 
 const Outcome kBehind = Outcome::not_attempted("an earlier event of its aggregate was not delivered");
@@ -39,14 +41,29 @@ class HttpTransport final : public ITransport {
     bool put_off;  ///< as in Verdict
   };
 
+  /// What an endpoint has done in one batch.
+  struct Address {
+    std::size_t events{0};
+    bool worked{false};  ///< it dealt with an event, at least once
+    bool closed{false};  ///< it takes nothing now
+  };
+
+  /// The event that failed alone at an endpoint the last time.
+  struct Loner {
+    std::string event_no;
+    int failures{0};          ///< how often in a row
+    int patience{kPatience};  ///< how often until it pays
+  };
+
   /// One call of deliver().
   struct Batch {
     std::span<const Event> events;
     Duration budget;
     SteadyClock::time_point deadline{SteadyClock::now() + budget};
     std::vector<Outcome> outcomes{};
-    bool worked{false};  ///< the destination dealt with an event, at least once
-    int failures{0};     ///< in a row that may be the destination's; kEnough: no further
+    std::map<Endpoint, Address> addresses{};
+    std::vector<Address*> address_of{};  ///< by event
+    int failures{0};                     ///< in a row that may be the destination's; kEnough: no further
     std::vector<Doubt> doubtful{};
   };
 
@@ -57,15 +74,15 @@ class HttpTransport final : public ITransport {
                     StoppedAggregates& stopped);
   [[nodiscard]] Verdict verdict_of(Batch& batch, const Ended& ended) const;
   void settle_doubts(Batch& batch);
+  [[nodiscard]] bool pays_alone(const Event& event);
   /// How long a request may take that begins now; nullopt: none may begin, and why is in `instead`.
-  [[nodiscard]] std::optional<milliseconds> time_for_one(const Batch& batch, Outcome& instead) const;
+  [[nodiscard]] std::optional<milliseconds> time_for_one(const Batch& batch, std::size_t at, Outcome& instead) const;
 
   HttpOptions options_;
   RequestWriter writer_;
   HttpClient client_;
-  std::string alone_;        ///< the event that failed alone the last time
-  int failures_alone_{0};    ///< how often in a row
-  int patience_{kPatience};  ///< how often until it pays
+  EndpointFields fields_{writer_.address().fields()};
+  std::map<Endpoint, Loner> loners_;
 };
 
 Timestamp wall_clock() { return SystemClock().now(); }
@@ -74,6 +91,13 @@ std::vector<Outcome> HttpTransport::deliver(std::span<const Event> events, Durat
   client_.abandon();  // what a call left behind that ended by an exception
   Batch batch{.events = events, .budget = budget};
   batch.outcomes.resize(events.size());
+  batch.address_of.reserve(events.size());
+  for (const Event& event : events) {
+    const bool as_before = !fields_.any() && !batch.address_of.empty();
+    Address* address = as_before ? batch.address_of.back() : &batch.addresses[Endpoint::of(fields_, event)];
+    ++address->events;
+    batch.address_of.push_back(address);
+  }
   if (options_.mode == HttpMode::batch)
     deliver_batches(batch);
   else
@@ -82,11 +106,12 @@ std::vector<Outcome> HttpTransport::deliver(std::span<const Event> events, Durat
   return std::move(batch.outcomes);
 }
 
-std::optional<milliseconds> HttpTransport::time_for_one(const Batch& batch, Outcome& instead) const {
+std::optional<milliseconds> HttpTransport::time_for_one(const Batch& batch, std::size_t at, Outcome& instead) const {
   const auto left = std::chrono::floor<milliseconds>(batch.deadline - SteadyClock::now());
   const auto full = std::chrono::ceil<milliseconds>(options_.timeout);
-  if (batch.failures < kEnough && left >= shortest_try(full, batch.budget)) return std::min(left, full);
-  instead = batch.failures < kEnough ? kTooLate : kClosed;
+  const bool open = batch.failures < kEnough && !batch.address_of[at]->closed;
+  if (open && left >= shortest_try(full, batch.budget)) return std::min(left, full);
+  instead = open ? kTooLate : kClosed;
   return std::nullopt;
 }
 
@@ -132,7 +157,7 @@ void HttpTransport::deliver_each(Batch& batch) {
 
 /// False when the event has its outcome already.
 bool HttpTransport::start(Batch& batch, std::size_t at) {
-  const auto time = time_for_one(batch, batch.outcomes[at]);
+  const auto time = time_for_one(batch, at, batch.outcomes[at]);
   if (!time) return false;
   try {
     client_.start(at, writer_.write(batch.events[at], wall_clock()), *time);
@@ -187,7 +212,7 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
   }
   if (tried.empty()) return;
   Verdict verdict;
-  if (const auto time = time_for_one(batch, verdict.outcome)) {
+  if (const auto time = time_for_one(batch, tried.front(), verdict.outcome)) {
     client_.start(tried.front(), writer_.write_batch(batch.events[tried.front()], texts, wall_clock()), *time);
     const Ended ended = client_.next();
     verdict = verdict_of(batch, ended);
@@ -210,48 +235,51 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
 
 Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended) const {
   Verdict verdict = judge(ended, options_, wall_clock());
-  // An address of the event's own may be gone or moved alone.
-  if (verdict.blames == Blames::destination && ended.kind == Ended::Kind::answered && !writer_.has_one_address())
-    verdict.blames = Blames::either;
+  Address& address = *batch.address_of[ended.tag];
+  if (verdict.blames != Blames::host) verdict.outcome.endpoint = fields_;
   switch (verdict.blames) {
     case Blames::nobody:
     case Blames::event:
-      batch.worked = true;
+      address.worked = true;
       if (batch.failures < kEnough) batch.failures = 0;
       break;
     case Blames::either:
       ++batch.failures;
+      verdict.outcome.maybe_all = fields_.any() && !verdict.put_off && ended.status != kForbidden;
       break;
-    case Blames::destination:
+    case Blames::endpoint:
+      address.closed = true;
+      break;
+    case Blames::host:
       batch.failures = kEnough;
       break;
   }
   return verdict;
 }
 
-// Where the destination dealt with others, the doubtful events are what it can't take. Where it dealt with nobody it is
+// Where an endpoint dealt with others, the doubtful events are what it can't take. Where it dealt with nobody it is
 // down; but an event that is tried alone and fails again and again may be the only one it can't take, and must not keep
 // the others waiting. Each time that did not help, patience doubles: a long outage costs next to no attempts.
 void HttpTransport::settle_doubts(Batch& batch) {
-  if (batch.worked) {
-    failures_alone_ = 0;
-    patience_ = kPatience;
+  for (const auto& [endpoint, address] : batch.addresses)
+    if (address.worked) loners_.erase(endpoint);
+  for (const Doubt& doubt : batch.doubtful) {
+    const Address& address = *batch.address_of[doubt.at];
+    if (address.worked ? doubt.put_off : address.events > 1 || !pays_alone(batch.events[doubt.at])) continue;
+    batch.outcomes[doubt.at].kind = Outcome::Kind::retry;
+    batch.outcomes[doubt.at].maybe_all = fields_.any() && !address.worked;
   }
-  if (batch.doubtful.empty()) return;
-  bool pays = batch.worked;
-  if (!pays && batch.events.size() == 1) {
-    const std::string& event_no = batch.events.front().event_no;
-    failures_alone_ = alone_ == event_no ? failures_alone_ + 1 : 1;
-    alone_ = event_no;
-    pays = failures_alone_ >= patience_;
-    if (pays) {
-      failures_alone_ = 0;
-      patience_ = std::min(2 * patience_, 1000);
-    }
-  }
-  if (!pays) return;
-  for (const Doubt& doubt : batch.doubtful)
-    if (!batch.worked || !doubt.put_off) batch.outcomes[doubt.at].kind = Outcome::Kind::retry;
+}
+
+bool HttpTransport::pays_alone(const Event& event) {
+  if (loners_.size() > kMostLoners) loners_.clear();
+  Loner& loner = loners_[Endpoint::of(fields_, event)];
+  loner.failures = loner.event_no == event.event_no ? loner.failures + 1 : 1;
+  loner.event_no = event.event_no;
+  if (loner.failures < loner.patience) return false;
+  loner.failures = 0;
+  loner.patience = std::min(2 * loner.patience, 1000);
+  return true;
 }
 
 }  // namespace

@@ -38,6 +38,7 @@ std::string_view text_of(const std::optional<std::string>& text) { return text ?
 
 struct UrlTemplate::Field {
   std::string_view name;
+  bool EndpointFields::*flag;
   std::string_view (*value)(const Event& event);
 };
 
@@ -68,15 +69,12 @@ UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
   add(query, kInQuery);
 }
 
-bool UrlTemplate::is_fixed() const noexcept {
-  return std::all_of(parts_.begin(), parts_.end(), [](const Part& part) { return part.field == nullptr; });
-}
-
 void UrlTemplate::add(std::string_view text, const PlainCharacters& plain) {
   static constexpr std::array<Field, 3> kFields{{
-      {"topic", [](const Event& event) { return text_of(event.topic); }},
-      {"event_type", [](const Event& event) -> std::string_view { return event.event_type; }},
-      {"routing_key", [](const Event& event) { return text_of(event.routing_key); }},
+      {"topic", &EndpointFields::topic, [](const Event& event) { return text_of(event.topic); }},
+      {"event_type", &EndpointFields::event_type,
+       [](const Event& event) -> std::string_view { return event.event_type; }},
+      {"routing_key", &EndpointFields::routing_key, [](const Event& event) { return text_of(event.routing_key); }},
   }};
   while (!text.empty()) {
     const std::size_t brace = std::min(text.find_first_of("{}"), text.size());
@@ -91,6 +89,7 @@ void UrlTemplate::add(std::string_view text, const PlainCharacters& plain) {
       throw ConfigError("'" + std::string(name) +
                         "' in the address is none of {topic}, {event_type} and {routing_key}");
     parts_.back().field = found;
+    fields_.*(found->flag) = true;
     text.remove_prefix(name.size());
   }
 }

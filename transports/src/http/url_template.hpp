@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/endpoint.hpp"
 #include "waybill/event.hpp"
 #include "waybill/url.hpp"
 
@@ -41,7 +42,9 @@ class UrlTemplate {
   /// Throws InvalidEvent when its values would lead to another path: an empty one, "." and "..".
   [[nodiscard]] std::string fill(const Event& event) const;
   /// True when every event has the same address.
-  [[nodiscard]] bool is_fixed() const noexcept;
+  [[nodiscard]] bool is_fixed() const noexcept { return !fields_.any(); }
+  /// Those that it names.
+  [[nodiscard]] EndpointFields fields() const noexcept { return fields_; }
 
  private:
   struct Field;
@@ -51,6 +54,7 @@ class UrlTemplate {
   };
   void add(std::string_view text, const PlainCharacters& plain);
 
+  EndpointFields fields_;
   std::vector<Part> parts_;
   std::size_t path_parts_{0};  ///< of parts_; behind them comes the query
 };

@@ -28,19 +28,26 @@ class ZmqPubTransport final : public ITransport {
     StoppedAggregates stopped;
     std::vector<Outgoing> batch;
     batch.reserve(events.size());
-    for (const std::size_t index : transports::publishing_order(events)) {
+    const std::vector<std::size_t> order = transports::publishing_order(events);
+    // Positions come from the claim and must rise: who is held back and may be overtaken needs a new one.
+    bool overtaken = !std::is_sorted(order.begin(), order.end());
+    std::vector<std::size_t> held;
+    for (const std::size_t index : order) {
       const Event& event = events[index];
       if (stopped.contains(event)) {
         outcomes[index] = Outcome::not_attempted("an earlier event of its aggregate was not delivered");
+        held.push_back(index);
         continue;
       }
       try {
         batch.push_back(prepare(event));
+        overtaken = overtaken || !held.empty();
       } catch (const InvalidEvent& error) {
         outcomes[index] = Outcome::rejected(error.what());
         stopped.stop(event);
       }
     }
+    for (const std::size_t index : held) outcomes[index].claim_again = overtaken;
     if (!batch.empty()) publisher_->publish(std::move(batch), publication_.head());
     return outcomes;
   }

@@ -43,7 +43,7 @@ struct HttpOptions {
   std::set<long> reject_on;
   std::set<long> wait_on;
   Duration retry_after_max{std::chrono::hours{1}};  ///< the longest wish of a destination that counts
-  Duration gone_pause{std::chrono::hours{1}};       ///< of the route after a 410
+  Duration gone_pause{std::chrono::hours{1}};       ///< of an address after a 410
   std::size_t response_limit{64U << 10};            ///< bytes of an answer's body that are read
 };
 
@@ -53,6 +53,9 @@ struct HttpOptions {
 ///   destination takes nothing now. It is unavailable, not before its Retry-After, which counts no attempt.
 /// - 403, 502, 503, 504, and no whole answer: the same when it dealt with no other event of the batch, else it is this
 ///   event that it can't take, which counts an attempt. So it does, three times in a row, for an event that went alone.
+///
+/// Where the address is made from the event, all this holds for each address alone (Outcome::endpoint), but for 407
+/// and a host that can't be found, reached or trusted.
 ///
 /// Events of one aggregate are never in flight together. Throws ConfigError for options that contradict each other,
 /// files that can't be read and secrets that are none.

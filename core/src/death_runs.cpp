@@ -1,0 +1,39 @@
+#include "waybill/death_runs.hpp"
+
+#include "utf8.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::size_t kMostDeathRuns = 1000;  // beyond, all are counted anew
+constexpr std::size_t kReasonInWarning = 300;
+
+bool is_worth_a_warning(std::size_t run) {
+  while (run > 0 && run % 10 == 0) run /= 10;
+  return run == 5;
+}
+
+}  // namespace
+
+void DeathRuns::delivered(const Event& event) {
+  of_route_ = 0;
+  if (!by_endpoint_.empty()) by_endpoint_.erase(Endpoint::of(fields_, event));
+}
+
+std::string DeathRuns::died(const Event& event, const Outcome& outcome) {
+  const auto warning = [&](std::size_t run, const std::string& where) {
+    return std::to_string(run) + " events in a row are dead" + where + " (" +
+           utf8::for_message(outcome.reason, kReasonInWarning) + ")";
+  };
+  ++of_route_;
+  if (outcome.endpoint.any()) {
+    if (by_endpoint_.size() >= kMostDeathRuns) by_endpoint_.clear();
+    fields_ = outcome.endpoint;
+    const Endpoint endpoint = Endpoint::of(fields_, event);
+    const std::size_t run = ++by_endpoint_[endpoint];
+    if (is_worth_a_warning(run)) return warning(run, " at " + endpoint.name(fields_));
+  }
+  return is_worth_a_warning(of_route_) ? warning(of_route_, "") : std::string{};
+}
+
+}  // namespace waybill

@@ -1,0 +1,76 @@
+// Claims heed what a relay says of single endpoints.
+
+#include <map>
+
+#include "contract/contract_fixture.hpp"
+#include "waybill/endpoint.hpp"
+
+namespace waybill::test {
+namespace {
+
+class LimitedEndpoints : public Contract {
+ protected:
+  using Counts = std::map<std::string, int>;
+
+  /// Returns their endpoint; its name is their aggregate's type, too.
+  Endpoint append_for(const std::string& name, int count, std::optional<Timestamp> due = std::nullopt) {
+    std::vector<NewEvent> events(static_cast<std::size_t>(count));
+    for (NewEvent& event : events) {
+      event.event_no = event.aggregate_id = std::to_string(++appended_);
+      event.aggregate_type = name;
+      event.event_type = limits.fields.event_type ? name : "T";
+      if (limits.fields.topic) event.topic = name;
+      if (limits.fields.routing_key) event.routing_key = name;
+      event.event_payload = "{}";
+      event.next_retry_time = due;
+    }
+    (void)store->append(events);
+    return Endpoint::of(limits.fields, events.front());
+  }
+  /// Of the first claim that takes something or has seen all.
+  Counts claimed(ClaimRequest request) {
+    request.routes = {{RoutePattern{}, true, std::make_shared<EndpointLimits>(limits)}};
+    ClaimResult result = store->claim(request);
+    while (result.events.empty() && result.more) result = store->claim(request);
+    Counts counts;
+    for (const Event& event : result.events) ++counts[event.aggregate_type];
+    return counts;
+  }
+
+  EndpointLimits limits;
+
+ private:
+  int appended_{0};
+};
+
+TEST_CASE_METHOD(LimitedEndpoints, "a claim takes no more for an endpoint than its limit", "[claim]") {
+  for (const int field : {0, 1, 2}) {
+    CAPTURE(field);
+    limits = {{field == 0, field == 1, field == 2}, {}};
+    limits.most[append_for("paused", 2, now() - 1s)] = 0;
+    append_for("paused", 2);
+    limits.most[append_for("probe", 3)] = 1;
+    limits.most[append_for("one probe too many", 1)] = 1;
+    limits.most[append_for("back", 3)] = 2;
+    append_for("Paused", 3);
+    CHECK(claimed(field == 1 ? ordered_request() : claim_request()) ==
+          Counts{{"probe", 1}, {"back", 2}, {"Paused", 3}});
+    (void)store->cancel({}, "done with", 100);
+  }
+}
+
+TEST_CASE_METHOD(LimitedEndpoints, "a long backlog is passed while its endpoint is paused, and found at once after",
+                 "[claim]") {
+  limits.fields.topic = true;
+  const Endpoint paused = append_for("paused", 1000);
+  limits.most[paused] = 0;
+  append_for("up", 1);
+  CHECK(claimed(claim_request()) == Counts{{"up", 1}});
+  CHECK(claimed(claim_request()).empty());
+  limits.most[paused] = 2;
+  ++limits.recoveries;
+  CHECK(claimed(claim_request()) == Counts{{"paused", 2}});
+}
+
+}  // namespace
+}  // namespace waybill::test

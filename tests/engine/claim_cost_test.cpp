@@ -1,0 +1,142 @@
+// Claims and commits grow with the attempts, whatever fails.
+
+#include <algorithm>
+#include <map>
+#include <random>
+
+#include "engine/engine_fixture.hpp"
+#include "support/seed.hpp"
+
+namespace waybill::test {
+namespace {
+
+class ClaimCost : public Engine {
+ protected:
+  /// Until the backlog is gone; time passes when nothing else does.
+  void work_off(Relay& relay) {
+    for (int round = 0; round < 100'000; ++round) {
+      const StepResult step = relay.step();
+      claims += step.claimed;
+      attempts += step.delivered + step.retried + step.rejected;
+      batches += step.claimed > 0 ? 1 : 0;
+      if (step.claimed > 0 || step.more) continue;
+      if (!step.next_due) return;
+      clock->advance(*step.next_due - clock->now());
+    }
+    FAIL("it does not end");
+  }
+  void append_run(int count, int budget = 5) {
+    for (int number = 0; number < count; ++number) {
+      NewEvent event = make_event(std::to_string(number), number % 2 == 0 ? "even" : "odd", "A");
+      event.max_retry_count = budget;
+      append(event);
+    }
+  }
+  void answer_with(const std::function<Outcome(const Event&)>& outcome_of) {
+    destination->answer = [outcome_of](auto events) { return answer_each(events, outcome_of); };
+  }
+
+  std::size_t claims{0};
+  std::size_t attempts{0};
+  std::size_t batches{0};
+};
+
+TEST_CASE_METHOD(ClaimCost, "300 refused events of one aggregate cost one claim each, in three batches") {
+  options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
+  options.claim.dead_head = DeadHead::skip;
+  const bool for_good = GENERATE(true, false);
+  append_run(300, for_good ? 5 : 1);
+  answer_with([&](const Event&) { return for_good ? Outcome::rejected("400") : Outcome::retry("500"); });
+  Relay relay = make_relay();
+  work_off(relay);
+  CHECK(store->stats({}).dead == 300);
+  CHECK(claims == 300);
+  CHECK(batches == 3);
+  CHECK(destination->seen.size() <= 900);  // a transport may send all that it is given
+}
+
+TEST_CASE_METHOD(ClaimCost,
+                 "where each event must be recorded before the next goes, 300 cost two claims each at most") {
+  options.claim.ordering = Ordering::aggregate;
+  options.cancel_dead = {"*"};
+  std::vector<Route> routes;
+  if (GENERATE(true, false)) routes.push_back(make_route("even", destination));
+  routes.push_back(make_route("*", destination));
+  append_run(300);
+  answer_with([](const Event&) { return Outcome::rejected("400"); });
+  Relay relay = make_relay(std::move(routes));
+  work_off(relay);
+  CHECK(attempts == 300);
+  CHECK(claims <= 600);
+
+  for (int number = 0; number < 600; ++number) append(make_event("later-" + std::to_string(number)));
+  std::size_t largest = 0;
+  for (int round = 0; round < 16; ++round) largest = std::max(largest, relay.step().claimed);
+  CHECK(largest == options.claim.limit);
+}
+
+TEST_CASE_METHOD(ClaimCost, "claims grow with the attempts, whatever fails, and order holds") {
+  const std::uint64_t seed = test_seed() + GENERATE(range(0U, 40U));
+  CAPTURE(seed);
+  std::mt19937_64 random(seed);
+  const bool ordered = random() % 3 != 0;
+  options.claim.ordering = ordered ? Ordering::aggregate : Ordering::none;
+  options.claim.dead_head = random() % 2 == 0 ? DeadHead::skip : DeadHead::block;
+  if (options.claim.dead_head == DeadHead::block) options.cancel_dead = {"*"};
+  options.claim.limit = 1 + random() % 60;
+  const auto aggregates = 1 + random() % 4;
+  for (int number = 0; number < 100; ++number) {
+    const char* topic = random() % 2 == 0 ? "a" : "b";
+    append(make_event(std::to_string(number), topic, std::to_string(random() % aggregates)));
+  }
+  const auto failing = random() % 101;
+  const std::size_t in_time = random() % 3 == 0 ? 1 + random() % 5 : 100;
+  std::map<std::string, std::int64_t> last;
+  destination->answer = [&](auto events) {
+    std::size_t tried = 0;
+    return answer_each(events, [&](const Event& event) {
+      if (++tried > in_time) return Outcome::not_attempted("no time");
+      if (ordered && std::exchange(last[event.aggregate_id], event.id) > event.id) FAIL_CHECK("out of order");
+      if (random() % 100 >= failing) return Outcome::delivered();
+      return random() % 2 == 0 ? Outcome::rejected("400") : Outcome::retry("500");
+    });
+  };
+  std::vector<Route> routes;
+  if (random() % 2 == 0) routes.push_back(make_route("a", destination));
+  routes.push_back(make_route("*", destination));
+  if (random() % 2 == 0) routes.front().gate = std::make_shared<Gate>(BreakerOptions{}, RateLimit::parse("4/s"));
+  Relay relay = make_relay(std::move(routes));
+  work_off(relay);
+  CHECK(store->backlog().depth() == 0);
+  CHECK(claims <= attempts * 3 / 2 + options.claim.limit);
+}
+
+TEST_CASE_METHOD(ClaimCost, "an event that runs out of what an earlier failure left of the time pays nothing") {
+  append_run(2);
+  answer_with([&](const Event& event) {
+    clock->advance(event.event_no == "0" ? 5s : 15s);
+    return Outcome::retry("too slow");
+  });
+  Relay relay = make_relay();
+  (void)relay.step();
+  (void)relay.finish();
+  CHECK(destination->calls == 2);
+  CHECK(get("0").retry_count == 1);
+  CHECK(get("1").retry_count == 0);
+}
+
+TEST_CASE_METHOD(ClaimCost, "nothing more of a batch is offered after an outage, a stop, or half of the time") {
+  append_run(2);
+  const int reason = GENERATE(0, 1, 2);
+  Relay relay = make_relay();
+  answer_with([&](const Event&) {
+    if (reason == 1) relay.request_stop();
+    if (reason == 2) clock->advance(options.delivery_budget / 2);
+    return reason == 0 ? Outcome::unavailable("down") : Outcome::retry("500");
+  });
+  (void)relay.step();
+  CHECK(destination->calls == 1);
+}
+
+}  // namespace
+}  // namespace waybill::test

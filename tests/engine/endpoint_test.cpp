@@ -1,0 +1,196 @@
+// What one endpoint of a route answers concerns no other.
+
+#include <algorithm>
+#include <map>
+#include <random>
+
+#include "engine/engine_fixture.hpp"
+#include "support/seed.hpp"
+#include "waybill/forwarding_repository.hpp"
+
+namespace waybill::test {
+namespace {
+
+/// A route whose endpoints answer as `answers` says; the others take everything.
+class ManyEndpoints : public Engine {
+ protected:
+  ManyEndpoints() {
+    destination->answer = [this](auto events) {
+      return answer_each(events, [this](const Event& event) {
+        const Endpoint endpoint = Endpoint::of(fields, event);
+        const auto found = answers.find(endpoint.topic + endpoint.event_type + endpoint.routing_key);
+        Outcome outcome = found == answers.end() ? Outcome::delivered() : found->second;
+        outcome.endpoint = fields;
+        return outcome;
+      });
+    };
+  }
+  void append_for(const std::string& endpoint, int count, const std::string& aggregate = {}) {
+    for (; count > 0; --count) {
+      NewEvent event = make_event(std::to_string(++appended), fields.topic ? endpoint : "orders", aggregate);
+      if (fields.event_type) event.event_type = endpoint;
+      if (fields.routing_key) event.routing_key = endpoint;
+      append(event);
+    }
+  }
+  /// Returns the claims.
+  std::size_t run_for(Relay& relay, Duration length) {
+    const Timestamp end = clock->now() + length;
+    std::size_t claims = 0;
+    while (claims < 50'000) {
+      const StepResult step = relay.step();
+      claims += step.claimed;
+      if (step.claimed > 0 || step.more) continue;
+      if (clock->now() == end) break;
+      clock->advance(std::min(step.next_due.value_or(end), end) - clock->now());
+    }
+    return claims;
+  }
+  [[nodiscard]] Relay worker(IEventRepository& repository) {
+    std::vector<Route> routes;
+    routes.push_back(make_route("*", destination));
+    routes.front().gate = gate;
+    return make_relay(repository, std::move(routes), "worker");
+  }
+  [[nodiscard]] static Outcome silence() {
+    Outcome outcome = Outcome::unavailable("502");
+    outcome.maybe_all = true;
+    return outcome;
+  }
+
+  EndpointFields fields{.topic = true};
+  std::map<std::string, Outcome> answers;
+  std::shared_ptr<Gate> gate{std::make_shared<Gate>()};
+  std::size_t appended{0};
+};
+
+TEST_CASE_METHOD(ManyEndpoints, "what one endpoint answers concerns no other") {
+  const std::uint64_t seed = test_seed() + GENERATE(range(0U, 24U));
+  CAPTURE(seed);
+  std::mt19937_64 random(seed);
+  fields = {seed % 3 == 0, seed % 3 == 1, seed % 3 == 2};
+  const bool ordered = random() % 2 == 0;
+  options.claim.ordering = ordered ? Ordering::aggregate : Ordering::none;
+  options.claim.limit = 1 + random() % 40;
+  const std::vector troubles{Outcome::unavailable("410", 1h), Outcome::unavailable("401"),
+                             Outcome::unavailable("429", 7s), silence()};
+  Relay relay = worker(*store);
+  std::size_t good = 0;
+  for (int round = 0; round < 20; ++round) {
+    const std::string bad = "bad" + std::to_string(random() % 4);
+    answers[bad] = troubles[random() % troubles.size()];
+    append_for(bad, static_cast<int>(random() % 6), ordered ? bad : "shared");
+    append_for("good", 1, "shared");
+    run_for(relay, 0s);
+    REQUIRE(destination->delivered.size() == ++good);
+    run_for(relay, std::chrono::seconds(random() % 5));
+  }
+  answers.clear();
+  run_for(relay, 1h + 2min);
+  CHECK(destination->delivered.size() == appended);
+  CHECK(gate->state().endpoints_paused == 0);
+  EventFilter paid;
+  paid.min_retry_count = 1;
+  CHECK(store->query(paid, {}).empty());
+}
+
+TEST_CASE_METHOD(ManyEndpoints, "a paused endpoint's backlog costs one claim a pause, and is shown") {
+  answers["slow"] = Outcome::unavailable("429", 1min);
+  append_for("slow", 300);
+  append_for("good", 1);
+  const Timestamp begun = clock->now();
+  Relay relay = worker(*store);
+  CHECK(run_for(relay, 0s) == 101);
+  CHECK(run_for(relay, 10min) == 10);
+  CHECK_FALSE(gate->state().down_since);
+  CHECK(gate->state().endpoints == std::vector<PausedEndpoint>{{"topic=slow", begun, begun + 11min, "429"}});
+  CHECK(log.size() == 1);
+  SECTION("no step of the clock makes the pause longer") {
+    answers.clear();
+    clock->advance(-GENERATE(Duration{30s}, Duration{24h * 3650}));
+    CHECK(run_for(relay, 1min) == 300);
+  }
+  SECTION("without events it is forgotten") {
+    REQUIRE(store->cancel({}, "given up", 1000) == 300);
+    run_for(relay, 12min);
+    CHECK(gate->state().endpoints_paused == 0);
+  }
+}
+
+TEST_CASE_METHOD(ManyEndpoints, "a host that is silent at every address is not probed at each") {
+  const int endpoints = GENERATE(5, 60);
+  options.claim.limit = 20;
+  for (int number = 0; number < endpoints; ++number) {
+    answers[std::to_string(number)] = silence();
+    append_for(std::to_string(number), 1);
+  }
+  Relay relay = worker(*store);
+  run_for(relay, 2min);
+  CHECK(gate->state().down_since);
+  CHECK(run_for(relay, 5min) <= 10);  // the pause is 30 s
+  answers = {{"0", silence()}};       // the oldest event must not be the only probe
+  run_for(relay, 2min);
+  CHECK(destination->delivered.size() == appended - 1);
+}
+
+TEST_CASE("of the workers that claimed a probe for an endpoint one sends it") {
+  const Timestamp now{1000h};
+  const std::vector<Event> events(1);
+  std::vector outcomes{Outcome::unavailable("429")};
+  outcomes.front().endpoint.topic = true;
+  EndpointBreakers breakers;
+  (void)breakers.report(events, outcomes, now);
+  CHECK(breakers.report(events, std::vector{Outcome::delivered()}, now).back.empty());  // sent before the pause
+  CHECK(breakers.screen(events, now + 1s).empty());
+  CHECK(breakers.screen(events, now + 1s).size() == 1);
+  CHECK(breakers.screen(events, now + 2min).empty());  // the first one hangs
+}
+
+TEST_CASE_METHOD(ManyEndpoints, "events of more endpoints than are remembered wait in the store") {
+  answers["gone"] = Outcome::unavailable("410", 1h);
+  answers["gone"].endpoint = fields;
+  std::vector<Event> others(EndpointBreakers::kMost);
+  for (std::size_t at = 0; at < others.size(); ++at) others[at].topic = std::to_string(at);
+  Gate::Pass pass = gate->admit(others.size(), clock->now());
+  (void)gate->report(pass, others, std::vector(others.size(), answers["gone"]), clock->now());
+  append_for("gone", 1);
+  Relay relay = worker(*store);
+  (void)relay.step();
+  (void)relay.finish();
+  CHECK(get("1").next_retry_time == clock->now() + 1h);
+  CHECK(gate->state().endpoints_paused == EndpointBreakers::kMost);
+}
+
+TEST_CASE_METHOD(ManyEndpoints, "a store that knows nothing of endpoints is not asked for their events without end") {
+  class Unaware final : public ForwardingRepository {
+   public:
+    using ForwardingRepository::ForwardingRepository;
+    ClaimResult claim(const ClaimRequest& request) override { return exchange({}, request).claimed; }
+    ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
+      ClaimRequest plain = request;
+      plain.routes.clear();
+      return inner_->exchange(settlements, plain);
+    }
+  } unaware(make_memory_repository(database));
+  answers["gone"] = Outcome::unavailable("410", 1h);
+  append_for("gone", 150);
+  append_for("good", 1);
+  Relay relay = worker(unaware);
+  CHECK(run_for(relay, 10s) == 251);
+  CHECK(destination->delivered.size() == 1);
+}
+
+TEST_CASE_METHOD(ManyEndpoints, "a run of deaths at one endpoint is warned of, between deliveries to others") {
+  Relay relay = worker(*store);
+  for (int round = 0; round < 20; ++round) {
+    answers["wrong"] = round == 4 ? Outcome::delivered() : Outcome::rejected("400");
+    append_for("wrong", 1);
+    append_for("good", 1);
+    run_for(relay, 0s);
+    REQUIRE(log.size() == (round < 9 ? 0U : 1U));
+  }
+  CHECK(log.front() == "*: 5 events in a row are dead at topic=wrong (400)");
+}
+
+}  // namespace
+}  // namespace waybill::test

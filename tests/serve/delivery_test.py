@@ -1,0 +1,140 @@
+"""`waybill relay` against receivers that refuse, pause and come back."""
+
+import json
+import os
+import re
+import shlex
+import sqlite3
+import subprocess
+import threading
+import unittest
+from contextlib import closing
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+from server import TESTS, WAYBILL, World, event, eventually, stop
+
+
+class Receiver(ThreadingHTTPServer):
+    """Answers a path as `statuses` says, else with 204."""
+
+    request_queue_size = 128
+
+    def __init__(self) -> None:
+        self.statuses: dict[str, int] = {}
+        self.taken: list[str] = []
+        outer = self
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                status = outer.statuses.get(self.path, 204)
+                if status == 204:
+                    outer.taken.append(self.headers["ce-id"])
+                self.send_response(status)
+                self.send_header("Content-Length", "0")
+                self.end_headers()
+
+            def log_message(self, *_):
+                pass
+
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+
+class Delivery(unittest.TestCase):
+    def setUp(self):
+        self.world = self.new_world()
+        self.receiver = Receiver()
+        self.addCleanup(self.receiver.server_close)
+        self.addCleanup(self.receiver.shutdown)
+
+    def new_world(self):
+        world = World()
+        self.addCleanup(world.close)
+        return world
+
+    def cost(self, aggregates, *words):
+        """Claims and pages written for 300 refused events."""
+        world = self.new_world()
+        world.put(event(n, f"{n % aggregates:03}") for n in range(300))
+        # An open reader keeps all that is written in the log.
+        with closing(sqlite3.connect(world.folder / "events.db")) as reader:
+            reader.execute("BEGIN")
+            reader.execute("SELECT count(*) FROM biz_outbox_event").fetchall()
+            done = world.waybill("relay", "--to", self.receiver.url, "--drain", "--json", "--lease", "10m", *words)
+            pages = (world.folder / "events.db-wal").stat().st_size // 4096
+        return json.loads(done.stderr.splitlines()[-1])["claimed"], pages
+
+    def test_refused_events_of_one_aggregate_cost_no_more_than_those_of_many(self):
+        self.receiver.statuses["/"] = 400
+        for words in ((), ("--order", "aggregate", "--dead-head", "skip")):
+            one, many = self.cost(1, *words), self.cost(300, *words)
+            self.assertEqual((one[0], many[0]), (300, 300))
+            self.assertLessEqual(one[1], many[1] * 1.25)  # the note about routes is written each second
+
+    def test_an_endpoint_that_is_gone_stops_no_other_and_is_shown(self):
+        self.receiver.statuses["/gone"] = 410
+        self.world.put(event(n, routing_key="gone" if n < 150 else "fine") for n in range(160))
+        words = ("relay", "--to", self.receiver.url + "/{routing_key}", "--drain")
+        self.assertIn("unavailable for routing_key=gone", self.world.waybill(*words, status=1).stderr)
+        self.assertEqual(len(self.receiver.taken), 10)
+        self.assertEqual(self.world.attempts(), 0)
+        route = self.world.stats()["routes"][0]
+        self.assertEqual((route["destination"], route["endpoints"][0]["endpoint"]), ("up", "routing_key=gone"))
+        self.assertRegex(self.world.waybill("stats").stdout, "routing_key=gone +paused since")
+        self.receiver.statuses.clear()
+        self.world.waybill(*words)
+        self.assertEqual(len(self.receiver.taken), 160)
+
+    def test_an_endpoint_that_comes_back_gets_its_backlog_once_and_in_order(self):
+        self.receiver.statuses["/order.paid"] = 429
+        self.world.put(event(n) for n in range(150))
+        relay = self.world.relay("--to", self.receiver.url + "/{topic}", "--order", "aggregate", "--workers", "3")
+        eventually(lambda: any("endpoints" in route for route in self.world.stats()["routes"]))
+        self.receiver.statuses.clear()
+        eventually(lambda: len(self.receiver.taken) >= 150)
+        self.assertEqual(stop(relay), 0)
+        self.assertEqual(self.receiver.taken, [f"E{n}" for n in range(150)])
+
+    def test_deaths_are_warned_of_with_a_command_that_revives_them(self):
+        self.receiver.statuses["/"] = 400
+        self.world.put(event(n) for n in range(6))
+        words = ("relay", "--to", self.receiver.url, "--drain")
+        log = self.world.waybill(*words).stderr
+        self.assertRegex(log, "5 events in a row are dead.*retry_on=4xx")
+        command = re.findall("6 events died; `waybill (.*)`", log)[0]
+        subprocess.run([WAYBILL, *shlex.split(command)], cwd=self.world.folder, check=True, capture_output=True)
+        self.world.waybill(*words, "--fail-on-dead", status=3)
+        self.world.waybill(*words, "--fail-on-dead")
+
+    def pass_time(self):
+        """Makes all failed events due; the shortest of their waits in seconds."""
+        with closing(sqlite3.connect(self.world.folder / "events.db")) as store, store:
+            waiting = "biz_outbox_event WHERE publish_status = 3"
+            (wait,) = store.execute(f"SELECT min(next_retry_time - update_time) FROM {waiting}").fetchone()
+            store.execute("UPDATE biz_outbox_event SET next_retry_time = update_time WHERE next_retry_time IS NOT NULL")
+        return wait / 1e6
+
+    def test_the_manuals_webhooks_outlast_an_hour_of_refusals(self):
+        manual = Path(os.environ.get("README", TESTS.parent / "README.md")).read_text().replace("\\\n", "")
+        line = re.findall("^waybill relay --store sqlite:hooks.db (.*)", manual, re.MULTILINE)[0]
+        words = shlex.split(line.replace("$(cat port)", str(self.receiver.server_port)))
+        (self.world.folder / "webhook.secret").write_text("whsec_" + "A" * 32)
+        self.world.put(event(n, topic=str((400, 404, 500)[n % 3])) for n in range(30))
+        self.receiver.statuses = {f"/hooks/{status}": status for status in (400, 404, 500)}
+        seconds = 0
+        while seconds <= 3600:
+            self.world.waybill("relay", *words)
+            self.assertEqual(self.world.stats()["dead"], 0)
+            seconds += self.pass_time()
+        self.receiver.statuses.clear()
+        self.world.waybill("relay", *words)
+        self.assertEqual(len(set(self.receiver.taken)), 30)
+
+
+if __name__ == "__main__":
+    unittest.main()
