@@ -54,7 +54,8 @@ class DamagedStore {
   std::vector<std::string> names() const {
     std::vector<std::string> all;
     for (const auto& entry : fs::directory_iterator(file.folder()))
-      if (entry.path().string().find("-mark") == std::string::npos) all.push_back(entry.path().filename());
+      if (!entry.path().string().ends_with("-mark") && !entry.path().string().ends_with("-reserve"))
+        all.push_back(entry.path().filename());
     std::sort(all.begin(), all.end());
     return all;
   }

@@ -186,6 +186,7 @@ class FullDisk {
 TEST_CASE_METHOD(FullDisk, "a full disk: append says so, and works once there is room") {
   if (!mount()) return;
   StoreFile file(disk->path());
+  file.options.reserve = GENERATE(0U, 256U << 10);
   const auto store = file.create();
   append_many(*store, "E", 5);
   Witness witness(file);
@@ -226,6 +227,7 @@ TEST_CASE_METHOD(FullDisk, "a disk that fills up bit by bit: what was accepted i
 TEST_CASE_METHOD(FullDisk, "a full disk is no reason to call a file damaged") {
   if (!mount()) return;
   StoreFile file(disk->path());
+  file.options.reserve = 0;
   append_many(*file.create(), "E", 5);
   fill();
   file.options.quarantine = true;

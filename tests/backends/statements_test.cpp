@@ -25,6 +25,8 @@ void fill_a_buffer() {
   const auto store = file.create();
   append(*store, make_event("B1"));
   append(*store, make_event("B2"));
+  file.other_program().exec("UPDATE biz_outbox_event SET event_no = CAST(event_no AS BLOB)");
+  (void)deliver_all(*store);
   (void)store->rollup(1);  // makes its index, which the other store has
 }
 

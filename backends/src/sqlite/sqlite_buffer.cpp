@@ -65,8 +65,8 @@ std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::
     const std::uint64_t count = bounds.on_full == OnFull::drop_oldest ? drop_oldest(statements, kBatch) : 0;
     dropped += count;
     if (count == 0)
-      throw StorageError(ErrorCode::full, "the buffer is full: max_bytes=" + std::to_string(bounds.max_bytes) +
-                                              " is used up by events not delivered yet; nothing was written");
+      throw BufferFull("max_bytes=" + std::to_string(bounds.max_bytes) +
+                       " is used up by events not delivered yet; nothing was written");
   }
   return dropped;
 }
@@ -78,8 +78,8 @@ std::uint64_t enforce_max_events(Statements& statements, const Bounds& bounds) {
   const std::uint64_t over = held - bounds.max_events;
   if (bounds.on_full == OnFull::drop_oldest && drop_oldest(statements, static_cast<std::int64_t>(over)) == over)
     return over;
-  throw StorageError(ErrorCode::full, "the buffer is full: it holds max_events=" + std::to_string(bounds.max_events) +
-                                          " events that are not delivered yet; nothing was written");
+  throw BufferFull("it holds max_events=" + std::to_string(bounds.max_events) +
+                   " events that are not delivered yet; nothing was written");
 }
 
 }  // namespace waybill::sqlite

@@ -12,6 +12,11 @@ struct Bounds {
   OnFull on_full{OnFull::reject};
 };
 
+/// `full` because of a bound, not of the disk.
+struct BufferFull : StorageError {
+  explicit BufferFull(const std::string& why) : StorageError(ErrorCode::full, "the buffer is full: " + why) {}
+};
+
 /// Pages that one insert may take beside its own bytes (index splits).
 inline constexpr std::uint64_t kPageSlack = 16 * 4096;
 

@@ -4,6 +4,8 @@
 #include <limits>
 
 #include "common/event_row.hpp"
+#include "sqlite/sqlite_buffer.hpp"
+#include "sqlite/sqlite_types.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -12,6 +14,7 @@ namespace {
 
 namespace texts = sql::sqlite;
 
+constexpr std::string_view kByteKeys = "byte_keys";  // a counter, so that the next relay knows as well
 constexpr std::size_t kQuantum = backends::NewEventCursor::kQuantum;
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
@@ -39,6 +42,8 @@ void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
   now_ = now;
   result_ = ClaimResult{};
   aggregates_.clear();
+  odd_.clear();
+  byte_keys_ = request.ordering == Ordering::aggregate && counter(statements_, kByteKeys) != 0;
   for (Timed* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
   constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes);
   if (terms_.changed(request)) start_over();
@@ -61,9 +66,22 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now) {
   return std::move(result_);
 }
 
+Event ClaimScanner::read(const Statement& row) {
+  if (has_odd_books(row)) odd_.push_back(row.integer(0));
+  return backends::read_event(row);
+}
+
+void ClaimScanner::note_key_types(const Statement& row) {
+  if (request_->ordering == Ordering::none || byte_keys_ || (row.type(2) != SQLITE_BLOB && row.type(3) != SQLITE_BLOB))
+    return;
+  add_to_counter(statements_, kByteKeys, 1);
+  byte_keys_ = true;
+}
+
 void ClaimScanner::take(std::vector<Event> events) {
   if (events.empty()) return;
   for (Event& event : events) {
+    if (!odd_.empty() && std::erase(odd_, event.id) != 0) event = mended(statements_, event.id);
     // Cannot fail: the scans select claimable rows only.
     (void)apply(event, CommandInput{Command::claim, now_, request_->owner, 0, request_->lease, {}, {}});
     event.update_time = now_;
@@ -82,7 +100,7 @@ void ClaimScanner::take_ids(const std::vector<std::int64_t>& ids) {
   for (const std::int64_t id : ids) {
     const Query row(statements_.get(texts::find_by_id));
     row->bind(1, id);
-    if (row->step()) events.push_back(backends::read_event(*row));
+    if (row->step()) events.push_back(read(*row));
   }
   take(std::move(events));
 }
@@ -92,7 +110,7 @@ void ClaimScanner::take_timed_fast(Statement& scan, std::size_t most) {
   std::vector<Event> found;
   {
     const Query query(scan);
-    while (found.size() < most && query->step()) found.push_back(backends::read_event(*query));
+    while (found.size() < most && query->step()) found.push_back(read(*query));
   }
   take(std::move(found));
 }
@@ -126,6 +144,7 @@ void ClaimScanner::take_timed(Source source, std::size_t most) {
 }
 
 bool ClaimScanner::may_take(const Statement& row) {
+  note_key_types(row);
   const std::optional<std::string> topic = row.optional_text(5);
   if (!accepts(request_->routes, row.text(4), topic)) return false;
   if (quota_.limits() && !quota_.allows(row.text(4), topic, row.text(6), row.optional_text(7).value_or("")))
@@ -142,16 +161,21 @@ bool ClaimScanner::may_take(const Statement& row) {
 // What this claim took of an aggregate is always its front, so only what stands between that and the row can block.
 bool ClaimScanner::blocked(const Statement& row, Aggregate& aggregate) {
   const bool skip = request_->dead_head == DeadHead::skip;
-  const Query earlier(statements_.get(skip ? texts::earlier_undead : texts::earlier_unsettled));
-  earlier->bind(1, row.text(2)).bind(2, row.text(3)).bind(3, aggregate.last_taken).bind(4, row.integer(0));
-  return earlier->step();
+  for (unsigned as_bytes = 0; as_bytes < (byte_keys_ ? 4U : 1U); ++as_bytes) {  // a bit for each part of the key
+    const Query earlier(statements_.get(skip ? texts::earlier_undead : texts::earlier_unsettled));
+    earlier->bind(1, row.text(2)).bind(2, row.text(3)).bind(3, aggregate.last_taken).bind(4, row.integer(0));
+    if ((as_bytes & 1U) != 0) earlier->bind_bytes(1, row.text(2));
+    if ((as_bytes & 2U) != 0) earlier->bind_bytes(2, row.text(3));
+    if (earlier->step()) return true;
+  }
+  return false;
 }
 
 void ClaimScanner::take_new(std::size_t most) {
   if (most == 0) return;
   if (!constrained_) {
     Statement& scan = statements_.get(texts::claim_new, kWhole.data(), {{"what", kWhole}});
-    take_timed_fast(scan.bind(1, std::int64_t{0}).bind(2, kNoEnd), most);
+    take_timed_fast(scan.bind(1, kNoStart).bind(2, kNoEnd), most);
     return;
   }
   if (cursor_.take(*this, now_, most)) result_.more = true;
@@ -165,7 +189,7 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   std::vector<std::int64_t> ids;
   {
     const Query query(statements_.get(texts::claim_new, kLean.data(), {{"what", kLean}}));
-    query->bind(1, after).bind(2, until);
+    query->bind(1, after == 0 ? kNoStart : after).bind(2, until);
     while (ids.size() < most && walk.walked < kQuantum) {
       walk.at_end = !query->step();
       if (walk.at_end) break;

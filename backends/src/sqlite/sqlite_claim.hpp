@@ -2,6 +2,7 @@
 // Finding claimable events: three small index scans with shares, ordering by aggregate, and cursors that keep a claim
 // short when many rows in front may not be taken.
 
+#include <limits>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -34,9 +35,11 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
 
  private:
   using Walk = backends::NewEventCursor::Walk;
+  /// In front of all ids and times: plain SQL may give some below 0.
+  static constexpr std::int64_t kNoStart = std::numeric_limits<std::int64_t>::min();
   enum class Source { retries, scheduled };
   struct Place {
-    std::int64_t time{-1};
+    std::int64_t time{kNoStart};
     std::int64_t id{0};
   };
   struct Timed {
@@ -45,7 +48,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
     bool done{false};  ///< the running claim ended a walk that earlier ones had begun: all has been seen
   };
   struct Aggregate {
-    std::int64_t last_taken{0};
+    std::int64_t last_taken{kNoStart};
     bool closed{false};
   };
 
@@ -57,6 +60,9 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   std::size_t follow(std::int64_t event_id, std::int64_t until, std::size_t most) override;
   [[nodiscard]] bool may_take(const Statement& row);
   [[nodiscard]] bool blocked(const Statement& row, Aggregate& aggregate);
+  /// Reads a whole row for take().
+  [[nodiscard]] Event read(const Statement& row);
+  void note_key_types(const Statement& row);
   void take(std::vector<Event> events);
   void take_ids(const std::vector<std::int64_t>& ids);
   [[nodiscard]] std::optional<Timestamp> next_due();
@@ -69,6 +75,8 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   EndpointQuota quota_;
   std::unordered_map<std::string, Aggregate> aggregates_;
   bool constrained_{false};
+  bool byte_keys_{false};  ///< some aggregate was named by a BLOB, which the index keeps apart from the same text
+  std::vector<std::int64_t> odd_;  ///< read, and to be mended before they are taken
   // Kept between claims:
   std::uint64_t turn_{0};
   backends::ClaimTerms terms_;

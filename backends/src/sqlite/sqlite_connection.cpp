@@ -30,6 +30,13 @@ constexpr std::string_view kRollback = "ROLLBACK";
 constexpr std::string_view kDataVersion = "PRAGMA data_version";
 constexpr int kCachePages = -16384;  // KiB: enough for the hot leaves of every index, small enough for a device
 
+// The formats of the WAL and of its index, in bytes: sqlite.org/walformat.html.
+constexpr std::int64_t kWalHead = 32;
+constexpr std::int64_t kFrameHead = 24;
+constexpr int kWalIndexBlock = 32768;
+constexpr std::size_t kCommitsAt = 8;  // iChange
+constexpr std::size_t kFramesAt = 16;  // mxFrame
+
 bool file_exists(const std::string& path) {
   struct stat info {};
   return ::stat(path.c_str(), &info) == 0;
@@ -126,6 +133,21 @@ WriterQueue::Turn::~Turn() {
   next.called.notify_one();  // under the lock: it is gone as soon as it knows
 }
 
+WriterQueue::Handle::Handle(const std::string& path) : queue_(at(path)) {
+  const std::lock_guard lock(queue_->mutex_);
+  queue_->most_handles_ = std::max(queue_->most_handles_, ++queue_->handles_);
+}
+
+WriterQueue::Handle::~Handle() {
+  const std::lock_guard lock(queue_->mutex_);
+  if (--queue_->handles_ == 0) queue_->most_handles_ = 0;
+}
+
+int WriterQueue::descriptors() {
+  const std::lock_guard lock(mutex_);
+  return most_handles_;
+}
+
 WriteTransaction::WriteTransaction(Statements& statements) : statements_(statements) { statements_.get(kBegin).run(); }
 
 WriteTransaction::~WriteTransaction() {
@@ -146,6 +168,7 @@ void WriteTransaction::commit() {
 
 Connection::Connection(const SqliteOptions& options)
     : options_(options), busy_(options.busy_timeout), database_(open_database(options)) {
+  counted_.emplace_back(options_.path);
   busy_.install(handle());
   statements_ = std::make_unique<Statements>(handle());
   set_pragmas();
@@ -177,19 +200,57 @@ void Connection::set_pragmas() {
   if (options_.mode == OpenMode::create) run("PRAGMA auto_vacuum = incremental");
   run("PRAGMA journal_mode = WAL");
   set_durability(options_.durability);
-  // The WAL shrinks to this size when it starts over after a checkpoint; that of a bounded store to what is in it, so
-  // that its size on disk is what counts.
-  const std::uint64_t wal_limit = options_.max_bytes != 0 ? 0 : std::uint64_t{options_.checkpoint_pages} * 4096 * 2;
-  run("PRAGMA journal_size_limit = " + std::to_string(wal_limit));
+  limit_wal();
   run("PRAGMA wal_autocheckpoint = 0");
   // The table's checks are for plain SQL; what comes through here was checked before (13 % of a whole cycle).
   run("PRAGMA ignore_check_constraints = 1");
   sqlite3_wal_hook(handle(), &Connection::on_wal, this);
 }
 
+void Connection::limit_wal() {
+  // The WAL shrinks to this size when it starts over after a checkpoint; that of a bounded store to what is in it, so
+  // that its size on disk is what counts.
+  const std::uint64_t wal_limit = options_.max_bytes != 0 ? 0 : std::uint64_t{options_.checkpoint_pages} * 4096 * 2;
+  run("PRAGMA journal_size_limit = " + std::to_string(wal_limit));
+}
+
+void Connection::restart_wal() {
+  run("PRAGMA journal_size_limit = 0");
+  try {
+    // The smallest commit there is: one page, as it was.
+    WriteTransaction transaction(*statements_);
+    run("PRAGMA user_version = " + std::to_string(statements_->integer("PRAGMA user_version")));
+    transaction.commit();
+  } catch (const StorageError&) {
+    limit_wal();
+    throw;
+  }
+  limit_wal();
+}
+
+void Connection::trim_wal(std::int64_t page_size) {
+  const std::int64_t frames = wal_index_word(kFramesAt);
+  sqlite3_file* wal = nullptr;
+  if (frames != 0 && sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) == SQLITE_OK)
+    wal->pMethods->xTruncate(wal, kWalHead + frames * (kFrameHead + page_size));
+}
+
+std::uint32_t Connection::commits() const { return wal_index_word(kCommitsAt); }
+
+std::uint32_t Connection::wal_index_word(std::size_t offset) const {
+  sqlite3_file* file = nullptr;
+  volatile void* index = nullptr;
+  if (sqlite3_file_control(handle(), "main", SQLITE_FCNTL_FILE_POINTER, &file) != SQLITE_OK ||
+      file->pMethods == nullptr || file->pMethods->iVersion < 2 || file->pMethods->xShmMap == nullptr ||
+      file->pMethods->xShmMap(file, 0, kWalIndexBlock, 0, &index) != SQLITE_OK || index == nullptr)
+    return 0;
+  return static_cast<volatile std::uint32_t*>(index)[offset / sizeof(std::uint32_t)];
+}
+
 int Connection::on_wal(void* self, sqlite3*, const char*, int pages) noexcept {
   auto& connection = *static_cast<Connection*>(self);
   connection.wal_pages_ = pages;
+  ++connection.own_commits_;
   if (connection.options_.durability == Durability::full) ++syncs;
   return SQLITE_OK;
 }
@@ -215,14 +276,16 @@ bool Connection::try_checkpoint(Duration wait_for_lock) noexcept {
   }
 }
 
-bool Connection::checkpoint(Duration wait_for_lock) {
+bool Connection::checkpoint(Duration wait_for_lock, const std::function<void()>& make_room) {
   if (gate_ == nullptr) {
     gate_ = std::make_unique<SQLite::Database>(options_.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX);
+    counted_.emplace_back(options_.path);
     gate_busy_.install(gate_->getHandle());
     gate_->exec("PRAGMA wal_autocheckpoint = 0");
   }
   gate_busy_.set_timeout(wait_for_lock);
   if (gate_->tryExec("BEGIN IMMEDIATE") != SQLITE_OK) return false;
+  if (make_room) make_room();
   int in_wal = 0;
   int moved = 0;
   const int code = sqlite3_wal_checkpoint_v2(handle(), "main", SQLITE_CHECKPOINT_PASSIVE, &in_wal, &moved);

@@ -5,12 +5,14 @@
 
 #include <condition_variable>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
 
 #include "sqlite/sqlite_statement.hpp"
 #include "waybill/backends/sqlite.hpp"
+#include "waybill/backends/sqlite_pace.hpp"
 
 namespace waybill::sqlite {
 
@@ -47,6 +49,24 @@ class WriterQueue {
     WriterQueue& queue_;
   };
 
+  /// Counts a connection of ours to the file, as long as this lives.
+  class Handle {
+   public:
+    explicit Handle(const std::string& path);
+    ~Handle();
+    Handle(const Handle&) = delete;
+    Handle& operator=(const Handle&) = delete;
+
+   private:
+    std::shared_ptr<WriterQueue> queue_;
+  };
+  /// The most there have been at a time: SQLite keeps the descriptor of a closed connection while others are open.
+  [[nodiscard]] int descriptors();
+
+  // For the one whose turn it is:
+  Pace pace;
+  bool shares_pace{false};  ///< with other processes; alone on the file that would only cost time
+
  private:
   struct Waiter {
     std::condition_variable called;
@@ -55,6 +75,8 @@ class WriterQueue {
   std::mutex mutex_;
   std::deque<Waiter*> waiting_;  ///< first come, first served
   bool taken_{false};
+  int handles_{0};
+  int most_handles_{0};
 };
 
 /// BEGIN IMMEDIATE ... COMMIT; rolls back when it is left without commit(). Immediate, because a deferred transaction
@@ -104,7 +126,19 @@ class Connection {
   void checkpoint_if_due() noexcept;
   /// Moves the WAL into the file while a second connection of ours holds the write lock, so that nobody can commit
   /// meanwhile: SQLite before 3.51.3 may lose commits otherwise. False when the lock was not to be had in time.
-  bool checkpoint(Duration wait_for_lock);
+  /// `make_room` runs once the lock is held, and must not throw.
+  bool checkpoint(Duration wait_for_lock, const std::function<void()>& make_room = {});
+  /// After a complete checkpoint: gives the WAL's room back to the disk, unless somebody reads just then.
+  void restart_wal();
+  /// While the write lock is held: cuts off what lies behind the WAL's last commit.
+  void trim_wal(std::int64_t page_size);
+  /// While the write lock is held: how many commits there were, of any connection. Wraps around.
+  [[nodiscard]] std::uint32_t commits() const;
+  [[nodiscard]] std::uint64_t own_commits() const noexcept { return own_commits_; }
+  /// As of our last commit.
+  [[nodiscard]] int wal_pages() const noexcept { return wal_pages_; }
+  /// Absolute, and without symbolic links.
+  [[nodiscard]] std::string real_path() const { return sqlite3_db_filename(handle(), "main"); }
   /// Whether commits from now on are synced.
   void set_durability(Durability durability);
   /// After a commit: that stands, whatever becomes of the checkpoint. The next write will meet the disk's trouble.
@@ -115,6 +149,8 @@ class Connection {
 
  private:
   void set_pragmas();
+  void limit_wal();
+  [[nodiscard]] std::uint32_t wal_index_word(std::size_t offset) const;
   /// After a failed sync Linux takes the pages for written. The next sync would succeed without them, and a power cut
   /// behind it would leave a WAL older than the file: damage. Written again, they are synced with the others.
   void write_wal_again();
@@ -127,6 +163,8 @@ class Connection {
   std::unique_ptr<Statements> statements_;
   std::unique_ptr<SQLite::Database> gate_;  ///< holds the write lock during a checkpoint; opened at the first one
   BusyHandler gate_busy_{Duration{0}};
+  std::deque<WriterQueue::Handle> counted_;
+  std::uint64_t own_commits_{0};
   int wal_pages_{0};
   int checkpoint_at_{0};
 };

@@ -9,6 +9,7 @@
 #include "sqlite/sqlite_quarantine.hpp"
 #include "sqlite/sqlite_repository.hpp"
 #include "sqlite/sqlite_schema.hpp"
+#include "sqlite/sqlite_types.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -127,12 +128,13 @@ Finding integrity_finding(Statements& statements, const std::string& path) {
   return {Level::error, "integrity", result, "restore a copy, or open the file with recover=quarantine"};
 }
 
-Finding disk_finding(const std::string& path) {
+Finding disk_finding(const std::string& path, std::int64_t reserved) {
   struct statvfs info {};
   const std::string folder = std::filesystem::absolute(path).parent_path();
   if (statvfs(folder.c_str(), &info) != 0) return {Level::warning, "disk", "unknown", "check the file's folder"};
   const std::uint64_t free = std::uint64_t{info.f_bavail} * info.f_frsize;
-  const std::string text = std::to_string(free >> 20) + " MiB free";
+  const std::string text =
+      std::to_string(free >> 20) + " MiB free, " + std::to_string(reserved >> 20) + " MiB kept back for delivery";
   if (free >= kLowDisk) return {Level::ok, "disk", text, {}};
   return {Level::warning, "disk", text, "free some space, or bound the buffer with max_bytes"};
 }
@@ -169,7 +171,8 @@ std::vector<Finding> SqliteRepository::diagnose() {
                                   checked("clock", [&] { return clock_finding(statements(), now()); }),
                                   checked("losses", [&] { return loss_finding(); }),
                                   checked("integrity", [&] { return integrity_finding(statements(), options_.path); }),
-                                  disk_finding(options_.path),
+                                  checked("types", [&] { return types_finding(statements()); }),
+                                  disk_finding(options_.path, session_->reserve.held()),
                                   size_finding(statements(), session_->connection.wal_bytes())};
     if (table == nullptr)
       findings.push_back(replay_finding(statements()));

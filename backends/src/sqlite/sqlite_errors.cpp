@@ -14,10 +14,11 @@ struct Row {
 };
 
 // Extended codes come first: the first row that fits decides.
-constexpr std::array<Row, 22> kRows{{
+constexpr std::array<Row, 23> kRows{{
     {SQLITE_IOERR_FSYNC, ErrorCode::outcome_unknown,
      "the disk refused to sync; what was committed last is not certain"},
     {SQLITE_IOERR_DIR_FSYNC, ErrorCode::outcome_unknown, "the disk refused to sync"},
+    {SQLITE_IOERR_SHMSIZE, ErrorCode::full, "no room on the disk for the index of the WAL; free some and try again"},
     {SQLITE_READONLY_DBMOVED, ErrorCode::unavailable, "the file was moved or removed while open"},
     {SQLITE_BUSY, ErrorCode::busy, "another connection holds the lock; try again"},
     {SQLITE_LOCKED, ErrorCode::busy, "another statement holds the lock; try again"},

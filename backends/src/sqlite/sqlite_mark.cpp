@@ -16,18 +16,22 @@ struct Record {
 std::int64_t check_of(const Record& record) { return ~(record.birth ^ record.last_id); }
 
 int open_mark(const std::string& store_path, bool writes) {
-  const std::string path = store_path + "-mark";
-  if (!writes) return ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  // As SQLite does for its WAL: who may write the store may write this.
-  struct stat store {};
-  if (::stat(store_path.c_str(), &store) != 0) return -1;
-  const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, store.st_mode & 0777);
-  if (file < 0 || ::geteuid() != 0) return file;
-  [[maybe_unused]] const int changed = ::fchown(file, store.st_uid, store.st_gid);
-  return file;
+  return writes ? open_beside(store_path, "-mark") : ::open((store_path + "-mark").c_str(), O_RDONLY | O_CLOEXEC);
 }
 
 }  // namespace
+
+int open_beside(const std::string& store_path, const char* suffix) {
+  struct stat store {};
+  if (::stat(store_path.c_str(), &store) != 0) return -1;
+  const int file =
+      ::open((store_path + suffix).c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, store.st_mode & 0777);
+  if (file < 0) return file;
+  ::fchmod(file, store.st_mode & 0777);  // whatever the umask
+  if (::geteuid() != 0) return file;
+  [[maybe_unused]] const int changed = ::fchown(file, store.st_uid, store.st_gid);
+  return file;
+}
 
 HighMark::HighMark(const std::string& store_path, std::int64_t birth, bool writes)
     : file_(open_mark(store_path, writes)), birth_(birth) {
@@ -46,6 +50,15 @@ void HighMark::set(std::int64_t last_id) noexcept {
   Record record{birth_, last_id, 0};
   record.check = check_of(record);
   [[maybe_unused]] const auto written = ::pwrite(file_, &record, sizeof record, 0);
+}
+
+Pace HighMark::pace() const noexcept {
+  Pace pace;
+  return ::pread(file_, &pace, sizeof pace, sizeof(Record)) == static_cast<ssize_t>(sizeof pace) ? pace : Pace{};
+}
+
+void HighMark::set_pace(const Pace& pace) noexcept {
+  [[maybe_unused]] const auto written = ::pwrite(file_, &pace, sizeof pace, sizeof(Record));
 }
 
 }  // namespace waybill::sqlite

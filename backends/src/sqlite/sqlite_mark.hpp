@@ -4,7 +4,13 @@
 #include <cstdint>
 #include <string>
 
+#include "waybill/backends/sqlite_pace.hpp"
+
 namespace waybill::sqlite {
+
+/// Opens or makes a file beside the store, for writing; -1 when that fails. As SQLite does for its WAL: who may write
+/// the store may write this.
+[[nodiscard]] int open_beside(const std::string& store_path, const char* suffix);
 
 /// The highest event id a store has had, in `PATH-mark`. A file that lost its WAL or its end, or gave way to an older
 /// copy, is sound for SQLite; the mark tells that events are missing. It is written after the commit and never synced,
@@ -25,6 +31,10 @@ class HighMark {
   void raise(std::int64_t last_id) noexcept {
     if (last_id > value_) set(last_id);
   }
+
+  /// Behind the mark the file has a place for the pace of all processes.
+  [[nodiscard]] Pace pace() const noexcept;
+  void set_pace(const Pace& pace) noexcept;
 
  private:
   int file_;

@@ -8,7 +8,7 @@
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 11> kSqliteOptions{{
+constexpr std::array<OptionSpec, 12> kSqliteOptions{{
     {"synchronous", OptionType::choice, "full",
      "full: a commit survives a power cut; normal: a power cut may take the last ones", "full|normal"},
     {"busy_timeout", OptionType::duration, "5s", "how long a write waits for another process's lock; 0: not at all",
@@ -18,6 +18,8 @@ constexpr std::array<OptionSpec, 11> kSqliteOptions{{
     {"max_bytes", OptionType::bytes, "0", "bound on file and WAL together; 0: none, else from 1MiB", "0.."},
     {"on_full", OptionType::choice, "reject", "at a bound: refuse new events, or drop the oldest and count them",
      "reject|drop_oldest"},
+    {"reserve", OptionType::bytes, "32MiB",
+     "most room kept back in PATH-reserve, for delivery and purge on a full disk; 0: none", "0.."},
     {"recover", OptionType::choice, "none",
      "quarantine: a damaged file is moved to PATH.corrupt-N and a fresh one started", "none|quarantine"},
     {"indexes", OptionType::choice, "lean", "init: lean, or the seed's whole set for questions on big tables",
@@ -53,6 +55,7 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
   if (options.max_bytes != 0 && options.max_bytes < kSmallestBound)
     throw ConfigError("'" + url.redacted() + "': max_bytes is below 1MiB; an empty file with its WAL needs that much");
   options.on_full = given.text("on_full") == "reject" ? OnFull::reject : OnFull::drop_oldest;
+  options.reserve = given.bytes("reserve");
   options.quarantine = given.text("recover") == "quarantine";
   options.table = chosen_table(given.text("table"), context.table);
   options.full_indexes = given.text("indexes") == "full";

@@ -36,7 +36,13 @@ PublishedPage SqliteRepository::published(const PublishedRequest& request) {
   guarded("replay", [&] {
     if (adopted()) adopted()->table().refuse_replay();
     if (session_->published_index) return;
-    if (options_.mode != OpenMode::read_only) ensure_published_index(statements());
+    if (options_.mode != OpenMode::read_only && !has_index(statements(), "idx_outbox_published")) {
+      try {
+        transact(Purpose::append, [&] { ensure_published_index(statements()); });
+      } catch (const StorageError& error) {
+        if (error.code() != ErrorCode::full) throw;  // a scan does as well
+      }
+    }
     session_->published_index = has_index(statements(), "idx_outbox_published");
   });
   return read("replay", [&] {

@@ -36,7 +36,7 @@ struct Span {
 
 Span span_of(const Page& page) {
   constexpr std::int64_t kEnd = std::numeric_limits<std::int64_t>::max();
-  return page.newest_first ? Span{page.after_id.value_or(kEnd), 0} : Span{page.after_id.value_or(0), kEnd};
+  return page.newest_first ? Span{page.after_id.value_or(kEnd), -kEnd} : Span{page.after_id.value_or(-kEnd), kEnd};
 }
 
 struct StatusQuery {
@@ -134,7 +134,8 @@ Span first_ids(Statements& statements, const Page& page) {
     const Query end(statements.get(texts::end_of_ids, order.end, {{"end", order.end}}));
     if (end->step() && !end->is_null(0)) span.before = end->integer(0) + (page.newest_first ? 1 : -1);
   }
-  span.last = page.newest_first ? span.before - kWindow : std::min(span.before, span.last - kWindow) + kWindow;
+  span.last = page.newest_first ? std::max(span.before, span.last + kWindow) - kWindow
+                                : std::min(span.before, span.last - kWindow) + kWindow;
   return span;
 }
 
@@ -215,6 +216,12 @@ std::vector<Event> SqliteRepository::query_within(const EventFilter& filter, con
   }
   backends::make_page(events, page);
   return events;
+}
+
+bool SqliteRepository::still_matches(const EventFilter& filter, std::int64_t id) {
+  std::vector<Event> events;
+  run_list(statements(), texts::list_by_id, filter, Page{}, Span{id - 1, id}, now(), events);
+  return !events.empty();
 }
 
 std::vector<Event> SqliteRepository::query(const EventFilter& filter, const Page& page) {

@@ -11,6 +11,7 @@
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_quarantine.hpp"
 #include "sqlite/sqlite_schema.hpp"
+#include "sqlite/sqlite_types.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -77,6 +78,7 @@ bool holds_bytes(const std::string& path) {
 SqliteRepository::Session::Session(const SqliteOptions& options)
     : connection(options),
       mark(options.path, birth_of(connection.statements(), options.path), options.mode != OpenMode::read_only),
+      reserve(connection, options),
       scanner(connection.statements()) {
   Statements& statements = connection.statements();
   if (!options.table) return;
@@ -96,6 +98,7 @@ SqliteRepository::SqliteRepository(SqliteOptions options)
 void SqliteRepository::open() {
   session_.reset();
   cut_off_ = holds_bytes(options_.path + "-wal");  // whoever closes a file last removes it
+  make_room_to_open(options_.path);
   Recovery recovery;
   if (options_.quarantine && options_.mode != OpenMode::read_only)
     recovery = recover_if_damaged(options_, [&] { create_tables(); });
@@ -105,6 +108,7 @@ void SqliteRepository::open() {
   broken_ = false;
   changed_ = true;
   if (options_.mode != OpenMode::read_only) report_losses();
+  session_->reserve.tend();
   if (!recovery.fresh) return;
   if (!recovery.set_aside.empty()) set_note("quarantined", recovery.set_aside);
   if (options_.log)
@@ -180,10 +184,13 @@ Appended SqliteRepository::append_within_bounds(std::span<const NewEvent> events
   Duration nap = std::chrono::milliseconds{1};
   for (int attempt = 1;; ++attempt) {
     make_wal_room(wal_need, restarts_left);
-    std::optional<Appended> appended = write("append", [&]() -> std::optional<Appended> {
-      if (!has_wal_room(wal_need)) return std::nullopt;  // others have committed meanwhile, or somebody reads
-      return append_events(statements(), events, bounds_, now());
-    });
+    std::optional<Appended> appended = write(
+        "append",
+        [&]() -> std::optional<Appended> {
+          if (!has_wal_room(wal_need)) return std::nullopt;  // others have committed meanwhile, or somebody reads
+          return append_events(statements(), events, bounds_, now());
+        },
+        Purpose::append);
     if (appended) return std::move(*appended);
     if (attempt >= kFewest && std::chrono::steady_clock::now() >= give_up) break;
     std::this_thread::sleep_for(nap);
@@ -206,7 +213,8 @@ std::vector<AppendResult> SqliteRepository::append(std::span<const NewEvent> eve
   if (events.empty()) return {};
   if (options_.table) {
     changed_ = true;
-    return write("append", [&] { return adopted()->append(events, now()); });
+    return write(
+        "append", [&] { return adopted()->append(events, now()); }, Purpose::append);
   }
   Appended appended = append_within_bounds(events);
   changed_ = true;
@@ -217,6 +225,7 @@ std::vector<AppendResult> SqliteRepository::append(std::span<const NewEvent> eve
 ClaimResult SqliteRepository::claim_within(const ClaimRequest& request) {
   const auto scan = [&](const ClaimRequest& what) { return session_->scanner.claim(what, now()); };
   ClaimResult result = adopted() ? adopted()->claim(request, scan) : scan(request);
+  if (!adopted()) set_twins_aside(result);
   // Nobody else can commit while we hold the write lock: what comes after this is new.
   session_->seen_version = session_->connection.data_version();
   return result;
@@ -225,28 +234,47 @@ ClaimResult SqliteRepository::claim_within(const ClaimRequest& request) {
 void SqliteRepository::prepare_claim(const ClaimRequest& request) {
   backends::require_sensible(request);
   if (request.ordering != Ordering::aggregate) return;
-  guarded("claim", [&] {
-    if (!session_->order_index) ensure_order_index(statements());
-    session_->order_index = true;
+  if (guarded("claim", [&] { return session_->order_index; })) return;
+  fitting(1, LastResort::purge, [&](std::size_t) {
+    guarded("claim", [&] { transact(Purpose::change, [&] { ensure_order_index(statements()); }); });
   });
+  session_->order_index = true;
 }
 
 ClaimResult SqliteRepository::claim(const ClaimRequest& request) {
   prepare_claim(request);
-  ClaimResult result = write("claim", [&] { return claim_within(request); });
+  ClaimResult result;
+  ClaimRequest part = request;
+  const std::size_t room = guarded("claim", [&] { return session_->claim_room; });
+  const std::size_t fitted = fitting(std::min(request.limit, room), LastResort::purge, [&](std::size_t most) {
+    part.limit = most;
+    result = write("claim", [&] { return claim_within(part); });
+  });
+  session_->claim_room = fitted < request.limit ? fitted + fitted / 4 + 1 : SIZE_MAX;
   changed_ = false;
   return result;
+}
+
+std::string SqliteRepository::reason_to_keep(std::string_view reason) const {
+  constexpr std::size_t kBrief = 40;  // bytes
+  std::string kept = clip_reason(reason);
+  if (kept.size() <= kBrief || !session_->reserve.is_scarce()) return kept;
+  std::size_t end = kBrief;
+  while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // within a character
+  return kept.substr(0, end);
 }
 
 SettleStatus SqliteRepository::settle_one(const Settlement& settlement, Timestamp now) {
   const Token& token = settlement.token;
   Statement& row = statements().get(settle_text(settlement.command));
-  const std::string reason = clip_reason(settlement.reason);
+  const std::string reason = reason_to_keep(settlement.reason);
   row.bind(1, token.id).bind(2, std::int64_t{token.version}).bind(3, token.owner).bind(4, now);
   if (settlement.command != Command::succeed) row.bind(5, settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.bind(6, reason);
+  if (settlement.command == Command::expire) mend_books(statements(), token.id);  // or no token would ever fit
   if (row.run() == 0) return SettleStatus::fenced;
-  if (is_failure(settlement.command) && options_.attempts != 0) remember(settlement, now);
+  if (is_failure(settlement.command) && options_.attempts != 0 && !session_->reserve.is_scarce())
+    remember(settlement, now);
   if (settlement.cancel_if_dead) statements().get(texts::cancel_dead).bind(1, token.id).bind(2, now).run();
   if (session_->scanner.wants_hints()) session_->scanner.hint(token.id);
   return SettleStatus::applied;
@@ -308,11 +336,23 @@ std::vector<SettleStatus> SqliteRepository::settle_within(std::span<const Settle
   return statuses;
 }
 
+template <class Item, class Step>
+std::vector<SettleStatus> SqliteRepository::all_fitting(std::span<const Item> items, Step step) {
+  std::vector<SettleStatus> statuses;
+  for (std::size_t most = items.size(); statuses.size() < items.size(); most *= 2)
+    most = fitting(std::min(most, items.size() - statuses.size()), LastResort::purge, [&](std::size_t count) {
+      const std::vector<SettleStatus> part = step(items.subspan(statuses.size(), count));
+      statuses.insert(statuses.end(), part.begin(), part.end());
+    });
+  return statuses;
+}
+
 std::vector<SettleStatus> SqliteRepository::settle(std::span<const Settlement> settlements) {
   backends::require_sensible(settlements);
   if (settlements.empty()) return {};
-  auto statuses =
-      settling([&](Rows rows) { return write("settle", [&] { return settle_within(settlements, rows); }); });
+  auto statuses = all_fitting(settlements, [&](std::span<const Settlement> part) {
+    return settling([&](Rows rows) { return write("settle", [&] { return settle_within(part, rows); }); });
+  });
   changed_ = true;
   return statuses;
 }
@@ -320,33 +360,48 @@ std::vector<SettleStatus> SqliteRepository::settle(std::span<const Settlement> s
 ExchangeResult SqliteRepository::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   backends::require_sensible(settlements);
   prepare_claim(request);
-  ExchangeResult result = settling([&](Rows rows) {
-    return write("exchange", [&] {
-      ExchangeResult both;
-      both.settled = settle_within(settlements, rows);
-      both.claimed = claim_within(request);
-      return both;
+  const auto apart = [&]() -> ExchangeResult {
+    if (settlements.empty()) return {{}, claim(request)};
+    // The claim is left to the next call: were it to fail here, the caller would not hear what was settled.
+    ExchangeResult half{settle(settlements), {}};
+    half.claimed.more = true;
+    return half;
+  };
+  if (!broken_ && session_->claim_room < request.limit) return apart();
+  ExchangeResult result;
+  try {
+    result = settling([&](Rows rows) {
+      return write("exchange", [&] {
+        ExchangeResult both;
+        both.settled = settle_within(settlements, rows);
+        both.claimed = claim_within(request);
+        return both;
+      });
     });
-  });
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::full || !out_of_room_) throw;
+    return apart();
+  }
   changed_ = false;
   return result;
 }
 
 std::vector<SettleStatus> SqliteRepository::extend(std::span<const Token> tokens, Duration lease) {
-  if (tokens.empty()) return {};
-  return write("extend", [&] {
-    std::vector<SettleStatus> statuses;
-    const Timestamp time = now();
-    for (const Token& token : tokens) {
-      Statement& row = statements().get(texts::extend);
-      row.bind(1, token.id)
-          .bind(2, std::int64_t{token.version})
-          .bind(3, token.owner)
-          .bind(4, time)
-          .bind(5, time + lease);
-      statuses.push_back(row.run() == 0 ? SettleStatus::fenced : SettleStatus::applied);
-    }
-    return statuses;
+  return all_fitting(tokens, [&](std::span<const Token> part) {
+    return write("extend", [&] {
+      std::vector<SettleStatus> statuses;
+      const Timestamp time = now();
+      for (const Token& token : part) {
+        Statement& row = statements().get(texts::extend);
+        row.bind(1, token.id)
+            .bind(2, std::int64_t{token.version})
+            .bind(3, token.owner)
+            .bind(4, time)
+            .bind(5, time + lease);
+        statuses.push_back(row.run() == 0 ? SettleStatus::fenced : SettleStatus::applied);
+      }
+      return statuses;
+    });
   });
 }
 

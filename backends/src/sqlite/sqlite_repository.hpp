@@ -1,8 +1,9 @@
 #pragma once
 // IEventRepository on a SQLite file. Delivery is in sqlite_repository.cpp, questions in sqlite_queries.cpp, replay
 // in sqlite_published.cpp, upkeep in sqlite_upkeep.cpp and sqlite_rollup.cpp, `doctor` in sqlite_diagnose.cpp, what a
-// power cut has taken in sqlite_losses.cpp.
+// power cut has taken in sqlite_losses.cpp, how a write gets the lock and its room in sqlite_transact.cpp.
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -12,6 +13,7 @@
 #include "sqlite/sqlite_claim.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_mark.hpp"
+#include "sqlite/sqlite_reserve.hpp"
 #include "sqlite/sqlite_wakeup.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/event_repository.hpp"
@@ -66,12 +68,13 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
     explicit Session(const SqliteOptions& options);
     Connection connection;
     HighMark mark;
+    Reserve reserve;
     std::optional<Adopted> adopted;  ///< when the store is somebody else's table
     ClaimScanner scanner;
-    std::int64_t seen_version{-1};  ///< data_version at the last claim
-    bool order_index{false};        ///< known to be there
-    bool create_time_index{false};  ///< known to be there
-    bool published_index{false};    ///< known to be there
+    std::int64_t seen_version{-1};     ///< data_version at the last claim
+    std::size_t claim_room{SIZE_MAX};  ///< events; on a full disk, a little more than fitted last time
+    bool order_index{false};           ///< known to be there
+    bool published_index{false};       ///< known to be there
   };
 
   void open();
@@ -94,9 +97,22 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   /// Runs `work`; a failure that leaves the handle in doubt makes the next call reopen the file.
   template <class Work>
   auto guarded(const char* doing, Work work) -> decltype(work());
-  /// `work` within one write transaction, then a checkpoint when one is due.
+  /// `work` within one write transaction, then a checkpoint when one is due. On a full disk it may be rolled back and
+  /// run again.
   template <class Work>
-  auto write(const char* doing, Work work) -> decltype(work());
+  auto write(const char* doing, Work work, Purpose purpose = Purpose::change) -> decltype(work());
+  void transact(Purpose purpose, const std::function<void()>& work);
+  void transact_once(Purpose purpose, bool draw, const std::function<void()>& work);
+  /// What is done when the disk has no room for a change of even one event.
+  enum class LastResort { none, purge };
+  /// Calls `step`, which writes at most so many events, with `most`, and with fewer while the disk has no room for
+  /// them. Returns with how many it got through.
+  std::size_t fitting(std::size_t most, LastResort last_resort, const std::function<void(std::size_t)>& step);
+  /// `step` for all items, in as few parts as the disk has room for.
+  template <class Item, class Step>
+  std::vector<SettleStatus> all_fitting(std::span<const Item> items, Step step);
+  /// False when there is no finished event to remove.
+  bool purge_for_room();
   /// `work` within one read transaction: one snapshot.
   template <class Work>
   auto read(const char* doing, Work work) -> decltype(work());
@@ -133,8 +149,28 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   [[nodiscard]] std::string note_name(std::string_view name) const {
     return std::string(name) + (options_.table ? " of " + options_.table->table : "");
   }
-  std::size_t purge_within(Timestamp before, std::size_t limit);
-  std::vector<std::int64_t> resting_before(std::string_view text, Timestamp before, std::size_t limit);
+  struct Found {
+    std::int64_t id;
+    std::size_t bytes;
+  };
+  using Ids = std::vector<std::int64_t>;
+  struct Chore {
+    const char* doing;
+    Purpose purpose;
+    LastResort last_resort;
+    std::function<std::vector<Found>()> search;     ///< may read the whole table, so it runs without the lock
+    std::function<std::size_t(const Ids&)> change;  ///< those that it is still meant for; called even for none
+  };
+  /// Searches, then changes in transactions that are short and fit the disk. Returns how many events were changed.
+  std::size_t look_after(const Chore& chore);
+  std::size_t in_parts(const Chore& chore, std::span<const Found> found);
+  /// Adds to `found` until it has `limit`.
+  void add_resting(std::string_view text, Timestamp before, std::size_t limit, std::vector<Found>& found);
+  std::size_t purge_own(Timestamp before, std::size_t limit);
+  [[nodiscard]] bool still_matches(const EventFilter& filter, std::int64_t id);
+  void return_space(bool is_last, Timestamp before);
+  void set_twins_aside(ClaimResult& claimed);
+  [[nodiscard]] std::string reason_to_keep(std::string_view reason) const;
 
   SqliteOptions options_;
   Bounds bounds_;
@@ -143,6 +179,7 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   WakeUp wakeup_;
   backends::ClockWatch clock_watch_{options_.clock.get(), options_.log};
   std::shared_ptr<WriterQueue> writers_;
+  bool out_of_room_{false};  ///< the last write did not fit, with the reserve and an empty WAL
   bool broken_{false};
   bool changed_{true};  ///< this instance changed something since its last claim
 };
@@ -158,23 +195,10 @@ auto SqliteRepository::guarded(const char* doing, Work work) -> decltype(work())
 }
 
 template <class Work>
-auto SqliteRepository::write(const char* doing, Work work) -> decltype(work()) {
-  return guarded(doing, [&] {
-    require_in_place();
-    const WriterQueue::Turn turn(*writers_, options_.busy_timeout);
-    WriteTransaction transaction(statements());
-    try {
-      auto result = work();
-      const std::int64_t last_id = last_event_id(statements());
-      transaction.commit();
-      session_->mark.raise(last_id);
-      session_->connection.checkpoint_if_due();
-      return result;
-    } catch (...) {
-      if (adopted()) adopted()->rolled_back();
-      throw;
-    }
-  });
+auto SqliteRepository::write(const char* doing, Work work, Purpose purpose) -> decltype(work()) {
+  decltype(work()) result{};
+  guarded(doing, [&] { transact(purpose, [&] { result = work(); }); });
+  return result;
 }
 
 template <class Work>

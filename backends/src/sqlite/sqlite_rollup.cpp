@@ -46,10 +46,53 @@ std::set<Day> days_of(Statement& statement) {
   return days;
 }
 
+// The ranges are kept among the counters; they are complete up to the id in kRangesCursor.
+constexpr const char* kRangesCursor = "rollup_ranges";
+
+std::string range_name(Day day, const char* end) { return "day " + std::to_string(number(day)) + " " + end; }
+
+IdRange kept_range(Statements& statements, Day day) {
+  return {counter(statements, range_name(day, "first")), counter(statements, range_name(day, "last"))};
+}
+
+DayRanges widened_ranges(Statements& statements) {
+  DayRanges ranges;
+  const Query query(get(statements, texts::new_days));
+  query->bind(1, counter(statements, kRangesCursor));
+  while (query->step()) {
+    const IdRange kept = kept_range(statements, day_at(*query, 0));
+    ranges[day_at(*query, 0)] = {kept.first != 0 ? kept.first : query->integer(2), query->integer(1)};
+  }
+  return ranges;
+}
+
+void keep_ranges(Statements& statements, const DayRanges& ranges) {
+  const auto raise = [&](const std::string& name, std::int64_t to) {
+    const std::int64_t by = to - counter(statements, name);
+    if (by > 0) add_to_counter(statements, name, static_cast<std::uint64_t>(by));
+  };
+  for (const auto& [day, range] : ranges) {
+    raise(range_name(day, "first"), range.first);
+    raise(range_name(day, "last"), range.last);
+    raise(kRangesCursor, range.last);
+  }
+}
+
+bool has_day_index(Statements& statements) {
+  return has_index(statements, statements.texts().render("idx_create_time"));
+}
+
+/// SQLite makes an index in one go, under the write lock.
+bool is_quickly_indexed(Statements& statements) {
+  constexpr std::int64_t kSmallFile = 4 << 20;
+  return statements.integer("PRAGMA page_count") * statements.integer("PRAGMA page_size") <= kSmallFile;
+}
+
 class Tables final : public backends::RollupTables {
  public:
   /// `now` is of the writes.
-  Tables(Statements& statements, Timestamp now) : statements_(statements), now_(now) {}
+  Tables(Statements& statements, Timestamp now, std::optional<DayRanges> widened = {})
+      : statements_(statements), now_(now), widened_(std::move(widened)) {}
 
   // One writer at a time and ids that are never used twice: what comes later has a higher id.
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
@@ -80,7 +123,7 @@ class Tables final : public backends::RollupTables {
     using Limits = std::numeric_limits<std::int64_t>;
     const auto start = [](Day of) { return Timestamp{of}.time_since_epoch().count(); };
     std::map<StatKey, std::uint64_t> counts;
-    const Query query(get(statements_, texts::count_day));
+    const Query query(counting(day));
     query->bind(1, day <= kFirstDay ? Limits::min() : start(day));
     query->bind(2, day >= kLastDay ? Limits::max() : start(day + std::chrono::days{1}) - 1);
     while (query->step()) counts[key_at(*query, 0)] += count_at(*query, 2);
@@ -104,8 +147,18 @@ class Tables final : public backends::RollupTables {
   }
 
  private:
+  Statement& counting(Day day) {
+    if (!widened_)
+      return statements_.get(texts::count_day, "by index", {{"index", "INDEXED BY idx_create_time"}, {"ids", "true"}});
+    const IdRange range = widened_->contains(day) ? widened_->at(day) : kept_range(statements_, day);
+    Statement& rows =
+        statements_.get(texts::count_day, "by ids", {{"index", "NOT INDEXED"}, {"ids", "id BETWEEN ?3 AND ?4"}});
+    return rows.bind(3, range.first).bind(4, range.last);
+  }
+
   Statements& statements_;
   Timestamp now_;
+  std::optional<DayRanges> widened_;
 };
 
 std::vector<backends::PurgedGroup> groups_of(Statements& statements, const char* table,
@@ -143,7 +196,8 @@ RollupLook look_for_rollup(Statements& statements, std::size_t limit) {
   RollupLook look;
   look.turn = counter(statements, "rollup_turn");
   look.cursor = counter(statements, "rollup_cursor");
-  Tables tables(statements, Timestamp{});
+  if (!has_day_index(statements)) look.widened = widened_ranges(statements);
+  Tables tables(statements, Timestamp{}, look.widened);
   look.plan = backends::plan_rollup(tables, look.cursor, limit);
   return look;
 }
@@ -152,6 +206,7 @@ std::optional<RollupResult> keep_rollup(Statements& statements, const RollupLook
   if (counter(statements, "rollup_turn") != look.turn) return std::nullopt;
   Tables tables(statements, now);
   const RollupResult result = backends::write_rollup(tables, look.plan);
+  if (look.widened) keep_ranges(statements, *look.widened);
   add_to_counter(statements, "rollup_cursor", static_cast<std::uint64_t>(look.plan.cursor - look.cursor));
   add_to_counter(statements, "rollup_turn", 1);
   return result;
@@ -172,20 +227,26 @@ std::vector<DailyCount> read_daily_stats(Statements& statements, const DailyStat
 }
 
 // To count a day of many events takes a while, so it is done without the write lock first. Should others keep changing
-// the counts meanwhile (a purge at work, say), it is done under the lock.
+// the counts meanwhile (a purge at work, say), it is done under the lock: soon when that is quick, else only after a
+// long time.
 RollupResult SqliteRepository::rollup(std::size_t limit) {
   constexpr int kLooksWithoutLock = 3;
+  constexpr std::chrono::milliseconds kQuickLook{50};
+  constexpr std::chrono::minutes kLongTime{1};
   if (limit == 0) return {};
   guarded("rollup", [&] {
     if (adopted()) adopted()->table().require_daily_counts();
-    if (!session_->create_time_index) ensure_create_time_index(upkeep());
-    session_->create_time_index = true;
+    if (!has_day_index(upkeep()) && is_quickly_indexed(upkeep()) && !session_->reserve.is_low())
+      transact(Purpose::change, [&] { ensure_create_time_index(upkeep()); });
   });
-  for (int look = 0; look < kLooksWithoutLock; ++look) {
+  const auto begun = std::chrono::steady_clock::now();
+  for (int look = 1;; ++look) {
     const RollupLook seen = read("rollup", [&] { return look_for_rollup(upkeep(), limit); });
     if (backends::changes_nothing(seen.plan, seen.cursor)) return {0, !seen.plan.left.empty()};
     const auto kept = write("rollup", [&] { return keep_rollup(upkeep(), seen, now()); });
     if (kept) return *kept;
+    const auto took = std::chrono::steady_clock::now() - begun;
+    if (look >= kLooksWithoutLock && (took < look * kQuickLook || took > kLongTime)) break;
   }
   return write("rollup", [&] { return keep_rollup(upkeep(), look_for_rollup(upkeep(), limit), now()).value(); });
 }

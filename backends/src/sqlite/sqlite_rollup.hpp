@@ -1,6 +1,8 @@
 #pragma once
 // The daily counts in an SQLite file.
 
+#include <map>
+#include <optional>
 #include <vector>
 
 #include "common/rollup.hpp"
@@ -16,11 +18,19 @@ void note_gone(Statements& statements, const std::vector<std::int64_t>& ids);
 /// Within a write transaction: removes finished events for good, and books them.
 void purge_rows(Statements& statements, EventTable table, const std::vector<std::int64_t>& ids, Timestamp now);
 
+/// Where the events of a day are, in a table without the index of days.
+struct IdRange {
+  std::int64_t first{0};
+  std::int64_t last{0};
+};
+using DayRanges = std::map<Day, IdRange>;
+
 /// What a rollup has seen, and what tells that nobody has changed the counts meanwhile.
 struct RollupLook {
   std::int64_t turn{0};
   std::int64_t cursor{0};
   backends::RollupPlan plan;
+  std::optional<DayRanges> widened;  ///< by new events; nullopt: the index is there
 };
 
 /// Within one snapshot.

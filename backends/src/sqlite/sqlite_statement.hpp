@@ -28,6 +28,7 @@ class Statement {
 
   Statement& bind(int index, std::int64_t value);
   Statement& bind(int index, std::string_view text);
+  Statement& bind_bytes(int index, std::string_view bytes);
   Statement& bind(int index, std::nullptr_t);
   Statement& bind(int index, Timestamp time) {
     return bind(index, static_cast<std::int64_t>(time.time_since_epoch().count()));
@@ -44,6 +45,8 @@ class Statement {
   void reset() noexcept { sqlite3_reset(handle_.get()); }
 
   [[nodiscard]] bool is_null(int column) const { return sqlite3_column_type(handle_.get(), column) == SQLITE_NULL; }
+  /// SQLITE_INTEGER and so on. To be asked before text(), which may convert the value.
+  [[nodiscard]] int type(int column) const { return sqlite3_column_type(handle_.get(), column); }
   [[nodiscard]] std::int64_t integer(int column) const { return sqlite3_column_int64(handle_.get(), column); }
   /// Valid until the next step or reset.
   [[nodiscard]] std::string_view text(int column) const;

@@ -1,6 +1,7 @@
 #include "sqlite/sqlite_writer.hpp"
 
 #include "common/event_row.hpp"
+#include "sqlite/sqlite_types.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -58,8 +59,12 @@ Appended append_events(Statements& statements, std::span<const NewEvent> events,
   appended.dropped = make_byte_room(statements, bounds, bytes_of(events), now);
   const bool look_into_archive = statements.integer(texts::archive_in_use) != 0;
   appended.results.reserve(events.size());
-  for (const NewEvent& event : events)
-    appended.results.push_back(append_one(statements, event, look_into_archive, now));
+  const bool look_first = has_byte_numbers(statements);
+  for (const NewEvent& event : events) {
+    bool found = false;
+    AppendResult known = look_first ? compare(statements, texts::find, event, found) : AppendResult{};
+    appended.results.push_back(found ? std::move(known) : append_one(statements, event, look_into_archive, now));
+  }
   appended.dropped += enforce_max_events(statements, bounds);
   return appended;
 }

@@ -46,6 +46,7 @@ struct SqliteOptions {
   std::shared_ptr<const IClock> clock;   ///< empty: the system clock
   std::string boot_id;                   ///< which run of the machine this is; empty: as the kernel says
   LogSink log;
+  std::uint64_t reserve{32U << 20};  ///< bytes of the disk kept back for delivery and purge, at most; 0: none
 };
 
 /// Throws StorageError: `schema` (no tables, old, future), `corrupt`, `denied`, `unavailable`, `busy`.

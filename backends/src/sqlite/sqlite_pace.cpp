@@ -1,0 +1,80 @@
+#include "waybill/backends/sqlite_pace.hpp"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <filesystem>
+
+namespace waybill::sqlite {
+namespace {
+
+using Millis = std::chrono::milliseconds;
+
+constexpr int kRestPerWork = 2;       // others need more than a third: they sleep through the start of a rest
+constexpr Millis kSharedStretch{25};  // of work, beside a program that commits
+constexpr Millis kQuietStretch{100};  // beside one that only has the file open
+constexpr Millis kSharingLasts{300};
+constexpr Millis kTimeToWake{10};  // on a busy machine
+
+/// The longest that sqliteDefaultBusyCallback may sleep on, when it has waited so long.
+Pace::Time nap_after(Pace::Time waited) {
+  if (waited < Millis{128}) return Millis{25};
+  return Millis{waited < Millis{228} ? 50 : 100};
+}
+
+}  // namespace
+
+Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& has_company) {
+  const Time free_from = released_ >= taken_ ? released_ : now;  // else its holder has not said yet, or has died
+  owed_ += free_from - taken_ - (now - free_from) / kRestPerWork;
+  if (has_missed(commits)) sharing_until_ = std::max(now, since_) + kSharingLasts;
+  commits_ = std::uint64_t{commits} + 1;
+  taken_ = now;
+  if (now < since_ || owed_ <= Time{0}) {
+    owed_ = Time{0};
+    since_ = std::max(since_, now);
+    return since_ - now;
+  }
+  const bool sharing = since_ < sharing_until_;
+  const bool due = sharing ? owed_ >= kSharedStretch : owed_ >= kQuietStretch / 2 && now - since_ >= kQuietStretch;
+  if (!due) return Time{0};
+  Time rest{0};
+  if (sharing || has_company())
+    rest = std::clamp(sharing ? owed_ * kRestPerWork : Time{0}, nap_after(now - since_) + kTimeToWake, kLongestRest);
+  owed_ = Time{0};
+  since_ = now + rest;
+  return rest;
+}
+
+void Pace::release(Time now, std::uint64_t committed) {
+  released_ = now;
+  commits_ = commits_ - 1 + committed;  // take() has counted one ahead
+}
+
+bool Pace::has_missed(std::uint32_t commits) const {
+  return taken_ != Time{0} && static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(commits_)) > 0;
+}
+
+bool Pace::supersedes(const Pace& own, Time now) const {
+  const auto within = [](Time time, Time latest) { return time >= Time{0} && time <= latest; };
+  return taken_ > own.taken_ && within(taken_, now) && within(released_, now) && within(owed_, now) &&
+         within(since_, now + kLongestRest) && within(sharing_until_, now + kLongestRest + kSharingLasts);
+}
+
+// Each connection in WAL mode keeps a shared lock on the file. It is asked for through SQLite's own descriptor: closing
+// one of ours would drop all locks that this process has on the file.
+bool is_open_elsewhere(const std::string& real_path, int own) {
+  int open_here = 0;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry("/proc/self/fd", error), end; entry != end; entry.increment(error)) {
+    if (std::filesystem::read_symlink(*entry, error).native() != real_path) continue;
+    struct flock lock {};
+    lock.l_type = F_WRLCK;
+    if (++open_here > own || ::fcntl(std::stoi(entry->path().filename()), F_GETLK, &lock) != 0 ||
+        lock.l_type != F_UNLCK)
+      return true;
+  }
+  return open_here == 0;
+}
+
+}  // namespace waybill::sqlite

@@ -1,0 +1,178 @@
+#include "sqlite/sqlite_reserve.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <thread>
+
+#include "sqlite/sqlite_buffer.hpp"
+#include "sqlite/sqlite_mark.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+constexpr const char* kReserveSuffix = "-reserve";
+constexpr std::int64_t kKiB = 1024;
+constexpr std::int64_t kRoomToWork = 384 * kKiB;
+constexpr std::int64_t kSmallWal = 96 * kKiB;  // not worth a checkpoint
+constexpr std::int64_t kSmallestReserve = 1024 * kKiB;
+constexpr std::uint64_t kLargestReserve = std::uint64_t{1} << 40;
+constexpr std::uint64_t kTendEvery = 256;  // transactions, on a disk with room
+
+/// One that does not tell its size has room.
+struct DiskSpace {
+  std::int64_t size{std::int64_t{1} << 60};
+  std::int64_t free{size};
+};
+
+DiskSpace disk_of(const std::string& path) {
+  struct statvfs info {};
+  if (::statvfs(path.c_str(), &info) != 0 || info.f_blocks == 0) return {};
+  const auto bytes = [&](std::uint64_t blocks) {
+    return static_cast<std::int64_t>(std::min<std::uint64_t>(blocks * info.f_frsize, DiskSpace{}.size));
+  };
+  return {bytes(info.f_blocks), bytes(info.f_bavail)};
+}
+
+std::int64_t length_of(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? info.st_size : 0;
+}
+
+/// False, and it stays as it was, when the disk has not so much. Where nothing can be kept back (no fallocate, no
+/// permission), whether so much is free.
+bool resize_reserve(const std::string& store, std::int64_t bytes) {
+  const std::int64_t held = length_of(store + kReserveSuffix);
+  if (bytes == held) return true;
+  const int file = open_beside(store, kReserveSuffix);
+  const bool done = file >= 0 && (bytes < held ? ::ftruncate(file, bytes) : ::fallocate(file, 0, 0, bytes)) == 0;
+  if (file >= 0) {
+    [[maybe_unused]] const int undone = done ? 0 : ::ftruncate(file, held);
+    ::close(file);
+  }
+  return done || disk_of(store).free >= bytes - held;
+}
+
+std::int64_t most_reserved(const SqliteOptions& options) {
+  if (options.mode == OpenMode::read_only) return 0;
+  const std::uint64_t bound = options.max_bytes != 0 ? wal_share(options.max_bytes) : kLargestReserve;
+  return static_cast<std::int64_t>(std::min({options.reserve, bound, kLargestReserve}));
+}
+
+}  // namespace
+
+void make_room_to_open(const std::string& path) {
+  std::error_code error;
+  const std::string store = std::filesystem::canonical(path, error);
+  if (error) return;
+  const std::int64_t index = 32 * kKiB + length_of(store + "-wal") / 500;  // 8 bytes a page, in blocks
+  const std::int64_t missing = index - length_of(store + "-shm") - disk_of(store).free;
+  if (missing > 0)
+    resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));
+}
+
+Reserve::Reserve(Connection& connection, const SqliteOptions& options)
+    : connection_(connection),
+      options_(options),
+      outbox_(connection.handle()),
+      path_(connection.real_path()),
+      most_(most_reserved(options)) {}
+
+std::int64_t Reserve::held() const { return length_of(path_ + kReserveSuffix); }
+
+bool Reserve::is_low() { return low_ = most_ != 0 && disk_of(path_).free < 4 * most_; }
+
+Reserve::Sizes Reserve::measure() {
+  const DiskSpace disk = disk_of(path_);
+  Sizes sizes;
+  sizes.page = outbox_.integer("PRAGMA page_size");
+  sizes.file = outbox_.integer("PRAGMA page_count") * sizes.page;
+  sizes.growth = std::max<std::int64_t>(0, sizes.file - length_of(path_));
+  sizes.wal = length_of(path_ + "-wal");
+  sizes.usable = disk.free + held();
+  sizes.to_work = std::min(kRoomToWork, disk.size / 5);
+  sizes.to_deliver = sizes.to_work;
+  // A bounded store must be able to reach its bound; its delivered events are meant to make room.
+  if (options_.max_bytes != 0) return sizes;
+  const std::int64_t rows = std::min(outbox_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
+  const std::int64_t unused = outbox_.integer("PRAGMA freelist_count") * sizes.page;
+  sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, most_);  // an eighth: split pages
+  return sizes;
+}
+
+void Reserve::begin(bool draw) {
+  if (!is_low()) return;
+  begun_ = measure();
+  if (draw) resize_reserve(path_, begun_.wal_fits() ? begun_.growth : 0);
+}
+
+void Reserve::admit(Purpose purpose) {
+  if (!low_) return;
+  const Sizes sizes = measure();
+  // Behind a WAL that does not fit any more there is nothing to protect: delivery goes as far as it gets.
+  if (sizes.file <= begun_.file || (purpose != Purpose::append && !begun_.wal_fits())) return;
+  std::int64_t needed = sizes.growth;
+  if (purpose == Purpose::append) needed += sizes.to_deliver;
+  if (purpose == Purpose::change) needed += sizes.to_work / 2;
+  if (held() >= needed || resize_reserve(path_, needed)) return;
+  throw StorageError(ErrorCode::full,
+                     "no room on the disk: what is left is kept for delivery and purge; nothing was written");
+}
+
+void Reserve::tend() noexcept {
+  const bool outgrown = connection_.wal_pages() > covered_wal_pages_;
+  if (most_ == 0 || (tended_++ % kTendEvery != 0 && !low_ && !outgrown)) return;
+  if (outgrown) covered_wal_pages_ = 2 * connection_.wal_pages();
+  try {
+    // Others on the file run no checkpoint, and the disk may be full before ours is due.
+    if (is_low() && length_of(path_ + "-wal") > std::max(kSmallWal, disk_of(path_).free))
+      try_empty_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
+    refill();
+  } catch (const std::exception&) {
+    tended_ = 0;  // what was committed stands; the next write meets the trouble
+  }
+}
+
+void Reserve::refill() {
+  const Sizes sizes = measure();
+  const std::int64_t share = low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
+  const std::int64_t wanted =
+      (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(most_, std::max(share, sizes.to_deliver));
+  const std::int64_t now = held();
+  if (now >= wanted && now <= wanted + wanted / 16) return;
+  resize_reserve(path_, std::min(wanted + wanted / 32, sizes.usable) / sizes.page * sizes.page);
+}
+
+bool Reserve::try_empty_wal(Duration wait_for_lock) {
+  const std::int64_t page = outbox_.integer("PRAGMA page_size");
+  const bool moved = connection_.checkpoint(wait_for_lock, [&] {
+    connection_.trim_wal(page);
+    resize_reserve(path_, 0);
+  });
+  if (moved) connection_.restart_wal();
+  refill();
+  return moved && length_of(path_ + "-wal") <= kSmallWal;
+}
+
+bool Reserve::empty_wal() {
+  constexpr int kTries = 8;  // a short read is over by then
+  try {
+    for (int tried = 1; !try_empty_wal(options_.busy_timeout / kTries); ++tried) {
+      if (tried == kTries) return false;
+      std::this_thread::sleep_for(std::chrono::milliseconds{tried});
+    }
+    return true;
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::full) throw;
+    throw StorageError(ErrorCode::full, "no room on the disk to move the WAL into the file: free " +
+                                            std::to_string((measure().growth + kRoomToWork) / kKiB) +
+                                            " KiB and try again; do not remove the WAL, it holds events");
+  }
+}
+
+}  // namespace waybill::sqlite
