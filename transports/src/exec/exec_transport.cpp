@@ -7,6 +7,7 @@
 #include "common/event_line.hpp"
 #include "common/shortest_try.hpp"
 #include "exec/child_process.hpp"
+#include "waybill/limits.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {
@@ -67,8 +68,13 @@ class ExecTransport final : public ITransport {
   }
 
   [[nodiscard]] static std::vector<std::string> variables_of(const Event& event) {
-    return {"WAYBILL_EVENT_NO=" + event.event_no, "WAYBILL_EVENT_TYPE=" + event.event_type,
-            "WAYBILL_AGGREGATE_TYPE=" + event.aggregate_type, "WAYBILL_AGGREGATE_ID=" + event.aggregate_id,
+    // Plain SQL can write more than a variable holds, and then no program would start.
+    const bool has_headers = event.event_headers && event.event_headers->size() <= Limits{}.max_headers_bytes;
+    return {"WAYBILL_EVENT_HEADERS=" + (has_headers ? *event.event_headers : ""),
+            "WAYBILL_EVENT_NO=" + event.event_no,
+            "WAYBILL_EVENT_TYPE=" + event.event_type,
+            "WAYBILL_AGGREGATE_TYPE=" + event.aggregate_type,
+            "WAYBILL_AGGREGATE_ID=" + event.aggregate_id,
             "WAYBILL_ATTEMPT=" + std::to_string(std::int64_t{event.retry_count} + 1)};
   }
 

@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "http/http_options.hpp"
+#include "http/store_origin.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -13,11 +14,8 @@ namespace fs = std::filesystem;
 /// without a restart.
 class FreshHttpTransport final : public ITransport {
  public:
-  FreshHttpTransport(Url url, LogSink log)
-      : url_(std::move(url)),
-        log_(std::move(log)),
-        stamps_(stamps()),
-        inner_(make_http_transport(http_options(url_))) {}
+  FreshHttpTransport(Url url, const OpenContext& context)
+      : url_(std::move(url)), log_(context.log), origin_(origin_of_store(context)), stamps_(stamps()), inner_(open()) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     if (Stamps now = stamps(); now != stamps_) {
@@ -45,9 +43,15 @@ class FreshHttpTransport final : public ITransport {
     return list;
   }
 
+  [[nodiscard]] std::unique_ptr<ITransport> open() const {
+    HttpOptions options = http_options(url_);
+    options.origin = origin_;
+    return make_http_transport(std::move(options));
+  }
+
   void renew() {
     try {
-      inner_ = make_http_transport(http_options(url_));
+      inner_ = open();
       if (log_) log_(LogLevel::info, url_.host + ": its files have changed and were read again");
     } catch (const ConfigError& error) {  // half written, perhaps: then it will change once more
       if (log_)
@@ -57,14 +61,15 @@ class FreshHttpTransport final : public ITransport {
 
   Url url_;
   LogSink log_;
+  std::function<std::string()> origin_;
   Stamps stamps_;
   std::unique_ptr<ITransport> inner_;
 };
 
 TransportRegistry::Entry entry(const std::string& scheme) {
-  return {
-      [](const Url& url, const OpenContext& context) { return std::make_unique<FreshHttpTransport>(url, context.log); },
-      scheme + "://[USER@]HOST[:PORT]/PATH", "CloudEvents over HTTP, signed as Standard Webhooks", http_option_specs()};
+  return {[](const Url& url, const OpenContext& context) { return std::make_unique<FreshHttpTransport>(url, context); },
+          scheme + "://[USER@]HOST[:PORT]/PATH", "CloudEvents over HTTP, signed as Standard Webhooks",
+          http_option_specs()};
 }
 
 }  // namespace

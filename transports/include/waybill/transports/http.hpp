@@ -2,6 +2,7 @@
 // Delivery over HTTP: CloudEvents 1.0 (HTTP protocol binding v1.0.2), signed as Standard Webhooks 1.0.0 describes.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
@@ -45,6 +46,8 @@ struct HttpOptions {
   Duration retry_after_max{std::chrono::hours{1}};  ///< the longest wish of a destination that counts
   Duration gone_pause{std::chrono::hours{1}};       ///< of an address after a 410
   std::size_t response_limit{64U << 10};            ///< bytes of an answer's body that are read
+  /// Gives the origin of the events' store (origin.hpp) for each request, or ""; may throw TransportError or be empty.
+  std::function<std::string()> origin{};
 };
 
 /// What an answer makes of an event, unless the options say otherwise:
