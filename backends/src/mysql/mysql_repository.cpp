@@ -70,7 +70,7 @@ void MysqlRepository::set_up() {
 }
 
 void MysqlRepository::rethrow_with(const char* doing, const StorageError& error) const {
-  if (dynamic_cast<const InvalidEvent*>(&error) != nullptr) throw error;
+  if (const auto* invalid = dynamic_cast<const InvalidEvent*>(&error)) throw InvalidEvent(*invalid);
   throw StorageError(error.code(), std::string(doing) + " on '" + options_.database + "': " + error.what());
 }
 
