@@ -2,6 +2,9 @@
 
 #include "waybill/backends/mysql_outbox.hpp"
 
+#include <algorithm>
+#include <limits>
+
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_writer.hpp"
@@ -40,6 +43,14 @@ void require_utf8mb4(MYSQL* connection) {
     throw StorageError(ErrorCode::invalid, "the connection's character set is " + std::string(name) +
                                                ", which can't carry every event; call mysql_set_character_set(mysql, "
                                                "\"utf8mb4\") after connecting");
+}
+
+/// A session that is not strict would make it fit, and then take another event for this one.
+void require_whole(const char* name, std::string_view text) {
+  constexpr std::size_t kWidth = 64;  // of both columns of the inbox
+  if (utf8_length(text).value_or(kWidth + 1) > kWidth)
+    throw StorageError(ErrorCode::invalid,
+                       std::string("consume_once: ") + name + " must be UTF-8 of at most 64 characters");
 }
 
 }  // namespace
@@ -118,6 +129,8 @@ bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_
   // Asked afresh: after a failure (a deadlock in a statement of the caller's) the library does not know.
   execute(impl_->connection, "DO 0", "consume_once");
   require_transaction(impl_->connection, "consume_once");
+  require_whole("consumer", consumer);
+  require_whole("event_no", event_no);
   try {
     return impl_->statements.get(texts::inbox_add).add(consumer).add(event_no).run() == 1;
   } catch (const mysql::ServerError& error) {
@@ -127,7 +140,8 @@ bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_
 }
 
 std::size_t MysqlInbox::forget(Timestamp before, std::size_t limit) {
-  return impl_->statements.get(texts::inbox_forget).add(before).add(static_cast<std::int64_t>(limit)).run();
+  const auto most = std::min<std::uint64_t>(limit, std::numeric_limits<std::int64_t>::max());
+  return impl_->statements.get(texts::inbox_forget).add(before).add(static_cast<std::int64_t>(most)).run();
 }
 
 }  // namespace waybill

@@ -27,9 +27,14 @@ MYSQL_TIME to_mysql(Timestamp time) {
   return value;
 }
 
+/// Other sessions may write dates that no calendar has. Such a date is read as the last moment before it, so that what
+/// is due for the server is due for us.
 Timestamp from_mysql(const MYSQL_TIME& value) {
-  const std::chrono::year_month_day date{std::chrono::year{static_cast<int>(value.year)},
-                                         std::chrono::month{value.month}, std::chrono::day{value.day}};
+  if (value.year == 0) return kFirstTime;
+  const auto month = std::chrono::year{static_cast<int>(value.year)} / std::chrono::month{std::max(value.month, 1U)};
+  if (value.month == 0 || value.day == 0) return std::chrono::sys_days{month / 1} - Duration{1};
+  const std::chrono::year_month_day date = month / std::chrono::day{value.day};
+  if (!date.ok()) return std::chrono::sys_days{(month + std::chrono::months{1}) / 1} - Duration{1};
   return std::chrono::sys_days{date} + std::chrono::hours{value.hour} + std::chrono::minutes{value.minute} +
          std::chrono::seconds{value.second} + Duration{static_cast<std::int64_t>(value.second_part)};
 }
@@ -96,6 +101,12 @@ Statement& Statement::add(std::int64_t value) {
   return *this;
 }
 
+Statement& Statement::add_id(std::int64_t id) {
+  add(id);
+  binds_[added_ - 1].is_unsigned = true;
+  return *this;
+}
+
 Statement& Statement::add(std::string_view text) {
   MYSQL_BIND& bind = place();
   parameters_[added_].length = static_cast<unsigned long>(text.size());
@@ -153,6 +164,7 @@ void Statement::describe_result() {
       case Kind::number:
         bind.buffer_type = MYSQL_TYPE_LONGLONG;
         bind.buffer = &field.number;
+        bind.is_unsigned = static_cast<Flag>((described[column].flags & UNSIGNED_FLAG) != 0);
         break;
       case Kind::time:
         bind.buffer_type = MYSQL_TYPE_DATETIME;

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <type_traits>
 #include <vector>
 
 #include "common/sql_template.hpp"
@@ -20,6 +21,14 @@ namespace waybill::mysql {
 /// Lists are padded to a power of two by repeating their last item, so that few statements serve all lengths.
 [[nodiscard]] std::size_t padded(std::size_t count) noexcept;
 
+/// The tables' order of ids. They are BIGINT UNSIGNED, so that those from 2^63 on are negative in an Event.
+[[nodiscard]] constexpr bool id_before(std::int64_t a, std::int64_t b) noexcept {
+  return static_cast<std::uint64_t>(a) < static_cast<std::uint64_t>(b);
+}
+
+/// What the zero date is read as.
+inline constexpr Timestamp kFirstTime = std::chrono::sys_days{std::chrono::year{1} / 1 / 1};
+
 /// One prepared statement. Parameters are added in the order of their places; added text must live until the statement
 /// is run. Confined to its connection's thread.
 class Statement {
@@ -29,6 +38,8 @@ class Statement {
   /// Forgets the parameters of the last run.
   Statement& start() noexcept;
   Statement& add(std::int64_t value);
+  /// The same 64 bits without a sign, as ids are in the tables: see id_before().
+  Statement& add_id(std::int64_t id);
   Statement& add(std::string_view text);
   Statement& add(std::nullptr_t);
   Statement& add(Timestamp time);
@@ -37,11 +48,17 @@ class Statement {
     return value ? add(*value) : add(nullptr);
   }
 
-  /// The places of a {list} for so many items (one at least): `get` of each, then of the last again.
+  /// The places of a {list} for so many items (one at least): `get` of each, then of the last again. Numbers are ids.
   template <class Items, class Get>
   Statement& add_list(const Items& items, Get get) {
     const std::size_t count = padded(items.size());
-    for (std::size_t at = 0; at < count; ++at) add(get(items[at < items.size() ? at : items.size() - 1]));
+    for (std::size_t at = 0; at < count; ++at) {
+      const auto item = get(items[at < items.size() ? at : items.size() - 1]);
+      if constexpr (std::is_integral_v<decltype(item)>)
+        add_id(item);
+      else
+        add(item);
+    }
     return *this;
   }
 

@@ -39,7 +39,6 @@ InsertFacts::InsertFacts(Statements& statements) {
   const Query row(statements.get(texts::insert_facts));
   if (!row->next()) throw StorageError(ErrorCode::unavailable, "the server does not say its max_allowed_packet");
   max_packet = static_cast<std::size_t>(row->integer(0));
-  auto_increment = row->integer(1);
 }
 
 BatchWriter::BatchWriter(std::span<const NewEvent> events, const InsertFacts& facts)
@@ -65,7 +64,7 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
     if (round == kMostRounds) throw StorageError(ErrorCode::busy, "append: others change the same events; try again");
     missing = compare(statements, missing, round == 0 ? texts::find_numbers : texts::find_numbers_now);
   }
-  if (statements.integer(texts::archive_in_use) != 0) withdraw_archived(statements, earlier_ids);
+  if (archive_in_use_) withdraw_archived(statements, earlier_ids);
   judge_repeated(statements);
   return results_;
 }
@@ -84,9 +83,8 @@ void BatchWriter::withdraw_archived(Statements& statements, const std::vector<st
       delete_rows(statements, texts::delete_rows, std::span(&new_ids[index], 1));
 }
 
-/// Judges those that are there; returns the others.
-BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows, std::string_view find) {
-  std::unordered_map<std::string, Event> stored;
+BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& rows, std::string_view find) const {
+  Stored stored;
   for (std::size_t begin = 0; begin < rows.size(); begin += kMostRows) {
     const auto part = std::span(rows).subspan(begin, std::min(kMostRows, rows.size() - begin));
     Statement& look = statements.get_list(find, part.size());
@@ -97,6 +95,12 @@ BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows,
       stored.insert_or_assign(event.event_no, std::move(event));
     }
   }
+  return stored;
+}
+
+/// Judges those that are there; returns the others.
+BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows, std::string_view find) {
+  const Stored stored = look_up(statements, rows, find);
   Rows missing;
   for (const std::size_t index : rows) {
     const auto found = stored.find(events_[index].event_no);
@@ -109,7 +113,7 @@ BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows,
 }
 
 void BatchWriter::judge(const Event& stored, std::size_t index) {
-  if (stored.id == given_ids_[index]) {
+  if (given_ids_[index] != 0 && stored.id == given_ids_[index]) {
     results_[index] = {AppendStatus::inserted, stored.id, {}};
     return;
   }
@@ -158,13 +162,35 @@ bool BatchWriter::insert_rows(Statements& statements, std::span<const std::size_
       if (!insert_rows(statements, rows.subspan(at, 1))) return false;
     return true;
   }
-  const auto first = static_cast<std::int64_t>(statement.inserted_id());
-  for (std::size_t at = 0; at < rows.size(); ++at) {
-    const std::int64_t id = first + static_cast<std::int64_t>(at) * facts_.auto_increment;
-    results_[rows[at]] = {AppendStatus::inserted, id, {}};
-    given_ids_[rows[at]] = id;
-  }
+  read_ids(statements, rows, static_cast<std::int64_t>(statement.inserted_id()));
   return true;
+}
+
+/// No id follows from another: a cluster changes their distance in running sessions, and a trigger may give any. Mostly
+/// the rows stand together, which is the cheapest way to them; each is known by its number.
+void BatchWriter::read_ids(Statements& statements, std::span<const std::size_t> rows, std::int64_t first_id) {
+  const auto note = [&](std::size_t index, std::int64_t id) {
+    results_[index] = {AppendStatus::inserted, id, {}};
+    given_ids_[index] = id;
+  };
+  archive_in_use_ = true;  // unless a row says otherwise
+  std::size_t known = 0;
+  {
+    const Query found(statements.get(texts::inserted_ids).add_id(first_id).add(static_cast<std::int64_t>(rows.size())));
+    while (found->next()) {
+      archive_in_use_ = found->integer(2) != 0;
+      if (found->text(0) == events_[rows[known]].event_no) note(rows[known++], found->integer(1));
+    }
+  }
+  const Rows others(rows.begin() + static_cast<std::ptrdiff_t>(known), rows.end());
+  const Stored stored = look_up(statements, others, texts::find_numbers);
+  for (const std::size_t index : others) {
+    const auto found = stored.find(events_[index].event_no);
+    if (found == stored.end())
+      throw InvalidEvent("event_no",
+                         events_[index].event_no + ": the server stored another number; is there a trigger?");
+    note(index, found->second.id);
+  }
 }
 
 }  // namespace waybill::mysql

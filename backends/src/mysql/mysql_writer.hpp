@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "mysql/mysql_statement.hpp"
@@ -14,8 +16,7 @@ namespace waybill::mysql {
 /// What a connection says once about inserting.
 struct InsertFacts {
   explicit InsertFacts(Statements& statements);
-  std::size_t max_packet;       ///< bytes a statement with its values may have
-  std::int64_t auto_increment;  ///< distance between two ids that the server gives
+  std::size_t max_packet;  ///< bytes a statement with its values may have
 };
 
 /// Appends one batch within a transaction; made anew for each batch, and kept while its transaction is repeated.
@@ -33,10 +34,13 @@ class BatchWriter {
   [[nodiscard]] std::vector<AppendResult> run(Statements& statements);
 
  private:
-  using Rows = std::vector<std::size_t>;  ///< places in the batch
+  using Rows = std::vector<std::size_t>;                  ///< places in the batch
+  using Stored = std::unordered_map<std::string, Event>;  ///< by number
+  [[nodiscard]] Stored look_up(Statements& statements, const Rows& rows, std::string_view find) const;
   [[nodiscard]] Rows compare(Statements& statements, const Rows& rows, std::string_view find);
   [[nodiscard]] bool insert(Statements& statements, const Rows& rows);
   [[nodiscard]] bool insert_rows(Statements& statements, std::span<const std::size_t> rows);
+  void read_ids(Statements& statements, std::span<const std::size_t> rows, std::int64_t first_id);
   void judge(const Event& stored, std::size_t index);
   void judge_repeated(Statements& statements);
   void withdraw_archived(Statements& statements, const std::vector<std::int64_t>& earlier_ids);
@@ -47,6 +51,7 @@ class BatchWriter {
   Rows repeated_;  ///< the others
   std::vector<AppendResult> results_;
   std::vector<std::int64_t> given_ids_;  ///< by the last call that inserted the event; 0: by none
+  bool archive_in_use_{false};           ///< as of the last INSERT
 };
 
 }  // namespace waybill::mysql

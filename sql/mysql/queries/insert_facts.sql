@@ -1,1 +1,2 @@
-SELECT @@max_allowed_packet, @@auto_increment_increment
+-- No session can change it.
+SELECT @@max_allowed_packet
