@@ -6,26 +6,28 @@
 namespace waybill {
 namespace {
 
-std::optional<std::int64_t> parse_natural(std::string_view text) {
-  std::int64_t value = 0;
+template <class Number>
+std::optional<Number> parse_natural(std::string_view text) {
+  Number value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size() || value < 0) return std::nullopt;
+  if (error != std::errc{} || end != text.data() + text.size() || text.starts_with('-')) return std::nullopt;
   return value;
 }
 
 }  // namespace
 
 std::string to_string(const Position& position) {
-  return std::to_string(position.time.time_since_epoch().count()) + "." + std::to_string(position.id);
+  return std::to_string(position.time.time_since_epoch().count()) + "." +
+         std::to_string(static_cast<std::uint64_t>(position.id));
 }
 
 std::optional<Position> parse_position(std::string_view text) {
   const std::size_t dot = text.find('.');
   if (dot == std::string_view::npos) return std::nullopt;
-  const auto micros = parse_natural(text.substr(0, dot));
-  const auto id = parse_natural(text.substr(dot + 1));
+  const auto micros = parse_natural<std::int64_t>(text.substr(0, dot));
+  const auto id = parse_natural<std::uint64_t>(text.substr(dot + 1));
   if (!micros || !id) return std::nullopt;
-  return Position{Timestamp{Duration{*micros}}, *id};
+  return Position{Timestamp{Duration{*micros}}, static_cast<std::int64_t>(*id)};
 }
 
 bool is_wanted(const PublishedRequest& request, const EventContent& event) noexcept {

@@ -1,16 +1,31 @@
 // A table that has seen much: what was delivered long ago costs a claim nothing.
 
-#include <algorithm>
+#include <sqlite3.h>
+
+#include <cstdint>
 
 #include "adopted/tables.hpp"
+#ifdef WAYBILL_WITH_MYSQL
+#include <dlfcn.h>
+#include <mysql.h>
+
+namespace {
+thread_local MYSQL* last_preparing = nullptr;
+}
+
+// The linker takes this before the library's: only a session itself can say what it has read.
+extern "C" MYSQL_STMT* STDCALL mysql_stmt_init(MYSQL* connection) {
+  static const auto init = reinterpret_cast<decltype(mysql_stmt_init)*>(::dlsym(RTLD_NEXT, "mysql_stmt_init"));
+  last_preparing = connection;
+  return init(connection);
+}
+#endif
 
 namespace waybill::test {
 namespace {
 
-using Milliseconds = std::chrono::duration<double, std::milli>;
-
 constexpr int kPending = 100;
-constexpr int kDelivered = 1'000'000;
+constexpr int kDelivered = 30'000;
 
 void place_orders(Shop& shop) {
   std::string rows;
@@ -34,40 +49,63 @@ void fill(Shop& shop) {
   shop.run(shop.is_sqlite() ? "ANALYZE" : "ANALYZE TABLE outbox");
 }
 
-/// The time of each claim of 100 new rows; sorted.
-std::vector<Milliseconds> claim_times(Shop& shop, IEventRepository& store, const ClaimRequest& request) {
-  std::vector<Milliseconds> times;
-  for (int round = 0; round < 15; ++round) {
-    place_orders(shop);
-    const auto begun = std::chrono::steady_clock::now();
-    const std::vector<Event> events = store.claim(request).events;
-    times.emplace_back(std::chrono::steady_clock::now() - begun);
-    CHECK(events.size() == kPending);
-    std::vector<Settlement> settlements;
-    for (const Event& event : events) settlements.push_back(settlement_of(event, Command::succeed));
-    (void)store.settle(settlements);
+/// The work of a store that is opened while this lives: SQLite's steps, or the rows that a server has read.
+class WorkMeter {
+ public:
+  WorkMeter() { sqlite3_auto_extension(reinterpret_cast<void (*)()>(&watch)); }
+  ~WorkMeter() { sqlite3_cancel_auto_extension(reinterpret_cast<void (*)()>(&watch)); }
+  WorkMeter(const WorkMeter&) = delete;
+  WorkMeter& operator=(const WorkMeter&) = delete;
+
+  [[nodiscard]] std::int64_t read(const Shop& shop) const {
+    if (shop.is_sqlite()) return steps_;
+    std::int64_t rows = 0;
+#ifdef WAYBILL_WITH_MYSQL
+    REQUIRE(mysql_query(last_preparing, "SHOW SESSION STATUS LIKE 'Handler_read%'") == 0);
+    MYSQL_RES* result = mysql_store_result(last_preparing);
+    while (MYSQL_ROW row = mysql_fetch_row(result)) rows += std::stoll(row[1]);
+    mysql_free_result(result);
+#endif
+    return rows;
   }
-  std::sort(times.begin(), times.end());
-  return times;
+
+ private:
+  static int step(void* /*unused*/) {
+    ++steps_;
+    return 0;
+  }
+  static int watch(sqlite3* db, char** /*error*/, const sqlite3_api_routines* /*api*/) {
+    sqlite3_progress_handler(db, 1, &step, nullptr);
+    return SQLITE_OK;
+  }
+  static inline thread_local std::int64_t steps_ = 0;
+};
+
+/// Of a store's first cycle, which searches the whole table, and of its second.
+std::int64_t work_of_two_cycles(Shop& shop, const ClaimRequest& request) {
+  const WorkMeter meter;
+  shop.run("DELETE FROM waybill_delivery");
+  const auto store = shop.open(model_of("outbox"));
+  const std::int64_t before = meter.read(shop);
+  for (int round = 0; round < 2; ++round) {
+    place_orders(shop);
+    std::vector<Settlement> settlements;
+    for (const Event& event : store->claim(request).events)
+      settlements.push_back(settlement_of(event, Command::succeed));
+    CHECK(store->settle(settlements).size() == kPending);
+  }
+  return meter.read(shop) - before;
 }
 
-Milliseconds median_of(const std::vector<Milliseconds>& sorted) { return sorted[sorted.size() / 2]; }
-
-// A busy machine is slow with any table: what counts is what the delivered rows add.
-TEST_CASE_METHOD(InShops, "adopted: a claim beside a million delivered rows takes milliseconds") {
+TEST_CASE_METHOD(InShops, "adopted: a claim reads none of the rows that were delivered") {
   create_local_message_table(*shop);
-  const auto store = shop->adopt(model_of("outbox"));
-  const std::vector<ClaimRequest> requests{claim_request(kPending), ordered_request()};
-  std::vector<Milliseconds> alone;
-  for (const ClaimRequest& request : requests) alone.push_back(median_of(claim_times(*shop, *store, request)));
+  (void)shop->open(model_of("outbox"), OpenMode::create);
+  const std::int64_t unordered = work_of_two_cycles(*shop, claim_request(kPending));
+  const std::int64_t ordered = work_of_two_cycles(*shop, ordered_request());
+  REQUIRE(unordered > kPending);
   fill(*shop);
-  for (std::size_t at = 0; at < requests.size(); ++at) {
-    INFO((requests[at].ordering == Ordering::aggregate ? "ordered" : "unordered"));
-    CHECK(store->claim(requests[at]).events.empty());  // the first one may look further
-    const Milliseconds median = median_of(claim_times(*shop, *store, requests[at]));
-    INFO("median " << median.count() << " ms, without the delivered rows " << alone[at].count() << " ms");
-    CHECK(median < 2 * alone[at] + 50ms);
-  }
+  CHECK(work_of_two_cycles(*shop, claim_request(kPending)) < unordered + kDelivered / 2);
+  CHECK(work_of_two_cycles(*shop, ordered_request()) < ordered + kDelivered / 2);
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 // MysqlOutbox and MysqlInbox in the transaction of a program of its own.
 
 #include <future>
+#include <limits>
 
 #include "mysql/mysql_fixture.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
@@ -219,6 +220,46 @@ TEST_CASE_METHOD(OutboxCalls, "consume_once commits and rolls back with the call
   program.run("COMMIT");
   CHECK(orders() == "2");
   CHECK(database.value("SELECT COUNT(*) FROM biz_event_inbox") == "3");
+}
+
+TEST_CASE_METHOD(OutboxCalls, "the inbox forgets what is older than a time, the oldest first", "[outbox]") {
+  MysqlInbox inbox(program.handle());
+  database.run(
+      "INSERT INTO biz_event_inbox VALUES ('mail', 'a', '2020-01-02'), ('mail', 'b', '2020-01-01'), "
+      "('mail', 'c', '2020-01-03'), ('mail', 'd', '2020-01-04')");
+  const Timestamp third = std::chrono::sys_days{std::chrono::year{2020} / 1 / 3};
+  const std::string left = "SELECT GROUP_CONCAT(event_no ORDER BY event_no) FROM biz_event_inbox";
+  CHECK(inbox.forget(third, 0) == 0);
+  CHECK(inbox.forget(third, 1) == 1);
+  CHECK(database.value(left) == "a,c,d");
+  CHECK(inbox.forget(third, std::numeric_limits<std::size_t>::max()) == 1);
+  CHECK(database.value(left) == "c,d");
+  // The time of an entry is not the session's.
+  program.run("SET time_zone = '-08:00'");
+  program.run("START TRANSACTION");
+  CHECK(inbox.consume_once("mail", "a"));
+  CHECK_FALSE(inbox.consume_once("mail", "d"));
+  CHECK(inbox.forget(SystemClock{}.now() - 1h, 10) == 2);
+  CHECK_FALSE(inbox.consume_once("mail", "a"));
+  program.run("COMMIT");
+}
+
+TEST_CASE_METHOD(OutboxCalls, "the inbox takes no event for another, however lax the session", "[outbox]") {
+  MysqlInbox inbox(program.handle());
+  const std::string widest(64, 'x');
+  CHECK(is(error_of([&] { (void)inbox.consume_once("mail", "e"); }), ErrorCode::invalid, {"no transaction"}));
+  program.run("SET sql_mode = ''");
+  program.run("START TRANSACTION");
+  CHECK(inbox.consume_once(widest, widest));
+  CHECK(inbox.consume_once("mail", "e"));
+  CHECK(inbox.consume_once("mail", "e "));
+  CHECK(is(error_of([&] { (void)inbox.consume_once(widest, widest + "y"); }), ErrorCode::invalid, {"event_no"}));
+  CHECK(is(error_of([&] { (void)inbox.consume_once(widest + "y", widest); }), ErrorCode::invalid, {"consumer"}));
+  CHECK(is(error_of([&] { (void)inbox.consume_once("mail", "e\xff"); }), ErrorCode::invalid, {"UTF-8"}));
+  program.run("COMMIT");
+  program.run("START TRANSACTION READ ONLY");
+  CHECK_THROWS_AS(inbox.consume_once("mail", "new"), StorageError);  // a failure is not "done before"
+  program.run("ROLLBACK");
 }
 
 }  // namespace

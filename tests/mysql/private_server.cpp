@@ -76,8 +76,11 @@ std::unique_ptr<PrivateServer> next_server(const std::string& kind) {
 
 }  // namespace
 
-PrivateServer::PrivateServer(std::string kind)
-    : kind_(std::move(kind)), own_(std::in_place, "wb", "/tmp"), directory_(own_->path()) {  // a socket's path is short
+PrivateServer::PrivateServer(std::string kind, std::vector<std::string> server_options)
+    : kind_(std::move(kind)),
+      server_options_(std::move(server_options)),
+      own_(std::in_place, "wb", "/tmp"),
+      directory_(own_->path()) {  // a socket's path is short
   start();
 }
 
@@ -109,7 +112,9 @@ void PrivateServer::must(std::vector<std::string> words) {
 
 void PrivateServer::start() {
   // It is killed here, but the machine is not: what asks for a sync need not wait for the disk.
-  const ProcessResult result = script({"start", kind_, directory().string(), "--", "--innodb-flush-method=nosync"});
+  std::vector<std::string> words{"start", kind_, directory().string(), "--", "--innodb-flush-method=nosync"};
+  words.insert(words.end(), server_options_.begin(), server_options_.end());
+  const ProcessResult result = script(std::move(words));
   if (result.exit_code != 0) throw std::runtime_error("tools/mysql-server start: " + result.err);
   administrator_ = mysql_options(Url::parse(result.out.substr(0, result.out.find('\n'))), {});
   administrator_.database.clear();

@@ -16,7 +16,7 @@ namespace waybill::test {
 class PrivateServer {
  public:
   /// In a temporary directory, killed with the object. `kind`: `mariadb` or `mysql9`.
-  explicit PrivateServer(std::string kind);
+  explicit PrivateServer(std::string kind, std::vector<std::string> server_options = {});
   /// In this directory, where it may run already; the object's end leaves it alone.
   PrivateServer(std::string kind, std::filesystem::path directory);
   ~PrivateServer();
@@ -43,6 +43,7 @@ class PrivateServer {
   void must(std::vector<std::string> words);
 
   std::string kind_;
+  std::vector<std::string> server_options_;
   std::optional<TempDir> own_;
   std::filesystem::path directory_;
   TempDir scratch_;

@@ -54,6 +54,7 @@ class FullTable : public SeedTable {
     sql = replaced(sql, "{order}", "next_retry_time");
     sql = replaced(sql, "{fresh}", seed_index ? "AND retry_count = 0" : "");
     sql = replaced(replaced(sql, "{kept}", "AND deleted = 0"), "{tries}", "= 1");
+    sql = replaced(replaced(sql, "{since}", ""), "id >= ?", "id >= 0");
     sql = replaced(sql, "{list}", list);
     for (const char* part : {"{from:claim}", "{from:succeed}"})
       sql = replaced(sql, part, std::string("publish_status IN (") + (part[6] == 'c' ? "0, 3)" : "1)"));

@@ -13,8 +13,12 @@ namespace {
 
 std::mutex sent_mutex;
 std::set<std::string> sent;
+thread_local std::string awaited_part;
+thread_local std::function<void()> before_awaited;
 
 void note_sent(const char* text, unsigned long size) {
+  if (before_awaited && std::string_view(text, size).find(awaited_part) != std::string_view::npos)
+    std::exchange(before_awaited, nullptr)();
   const std::lock_guard lock(sent_mutex);
   sent.insert(even_space({text, size}));
 }
@@ -31,6 +35,13 @@ std::set<std::string> take_sent_statements() {
   const std::lock_guard lock(sent_mutex);
   return std::exchange(sent, {});
 }
+
+BeforePreparing::BeforePreparing(std::string part, std::function<void()> then) {
+  awaited_part = std::move(part);
+  before_awaited = std::move(then);
+}
+
+BeforePreparing::~BeforePreparing() { before_awaited = nullptr; }
 
 }  // namespace waybill::test
 

@@ -74,6 +74,7 @@ class Tour : protected OnPrivateServers {
   void use_own_table(const std::string& key) {
     MysqlOptions shop = server.new_database(false);
     (void)value_of(shop, kMysqlShopTable);
+    (void)value_of(shop, "ALTER TABLE shop_event MODIFY what VARCHAR(64)");
     shop.clock = clock;
     shop.mode = OpenMode::create;
     shop.table = shop_table();
@@ -85,6 +86,10 @@ class Tour : protected OnPrivateServers {
       for (const Event& event : store->claim(claim_request()).events) (void)succeed(*store, event);
       clock->advance(1min);
     }
+    (void)append(*store, make_event("unfit"));
+    (void)value_of(shop, "UPDATE shop_event SET what = NULL WHERE nr = 'unfit'");
+    (void)store->requeue({}, 10);
+    (void)store->diagnose();
     (void)store->find("A1");
     (void)store->purge(clock->now() + 1h, 1);
   }

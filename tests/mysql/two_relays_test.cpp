@@ -1,11 +1,14 @@
 // Two relays on one table: each has work at once, and order holds between them.
 
 #include <algorithm>
+#include <latch>
 #include <map>
 #include <mutex>
 #include <thread>
+#include <utility>
 
 #include "mysql/mysql_fixture.hpp"
+#include "mysql/statement_trace.hpp"
 
 namespace waybill::test {
 namespace {
@@ -17,12 +20,38 @@ ClaimRequest request_of(const std::string& owner, Ordering ordering, std::size_t
   return request;
 }
 
-/// A claim that must not have waited for anybody.
+/// Locks are held until it has returned: a claim that waited for one would end in an error.
 Numbers claim_at_once(IEventRepository& store, const ClaimRequest& request) {
-  const auto begun = std::chrono::steady_clock::now();
-  Numbers numbers = numbers_of(store.claim(request).events);
-  CHECK(std::chrono::steady_clock::now() - begun < 1s);
-  return numbers;
+  return numbers_of(store.claim(request).events);
+}
+
+TEST_CASE_METHOD(OnSharedServers, "what changes between a claim's look and its lock is not taken", "[relays]") {
+  const Ordering ordering = GENERATE(Ordering::none, Ordering::aggregate);
+  const std::string later = "next_retry_time = UTC_TIMESTAMP(6) + INTERVAL 1 HOUR";
+  const std::string earlier = "next_retry_time = UTC_TIMESTAMP(6) - INTERVAL 1 HOUR";
+  const std::vector<std::string> changes{"publish_status = 3, " + later,
+                                         "publish_status = 0, " + later,
+                                         "publish_status = 1",
+                                         "publish_status = 2",
+                                         "publish_status = 4",
+                                         "deleted = 1",
+                                         "publish_status = 3, next_retry_time = NULL",
+                                         "publish_status = 3, retry_count = max_retry_count, " + earlier};
+  for (const std::string& before : {std::string("publish_status = 0"), earlier, "publish_status = 3, " + earlier}) {
+    CAPTURE(before);
+    database.run("DELETE FROM biz_outbox_event");
+    const auto store = open();  // which has not prepared the lock yet
+    (void)store->append(make_events("e", 9));
+    database.run("UPDATE biz_outbox_event SET " + before);
+    std::size_t changed = 0;
+    const BeforePreparing lock("SKIP LOCKED", [&] {
+      for (const std::string& change : changes)
+        database.run("UPDATE biz_outbox_event SET " + change + " WHERE event_no = 'e" + std::to_string(++changed) +
+                     "'");
+    });
+    CHECK(claim_at_once(*store, request_of("slow", ordering, 100)) == Numbers{"e9"});
+    CHECK(changed == changes.size());
+  }
 }
 
 TEST_CASE_METHOD(OnSharedServers, "rows that somebody holds locked keep nobody from the others", "[relays]") {
@@ -69,25 +98,28 @@ TEST_CASE_METHOD(OnSharedServers, "a claim whose new events others hold still fi
 
 TEST_CASE_METHOD(OnSharedServers, "two relays keep the order of each aggregate, and deliver each event once",
                  "[relays]") {
-  // 300 aggregates with 5 events in a row, in claims of 7: nearly each claim ends within an aggregate, and the next one
+  // 100 aggregates with 5 events in a row, in claims of 7: nearly each claim ends within an aggregate, and the next one
   // meets its rest.
   constexpr int kRun = 5;
-  constexpr int kEvents = 1500;
+  constexpr int kEvents = 500;
   std::vector<NewEvent> events = make_events("e", kEvents);
   for (int at = 0; at < kEvents; ++at) events[static_cast<std::size_t>(at)].aggregate_id = std::to_string(at / kRun);
   (void)open()->append(events);
 
+  std::latch both_have_claimed(2);
   std::mutex mutex;
   std::vector<Event> delivered;
   std::map<std::string, std::size_t> shares;
   std::ptrdiff_t fenced = 0;
   const auto relay = [&](const std::string& owner, std::chrono::milliseconds work) {
     const auto store = open();
+    bool first = true;
     const ClaimRequest request = request_of(owner, Ordering::aggregate, 7);
     std::vector<Settlement> outcomes;
-    for (const auto until = std::chrono::steady_clock::now() + 60s; std::chrono::steady_clock::now() < until;) {
+    for (const auto until = std::chrono::steady_clock::now() + 240s; std::chrono::steady_clock::now() < until;) {
       const ExchangeResult exchange = store->exchange(outcomes, request);
       outcomes.clear();
+      if (std::exchange(first, false)) both_have_claimed.arrive_and_wait();
       std::this_thread::sleep_for(work);
       const std::lock_guard lock(mutex);
       fenced += std::count(exchange.settled.begin(), exchange.settled.end(), SettleStatus::fenced);

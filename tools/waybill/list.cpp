@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <charconv>
 
 #include "arguments.hpp"
 #include "filter.hpp"
@@ -47,7 +48,7 @@ class Lister {
     const EventFilter filter = options_.filter.filter(repository->now());
     Page page;
     page.newest_first = options_.newest;
-    if (!options_.after.empty()) page.after_id = std::stoll(options_.after);
+    if (!options_.after.empty()) page.after_id = static_cast<std::int64_t>(std::stoull(options_.after));
     std::size_t left = options_.limit == 0 ? SIZE_MAX : options_.limit;
     bool more = true;
     while (left > 0 && more) {
@@ -61,7 +62,8 @@ class Lister {
     }
     if (!session_.common.json) table_.print();
     if (more && left == 0)
-      session_.tell("list: there may be more: --after " + std::to_string(*page.after_id) + " shows the next ones");
+      session_.tell("list: there may be more: --after " + std::to_string(static_cast<std::uint64_t>(*page.after_id)) +
+                    " shows the next ones");
     return kDone;
   }
 
@@ -71,8 +73,9 @@ class Lister {
       if (session_.common.json)
         print_line(to_json(event, !options_.no_payload));
       else
-        table_.add({std::to_string(event.id), event.event_no, status_text(event), std::to_string(event.retry_count),
-                    event.event_type, event.aggregate_type + "/" + event.aggregate_id,
+        table_.add({std::to_string(static_cast<std::uint64_t>(event.id)), event.event_no, status_text(event),
+                    std::to_string(event.retry_count), event.event_type,
+                    event.aggregate_type + "/" + event.aggregate_id,
                     event.publish_channel + ":" + event.topic.value_or(""), format_short(event.create_time),
                     event.fail_reason.value_or("")});
     }
@@ -93,8 +96,9 @@ class Lister {
 };
 
 std::string check_id(const std::string& text) {
-  const bool digits = !text.empty() && text.size() <= 18 && text.find_first_not_of("0123456789") == std::string::npos;
-  return digits ? "" : "'" + text + "' is no id of an event";
+  std::uint64_t id = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
+  return error == std::errc{} && end == text.data() + text.size() ? "" : "'" + text + "' is no id of an event";
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
 #pragma once
-// Kinds of columns, and lists of names, for the two halves of AdoptedTable.
+// Kinds of columns, and lists of names, for the parts of AdoptedTable.
 
 #include <algorithm>
 #include <array>
@@ -11,6 +11,16 @@ namespace waybill::backends {
 
 inline constexpr std::array<std::string_view, 6> kTimes{"next_retry_time", "lock_until",  "last_publish_time",
                                                         "published_time",  "create_time", "update_time"};
+
+inline constexpr std::size_t kKeptChars = 255;  ///< of a text in MySQL's delivery table
+
+/// Texts that every event has.
+inline constexpr std::array<std::string_view, 6> kNeededTexts{"event_no",   "aggregate_type", "aggregate_id",
+                                                              "event_type", "event_source",   "publish_channel"};
+
+[[nodiscard]] inline bool is_needed(std::string_view name) {
+  return std::find(kNeededTexts.begin(), kNeededTexts.end(), name) != kNeededTexts.end();
+}
 
 [[nodiscard]] inline std::vector<std::string> words_of(std::string_view list) {
   std::vector<std::string> words;

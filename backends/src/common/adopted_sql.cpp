@@ -23,7 +23,10 @@ constexpr std::string_view kRegistered =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
     "routing_key, publish_status, retry_count, max_retry_count, next_retry_time, last_publish_time, fail_reason, "
     "trace_id, remark, version, create_time, update_time";
-constexpr std::size_t kKeptChars = 255;  // of a text in the delivery table
+/// What of it is read again when an event is retried by hand: its row may have been mended.
+constexpr std::string_view kRefreshed =
+    "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
+    "routing_key, trace_id, remark";
 
 using Names = std::map<std::string, std::string, std::less<>>;
 
@@ -111,25 +114,21 @@ std::string AdoptedTable::unicode(const std::string& expression) const {
   return dialect_ == Dialect::mysql ? "CONVERT(" + expression + " USING utf8mb4) COLLATE utf8mb4_bin" : expression;
 }
 
-/// JSON as it is, any other text as a JSON string.
-std::string AdoptedTable::json_of(std::string_view name) const {
-  const bool json = dialect_ == Dialect::mysql && column(model_.columns.at(std::string(name)))->type == "json";
-  const std::string value = json ? own(name) : unicode(own(name));
-  if (json) return value;
-  return "CASE WHEN " + value + " IS NULL OR JSON_VALID(" + value + ") THEN " + value + " ELSE JSON_QUOTE(" + value +
-         ") END";
-}
-
-/// A time of the table as waybill reads it. SQLite: texts, and whole numbers of seconds, milliseconds or microseconds.
+/// A time of the table as waybill reads it; NULL for what is none. SQLite: texts, and whole numbers of seconds,
+/// milliseconds, microseconds or nanoseconds.
 std::string AdoptedTable::time_of(std::string_view name) const {
   const std::string value = own(name);
   if (dialect_ == Dialect::mysql) {
-    const std::string precise = "CAST(" + value + " AS DATETIME(6))";
+    const std::string precise = "CAST(CASE WHEN TO_DAYS(" + value + ") > 0 THEN " + value + " END AS DATETIME(6))";
     return is_zoned(name) ? precise : "CONVERT_TZ(" + precise + ", " + zone() + ", '+00:00')";
   }
-  return "CASE typeof(" + value + ") WHEN 'integer' THEN " + value + " * CASE WHEN abs(" + value +
-         ") < 100000000000 THEN 1000000 WHEN abs(" + value + ") < 100000000000000 THEN 1000 ELSE 1 END ELSE " +
-         "CAST(round((julianday(" + value + ") - 2440587.5) * 86400000.0) AS INTEGER) * 1000 END";
+  const auto below = [&](const std::string& bound, const char* scale) {
+    return " WHEN " + value + " BETWEEN -" + bound + " AND " + bound + " THEN " + value + scale;
+  };
+  return "CASE WHEN typeof(" + value + ") <> 'integer' THEN CAST(round((julianday(" + value +
+         ") - 2440587.5) * 86400000.0) AS INTEGER) * 1000" + below("99999999999", " * 1000000") +
+         below("99999999999999", " * 1000") + below("253402300799999999", "") +  // the year 9999
+         " ELSE " + value + " / 1000 END";
 }
 
 /// A time of ours as the table keeps it.
@@ -152,24 +151,25 @@ std::string AdoptedTable::now() const { return dialect_ == Dialect::mysql ? "UTC
 
 std::string AdoptedTable::content(std::string_view name) const {
   const std::string value = own(name);
-  if (name == "event_payload") return "COALESCE(" + json_of(name) + ", 'null')";
-  if (name == "event_headers") return value.empty() ? text_of("NULL") : json_of(name);
+  if (name == "event_payload") return "COALESCE(" + as_json(mapped(name)) + ", 'null')";
+  if (name == "event_headers") return value.empty() ? text_of("NULL") : as_json(mapped(name));
   if (!value.empty() && is_time(name)) return time_of(name);
   const auto constant = model_.constants.find(std::string(name));
   const std::string table = "'" + model_.table + "'";
-  const std::string key = text_of("t." + quoted(key_));
+  const std::string key = as_text(*column(key_));
   if (is_number(name)) {
     const std::string fallback = constant != model_.constants.end() ? constant->second
                                  : name == "event_version"          ? "1"
                                  : name == "max_retry_count"        ? "5"
                                                                     : "0";
-    return value.empty() ? fallback : "COALESCE(" + value + ", " + fallback + ")";
+    return value.empty() ? fallback : as_int(mapped(name), fallback);
   }
-  if (name == "event_no" && !value.empty()) return value;  // as it is: its index finds it
-  if (!value.empty()) return name == "aggregate_id" ? "COALESCE(" + unicode(value) + ", " + key + ")" : unicode(value);
   if (constant != model_.constants.end()) return "'" + constant->second + "'";
-  if (name == "event_no") return joined("'" + model_.table + ":'", key);
-  if (name == "aggregate_id") return key;
+  if (name == "event_no" || name == "aggregate_id") {
+    const std::string by_key = name == "event_no" ? joined("'" + model_.table + ":'", key) : key;
+    return value.empty() ? by_key : "COALESCE(" + as_text(mapped(name)) + ", " + by_key + ")";
+  }
+  if (!value.empty()) return as_text(mapped(name));
   if (name == "publish_channel") return "'MQ'";
   if (name == "aggregate_type" || name == "event_type" || name == "event_source") return table;
   return is_time(name) && dialect_ == Dialect::mysql ? "CAST(NULL AS DATETIME(6))" : text_of("NULL");
@@ -180,6 +180,7 @@ std::string AdoptedTable::seen_status() const {
   std::string text = "CASE WHEN " + status_list({&status.succeeded}) + " THEN 2";
   if (!status.cancelled.empty()) text += " WHEN " + status_list({&status.cancelled}) + " THEN 4";
   text += " WHEN d.id IS NOT NULL THEN d.publish_status";
+  text += " WHEN NOT (" + has_key() + ") THEN 3";
   if (!status.in_progress.empty()) text += " WHEN " + status_list({&status.in_progress}) + " THEN 1";
   if (!status.retrying.empty() || !status.failed.empty())
     text += " WHEN " + status_list({&status.retrying, &status.failed}) + " THEN 3";
@@ -205,19 +206,29 @@ std::string AdoptedTable::registered_status() const {
 }
 
 /// A row that means "try again" and does not say when is due now; one that means "given up" never is.
+bool AdoptedTable::retries_at_once() const {
+  return !has("next_retry_time") && !model_.status.retrying.empty() && model_.status.retrying != model_.status.failed;
+}
+
 std::string AdoptedTable::registered_due() const {
-  const bool says_when = has("next_retry_time");
-  const bool told_apart = !model_.status.retrying.empty() && model_.status.retrying != model_.status.failed;
-  if (says_when || !told_apart) return content("next_retry_time");
-  return "CASE WHEN " + status_list({&model_.status.retrying}) + " THEN " + now() + " END";
+  if (retries_at_once()) return "CASE WHEN " + status_list({&model_.status.retrying}) + " THEN " + now() + " END";
+  const std::string due = content("next_retry_time");
+  return dialect_ == Dialect::sqlite ? "max(" + due + ", 1)" : due;  // its claims look from 1970 on
 }
 
 std::string AdoptedTable::registered(std::string_view name) const {
-  if (name == "publish_status") return registered_status();
+  if (name == "publish_status")
+    return render("CASE WHEN {flaw} IS NULL THEN " + registered_status() + " ELSE {flawed} END");
   if (name == "next_retry_time") return registered_due();
+  // The wait for a retry counts from update_time, and these have none.
+  if (name == "update_time" && retries_at_once())
+    return "COALESCE(" + registered_due() + ", " + content(name) + ", " + now() + ")";
   if (name == "update_time" || name == "create_time")
     return has(name) ? "COALESCE(" + content(name) + ", " + now() + ")" : now();
-  const std::string value = content(name);
+  std::string value = content(name);
+  if (name == "version") return value + " % 2147483647";  // a claim adds one
+  if (name == "fail_reason") value = "COALESCE(" + parts_.at("flaw") + ", " + value + ")";
+  if (is_needed(name)) value = "COALESCE(" + value + ", '')";
   if (is_number(name) || is_time(name) || dialect_ == Dialect::sqlite) return value;
   return "LEFT(" + value + ", " + std::to_string(kKeptChars) + ")";
 }
@@ -244,7 +255,11 @@ std::string AdoptedTable::fitting(const TableFacts::Column& theirs, const std::s
                                                 : "[^ -~]";
   const bool whole = foreign.empty() || theirs.collation.empty();
   const std::string text = whole ? value : "REGEXP_REPLACE(" + value + " COLLATE utf8mb4_bin, '" + foreign + "', '?')";
-  return "LEFT(" + text + ", " + std::to_string(theirs.max_chars) + ")";
+  const std::string most = std::to_string(theirs.max_chars);
+  if (theirs.type != "tinytext" && !may_hold_bytes(theirs)) return "LEFT(" + text + ", " + most + ")";
+  // These count bytes, of which a character has up to four.
+  return "LEFT(" + text + ", IF(LENGTH(LEFT(" + text + ", " + most + ")) > " + most + ", " + most + " DIV 4, " + most +
+         "))";
 }
 
 std::string AdoptedTable::assignments() const {
@@ -256,6 +271,10 @@ std::string AdoptedTable::assignments() const {
     std::string value = "d." + std::string(name);
     if (is_time(name)) value = time_for(name, value);
     if (theirs.max_chars != 0) value = fitting(theirs, value);
+    if (is_number(name))
+      value = bounded(theirs, value);
+    else if (!theirs.nullable)
+      value = "COALESCE(" + value + ", " + (is_time(name) ? own(name) : "''") + ")";
     text += ", " + alias + quoted(theirs.name) + " = " + value;
   }
   return text;
@@ -278,7 +297,6 @@ void AdoptedTable::name_parts() {
   parts_["key"] = "t." + quoted(key_);
   parts_["key_name"] = quoted(key_);
   parts_["key_column"] = key_is_id_ ? "id" : "source_key";
-  parts_["link"] = std::string("d.") + (key_is_id_ ? "id" : "source_key") + " = t." + quoted(key_);
   parts_["visible"] = visible;
   parts_["open"] = status_list({&status.pending, &status.retrying, &status.failed});
   parts_["open_by_key"] = (mysql ? "" : "+") + parts_["open"];  // +: not by the status's index
@@ -293,14 +311,36 @@ void AdoptedTable::name_parts() {
   parts_["by_key"] = mysql ? hint(key_index_.empty() ? "PRIMARY" : key_index_) : hint(key_index_);
   parts_["status"] = own("publish_status");
   parts_["assignments"] = assignments();
-  parts_["registered_columns"] = std::string(kRegistered);
-  std::string values;
-  for (const std::string& name : words_of(kRegistered)) values += (values.empty() ? "" : ", ") + registered(name);
-  parts_["registered_values"] = values;
   // Dead and cancelled events whose row says otherwise by now. Only a table with a word for it can say "again".
   parts_["again"] = status.failed.empty() ? "1 = 0" : status_list({&status.pending});
   parts_["finished_time"] = finished_time().empty() ? "NULL" : finished_time();
-  parts_["number"] = has("event_no") ? own("event_no") : "t." + quoted(key_);
+  name_registration();
+}
+
+void AdoptedTable::name_registration() {
+  const bool mysql = dialect_ == Dialect::mysql;
+  // MySQL's ids have no sign, so a negative key is kept as its 64 bits. The link is said both ways, for both indexes.
+  const bool recast = mysql && has_signed_ids();
+  parts_["kept_key"] = render(recast ? "({key} | 0)" : "{key}");
+  parts_["link"] = render(recast ? "d.id = {kept_key} AND {key} = CAST(d.id AS SIGNED)" : "d.{key_column} = {key}");
+  parts_["delivery_key"] = render(recast ? "CAST({delivery}.id AS SIGNED)" : "{delivery}.{key_column}");
+  parts_["key_text"] = render(may_hold_bytes(*column(key_)) ? "{key}" : "CAST({key} AS CHAR)");
+  parts_["shown_key"] = as_text(*column(key_));
+  parts_["has_key"] = has_key();
+  parts_["flaw"] = flaw();
+  parts_["never_found"] = never_found();
+  parts_["filter"] = model_.filter.empty() ? "1 = 1" : "(" + model_.filter + ")";
+  parts_["not_deleted"] = has("deleted") ? "COALESCE(" + own("deleted") + ", 0) = 0" : "1 = 1";
+  // A state that an index finds, and that no row has outside the transaction: SQLite's is in progress without a lease.
+  parts_["flawed"] = mysql ? "5" : "1";
+  parts_["registered_columns"] = std::string(kRegistered);
+  Values values;
+  for (const std::string& name : words_of(kRegistered)) values.push_back(registered(name));
+  parts_["registered_values"] = list_of(values);
+  values.clear();
+  for (const std::string& name : words_of(kRefreshed))
+    values.push_back((mysql ? "d." : "") + name + " = " + registered(name));
+  parts_["refreshed"] = list_of(values);
 }
 
 std::string AdoptedTable::render(std::string_view text) const { return replaced(text, parts_); }
@@ -318,8 +358,7 @@ std::string AdoptedTable::render_delivery(std::string_view text) const {
 }
 
 TableTexts AdoptedTable::delivery_texts() const {
-  const std::string from =
-      "(SELECT %v FROM {source} AS t WHERE {key} = {delivery}.{key_column} AND {open} AND {visible})";
+  const std::string from = "(SELECT %v FROM {source} AS t WHERE {key} = {delivery_key} AND {open} AND {visible})";
   const auto looked_up = [&](std::string_view name) {
     std::string text = from;
     return text.replace(text.find("%v"), 2, content(name));
@@ -336,21 +375,37 @@ TableTexts AdoptedTable::delivery_texts() const {
 
 TableTexts AdoptedTable::view_texts(View view) const {
   const bool unfinished = view == View::unfinished || view == View::listed_unfinished;
-  const bool registered_only = !key_is_id_ && (view == View::listed || view == View::listed_unfinished);
-  std::string columns;
+  const bool listed = view == View::listed || view == View::listed_unfinished;
+  const bool registered_only = !key_is_id_ && listed;
+  const bool sqlite = dialect_ == Dialect::sqlite;
+  // Conditions on these are on the column as it is, so that its index serves them, unless it is one for bytes.
+  const auto is_searched = [&](const std::string& name) {
+    if (!has(name)) return false;
+    if (!sqlite) return name == "event_no" && !may_hold_bytes(mapped(name));
+    return !contains(mapped(name).type, "blob") &&
+           (name == "event_no" || name == "aggregate_type" || name == "event_type" || name == "trace_id");
+  };
+  Values columns;
+  Values shown;
   for (const std::string& name : words_of(kEventColumns)) {
     const bool moving = name != "event_payload" && name != "event_headers";
-    columns += (columns.empty() ? "" : ", ") + (moving ? state(name) : content(name)) + " AS " + name;
+    if (is_searched(name)) columns.push_back(own(name) + " AS " + name);
+    shown.push_back(is_searched(name) ? "shown_" + name : name);
+    columns.push_back((moving ? state(name) : content(name)) + " AS " + shown.back());
   }
   // A number in the archive is taken, whatever else its row says.
   const std::string rows = view == View::archived ? quoted(model_.table + "_archive") + " AS t " : "{source} AS t ";
-  const std::string which = view == View::one        ? "{visible} AND {number} = ?"
-                            : view == View::archived ? "{number} = ?"
-                            : unfinished             ? "{visible} AND {live}"
-                                                     : "{visible}";
+  const std::string is_asked = sqlite ? " IN (?1, CAST(?1 AS BLOB))" : " = ?";
+  std::string which = view == View::archived ? own("event_no") + is_asked : "{visible}";
+  if (view == View::one) which += " AND " + own("event_no") + is_asked;
+  if (view == View::keyed)
+    which += " AND {key}" + is_asked + (has("event_no") ? " AND " + own("event_no") + " IS NULL" : "");
+  if (unfinished) which += " AND {live}";
+  if (listed) which += " AND {has_key}";
   TableTexts texts;
+  texts.columns = list_of(shown);
   texts.table =
-      "(SELECT " + columns +
+      "(SELECT " + list_of(columns) +
       render(" FROM " + rows + (registered_only ? "" : "LEFT ") + "JOIN {delivery} AS d ON {link} WHERE " + which) +
       ") AS event";
   texts.has_indexes = false;

@@ -112,6 +112,8 @@ void AdoptedTable::find_indexes() {
   }
 }
 
+bool AdoptedTable::has_signed_ids() const { return key_is_id_ && !contains(column(key_)->type, "unsigned"); }
+
 bool AdoptedTable::shows_claims() const {
   const auto written_at_claim = {"last_publish_time", "locked_by", "lock_until", "version"};
   return !model_.status.in_progress.empty() ||
@@ -129,16 +131,6 @@ bool AdoptedTable::has_unique_number() const {
   return facts_.primary_key == number ||
          std::any_of(facts_.indexes.begin(), facts_.indexes.end(),
                      [&](const TableFacts::Index& one) { return one.unique && one.columns == number; });
-}
-
-std::optional<std::string> AdoptedTable::number_parameter(std::string_view event_no) const {
-  if (has("event_no")) return std::string(event_no);
-  const std::string front = model_.table + ":";
-  if (!event_no.starts_with(front)) return std::nullopt;
-  const std::string_view key = event_no.substr(front.size());
-  const bool number = !key.empty() && key.find_first_not_of("0123456789") == std::string_view::npos;
-  if (contains(column(key_)->type, "int") && !number) return std::nullopt;
-  return std::string(key);
 }
 
 /// What an appended event says of itself, by column.

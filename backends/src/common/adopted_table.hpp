@@ -37,6 +37,9 @@ struct TableFacts {
   std::vector<Index> indexes;            ///< SQLite: without a primary key that is the row's own number
 };
 
+/// Bytes in a column for text: sixteen that are no plain text as a UUID, UTF-8 as it is. nullopt: neither.
+[[nodiscard]] std::optional<std::string> text_of_bytes(std::string_view bytes);
+
 /// A model and the table it describes, found to fit. Immutable.
 class AdoptedTable {
  public:
@@ -48,6 +51,8 @@ class AdoptedTable {
   [[nodiscard]] std::string name() const { return "table '" + model_.table + "'"; }
   /// The key is a whole number and orders the events: it is their id.
   [[nodiscard]] bool key_is_id() const noexcept { return key_is_id_; }
+  /// MySQL: the key is the id, and may be negative.
+  [[nodiscard]] bool has_signed_ids() const;
   /// Rows of the table change when their events are claimed.
   [[nodiscard]] bool shows_claims() const;
   [[nodiscard]] bool has(std::string_view column) const { return model_.columns.count(std::string(column)) != 0; }
@@ -66,16 +71,18 @@ class AdoptedTable {
   /// the row can't be read.
   [[nodiscard]] AppendResult judged(bool inserted, const std::optional<Event>& stored, const NewEvent& event) const;
 
-  /// What View::one looks for: the number, or the key in it; nullopt: the table can't have such an event.
-  [[nodiscard]] std::optional<std::string> number_parameter(std::string_view event_no) const;
   /// When a finished row was last changed, as SQL; empty: no column tells.
   [[nodiscard]] std::string finished_time() const;
 
   /// The texts of the outbox, on the delivery table.
   [[nodiscard]] TableTexts delivery_texts() const;
   /// Which rows a question is about. `listed`: those that have an id, which without key_is_id() are the registered.
-  /// `one`: with the parameter that number_parameter() makes; `archived`: the same in the archive.
-  enum class View { all, unfinished, listed, listed_unfinished, one, archived };
+  /// `one`: with a number as its parameter; `archived`: the same in the archive; `keyed`: with a key.
+  enum class View { all, unfinished, listed, listed_unfinished, one, archived, keyed };
+  /// Where the event of this number may be, the likeliest first: views with their parameters, which may be any bytes.
+  [[nodiscard]] std::vector<std::pair<View, std::string>> places_of(std::string_view event_no) const;
+  /// The columns' types allow a row that can't be an event.
+  [[nodiscard]] bool may_have_flaws() const { return parts_.at("flaw") != "NULL"; }
   /// The texts of the outbox that only read, on the table and the delivery table together.
   [[nodiscard]] TableTexts view_texts(View view) const;
   /// The texts of the outbox that look after finished events, on the table itself and what is beside it; for
@@ -116,6 +123,7 @@ class AdoptedTable {
   void check_times() const;
   void find_indexes();
   void name_parts();
+  void name_registration();
   [[noreturn]] void refuse(const std::string& what) const;
 
   [[nodiscard]] const TableFacts::Column* column(std::string_view name) const;
@@ -127,17 +135,33 @@ class AdoptedTable {
   [[nodiscard]] std::string joined(const std::string& a, const std::string& b) const;
   [[nodiscard]] std::string text_of(const std::string& expression) const;
   [[nodiscard]] std::string unicode(const std::string& expression) const;
-  [[nodiscard]] std::string json_of(std::string_view name) const;
   [[nodiscard]] std::string time_of(std::string_view name) const;
   [[nodiscard]] std::string time_for(std::string_view name, const std::string& value) const;
   [[nodiscard]] bool is_zoned(std::string_view name) const;
   [[nodiscard]] std::string zone() const;
   [[nodiscard]] std::string now() const;
 
+  // Values that are not what their column is for: adopted_values.cpp.
+  using Column = TableFacts::Column;
+  [[nodiscard]] const Column& mapped(std::string_view name) const;
+  [[nodiscard]] std::string in_row(const Column& theirs) const;
+  [[nodiscard]] bool may_hold_bytes(const Column& theirs) const;
+  [[nodiscard]] std::string is_utf8(const Column& theirs) const;
+  [[nodiscard]] std::string is_uuid(const Column& theirs) const;
+  [[nodiscard]] std::string is_int(const Column& theirs) const;
+  [[nodiscard]] std::string as_text(const Column& theirs) const;
+  [[nodiscard]] std::string as_json(const Column& theirs) const;
+  [[nodiscard]] std::string as_int(const Column& theirs, const std::string& otherwise) const;
+  [[nodiscard]] std::string bounded(const Column& theirs, const std::string& count) const;
+  [[nodiscard]] std::string has_key() const;
+  [[nodiscard]] std::string flaw() const;
+  [[nodiscard]] std::string never_found() const;
+
   [[nodiscard]] std::string content(std::string_view name) const;  ///< a column of ours, from the table's row
   [[nodiscard]] std::string state(std::string_view name) const;    ///< the same, from the delivery row if there is one
   [[nodiscard]] std::string seen_status() const;
   [[nodiscard]] std::string registered_status() const;
+  [[nodiscard]] bool retries_at_once() const;
   [[nodiscard]] std::string registered_due() const;
   [[nodiscard]] std::string registered(std::string_view name) const;
   [[nodiscard]] std::string fitting(const TableFacts::Column& theirs, const std::string& value) const;

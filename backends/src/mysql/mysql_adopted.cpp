@@ -32,6 +32,12 @@ TableFacts facts_of(Statements& statements, const std::string& table) {
   return facts;
 }
 
+void run_on_ids(Statements& statements, std::string_view text, std::span<const std::int64_t> ids) {
+  in_parts(ids, [&](std::span<const std::int64_t> part) {
+    statements.get_list(text, part.size()).add_list(part, kItself).run();
+  });
+}
+
 }  // namespace
 
 std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
@@ -53,13 +59,16 @@ Adopted::Adopted(Connection& connection, AdoptedTable adopted, bool writable)
               Statements(connection.handle(), table().view_texts(View::listed)),
               Statements(connection.handle(), table().view_texts(View::listed_unfinished)),
               Statements(connection.handle(), table().view_texts(View::one)),
-              Statements(connection.handle(), table().view_texts(View::archived))}},
+              Statements(connection.handle(), table().view_texts(View::archived)),
+              Statements(connection.handle(), table().view_texts(View::keyed))}},
       upkeep_(connection.handle(), table().upkeep_texts()),
       texts_{table().render(texts::adopted_register),   table().render(texts::adopted_register_behind),
              table().render(texts::adopted_newest_key), table().render(texts::adopted_pending_sign),
              table().render(texts::adopted_show),       table().render(texts::adopted_done),
              table().render(texts::adopted_stale),      table().render(texts::adopted_finished),
-             table().render(texts::adopted_delete),     table().render(texts::adopted_unknown_status)} {
+             table().render(texts::adopted_delete),     table().render(texts::adopted_unknown_status),
+             table().render(texts::adopted_refresh),    table().render(texts::adopted_flawed),
+             table().render(texts::adopted_give_up),    table().render(texts::adopted_bad_rows)} {
   AdoptedTable::require_served(table().model(), served_table(statements_, table().model()));
   statements_.use(table().delivery_texts());
   // Prepared once, so that a column that can't be written is told now.
@@ -95,17 +104,34 @@ std::optional<Event> Adopted::look(View view, std::string_view number) {
 
 Statements& Adopted::view(View view) { return views_[static_cast<std::size_t>(view)]; }
 
-void Adopted::show(std::span<const std::int64_t> ids) {
-  in_parts(ids, [&](std::span<const std::int64_t> part) {
-    statements_.get_list(texts_.show, part.size()).add_list(part, kItself).run();
-  });
+void Adopted::show(std::span<const std::int64_t> ids) { run_on_ids(statements_, texts_.show, ids); }
+
+void Adopted::refresh(std::span<const std::int64_t> ids) { run_on_ids(statements_, texts_.refresh, ids); }
+
+void Adopted::give_up(std::span<const std::int64_t> ids) { run_on_ids(statements_, texts_.give_up, ids); }
+
+std::vector<Event> Adopted::flawed() {
+  std::vector<Event> events;
+  const Query rows(statements_.get(texts_.flawed));
+  while (rows->next()) events.push_back(read_flawed(*rows));
+  return events;
 }
 
-std::vector<std::string> Adopted::finished_keys(Timestamp before, std::size_t limit) {
+std::vector<std::string> Adopted::bad_rows(std::int64_t among) {
+  std::vector<std::string> told;
+  const Query rows(statements_.get(texts_.bad_rows).add(among));
+  while (rows->next()) told.push_back(read_bad_rows(*rows));
+  return told;
+}
+
+std::size_t Adopted::remove_finished(Timestamp before, std::size_t limit) {
   std::vector<std::string> keys;
-  const Query rows(statements_.get(texts_.finished).add(before).add(static_cast<std::int64_t>(limit)));
-  while (rows->next()) keys.emplace_back(rows->text(0));
-  return keys;
+  {
+    const Query rows(statements_.get(texts_.finished).add(before).add(static_cast<std::int64_t>(limit)));
+    while (rows->next()) keys.emplace_back(rows->text(0));
+  }
+  remove(keys);
+  return keys.size();
 }
 
 void Adopted::remove(std::span<const std::string> keys) {
@@ -125,7 +151,8 @@ std::size_t Adopted::register_all(std::size_t most) {
 }
 
 std::size_t Adopted::register_behind(std::int64_t key, std::size_t most) {
-  return statements_.get(texts_.register_behind).add(key).add(static_cast<std::int64_t>(most)).run();
+  Statement& rows = statements_.get(texts_.register_behind);
+  return (table().has_signed_ids() ? rows.add(key) : rows.add_id(key)).add(static_cast<std::int64_t>(most)).run();
 }
 
 std::vector<std::int64_t> Adopted::done(Duration ago, std::size_t most) {

@@ -24,6 +24,8 @@ constexpr int kRestPerLook = 20;  ///< times as long as the claim that looked
 constexpr std::chrono::milliseconds kShortestRest{200};
 constexpr std::chrono::seconds kLongestRest{5};
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t kHighestId = -1;  ///< see id_before()
+constexpr std::int32_t kIntEnd = std::numeric_limits<std::int32_t>::max();
 constexpr std::string_view kSoOften = "= ?";
 constexpr std::string_view kSoOftenOrMore = ">= ?";
 constexpr std::size_t kMostRuns = 32;           ///< of released events; the last has all beyond, and must be sorted
@@ -33,6 +35,12 @@ constexpr std::size_t kMostBlockers = 100'000;  ///< about 20 MB; beyond, all ar
 /// do, so many that the rows to pass over take few round trips.
 std::size_t page_size(std::size_t last, std::size_t most, std::size_t passed) {
   return std::min(last == 0 ? std::max(most, kSmallestPage) : 4 * last, kQuantum - passed);
+}
+
+/// The places of `id >= ? AND id <= ?`. After 0 is from the beginning, where a row may have that very id.
+Statement& add_range(Statement& look, std::int64_t after, std::int64_t until) {
+  const auto first = static_cast<std::int64_t>(static_cast<std::uint64_t>(after) + (after == 0 ? 0 : 1));
+  return look.add_id(first).add_id(until == kNoEnd ? kHighestId : until);
 }
 
 }  // namespace
@@ -85,7 +93,8 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
     if (due->next()) result_.next_due = due->optional_time(0);
   }
   if (looking_) rest_from_looking();
-  std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
+  std::sort(result_.events.begin(), result_.events.end(),
+            [](const Event& a, const Event& b) { return id_before(a.id, b.id); });
   return std::move(result_);
 }
 
@@ -127,6 +136,8 @@ void ClaimScanner::take(std::vector<Event> events, Timestamp now) {
   if (rows.run() != events.size())
     throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run CHECK TABLE");
   for (Event& event : events) {
+    event.version %= kIntEnd;  // as the statement does
+    event.retry_count = std::min(event.retry_count, kIntEnd - 1);
     // Cannot fail: the scans select claimable rows only.
     (void)apply(event, CommandInput{Command::claim, now, request_->owner, 0, request_->lease, {}, {}});
     event.update_time = now;
@@ -135,19 +146,26 @@ void ClaimScanner::take(std::vector<Event> events, Timestamp now) {
   std::move(events.begin(), events.end(), std::back_inserter(result_.events));
 }
 
-void ClaimScanner::take_timed(Source source, std::size_t most) {
-  const bool retries = source == Source::retries;
-  Timed& timed = retries ? retries_ : scheduled_;
-  if (most == 0 || timed.done) return;
+/// At the beginning no time bounds the look: the zero date is before all that can be said.
+std::vector<ClaimScanner::Candidate> ClaimScanner::look_timed(Source source, const Timed& from, std::size_t most) {
   // The order of either claim index; with rows to pass over one that a later claim can go on in.
   const std::string_view order = constrained_ ? "next_retry_time, id" : "next_retry_time";
+  const bool midway = constrained_ && from.time > kFirstTime;
+  const std::string_view since = midway ? "next_retry_time >= ? AND " : "";
+  Statement& look =
+      statements_.get(source == Source::retries ? texts::look_retries : texts::look_scheduled,
+                      midway ? since.data() : order.data(), {{"lean", kLean}, {"order", order}, {"since", since}});
+  if (midway) look.add(from.time);
+  return read_candidates(look.add(from.time).add_id(from.id).add(static_cast<std::int64_t>(most)));
+}
+
+void ClaimScanner::take_timed(Source source, std::size_t most) {
+  Timed& timed = source == Source::retries ? retries_ : scheduled_;
+  if (most == 0 || timed.done) return;
   const Timed from = timed;
   for (std::size_t page = 0, passed = 0; most > 0;) {
     page = page_size(page, most, passed);
-    Statement& look = statements_.get(retries ? texts::look_retries : texts::look_scheduled, order.data(),
-                                      {{"lean", kLean}, {"order", order}});
-    look.add(timed.time).add(timed.time).add(timed.id).add(static_cast<std::int64_t>(page));
-    const std::vector<Candidate> candidates = read_candidates(look);
+    const std::vector<Candidate> candidates = look_timed(source, timed, page);
     const Looked looked = take_candidates(candidates, most, passed);
     most -= looked.taken;
     passed += constrained_ ? looked.passed : looked.seen - looked.taken;  // the others' are met again
@@ -204,25 +222,25 @@ std::size_t ClaimScanner::take_fresh(const std::vector<Candidate>& fresh) {
   const std::size_t taken = lock_and_take(chosen, wanted);
   const std::int64_t last = taken < wanted ? fresh.back().id : result_.events.back().id;
   const auto seen = std::upper_bound(fresh.begin(), fresh.end(), last,
-                                     [](std::int64_t id, const Candidate& one) { return id < one.id; });
+                                     [](std::int64_t id, const Candidate& one) { return id_before(id, one.id); });
   spare_ = std::min(static_cast<std::size_t>(seen - fresh.begin()) - taken, kQuantum);
-  newest_taken_ = std::max(newest_taken_, last);
+  newest_taken_ = std::max(newest_taken_, last, id_before);
   if (left() > 0 && fresh.size() >= request_->limit)
-    newest_taken_ = std::max(newest_taken_, walk(last, kNoEnd, left()).last_id);
+    newest_taken_ = std::max(newest_taken_, walk(last, kNoEnd, left()).last_id, id_before);
   return wanted - left();
 }
 
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_new(std::int64_t after, std::int64_t until, std::size_t most) {
   Statement& look = statements_.get(texts::look_new, kLean.data(),
                                     {{"lean", kLean}, {"fresh", fresh()}, {"kept", "AND deleted = 0"}});
-  look.add(after).add(until).add(static_cast<std::int64_t>(most));
+  add_range(look, after, until).add(static_cast<std::int64_t>(most));
   return with_released(read_candidates(look), after, until, most);
 }
 
 /// The same where nothing but the id matters; some may be deleted, which the lock finds out.
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_ids(std::int64_t after, std::size_t most) {
   Statement& look = statements_.get(texts::look_new, kId.data(), {{"lean", kId}, {"fresh", fresh()}, {"kept", ""}});
-  const Query rows(look.add(after).add(kNoEnd).add(static_cast<std::int64_t>(most)));
+  const Query rows(add_range(look, after, kNoEnd).add(static_cast<std::int64_t>(most)));
   std::vector<Candidate> candidates;
   while (rows->next()) candidates.push_back(Candidate{.id = rows->integer(0)});
   return candidates;
@@ -233,7 +251,7 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_ids(std::int64_t after, 
 void ClaimScanner::find_released() {
   released_.clear();
   while (seed_index_ && released_.size() < kMostRuns) {
-    const Query next(statements_.get(texts::next_released).add(released_.empty() ? 0 : released_.back()));
+    const Query next(statements_.get(texts::next_released).add(released_.empty() ? -kNoEnd : released_.back()));
     if (!next->next()) return;
     released_.push_back(next->integer(0));
   }
@@ -246,11 +264,11 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::with_released(std::vector<Can
   for (std::size_t run = 0; run < released_.size(); ++run) {
     const std::string_view tries = run + 1 == kMostRuns ? kSoOftenOrMore : kSoOften;
     Statement& look = statements_.get(texts::look_released, tries.data(), {{"lean", kLean}, {"tries", tries}});
-    look.add(released_[run]).add(after).add(until).add(static_cast<std::int64_t>(most));
+    add_range(look.add(released_[run]), after, until).add(static_cast<std::int64_t>(most));
     std::vector<Candidate> found = read_candidates(look);
     std::move(found.begin(), found.end(), std::back_inserter(fresh));
   }
-  std::sort(fresh.begin(), fresh.end(), [](const Candidate& a, const Candidate& b) { return a.id < b.id; });
+  std::sort(fresh.begin(), fresh.end(), [](const Candidate& a, const Candidate& b) { return id_before(a.id, b.id); });
   if (fresh.size() > most) fresh.resize(most);
   return fresh;
 }
@@ -286,7 +304,7 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 
 std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
   Statement& look = statements_.get(texts::aggregate_run, kLean.data(), {{"lean", kLean}});
-  look.add(event_id).add(until).add(static_cast<std::int64_t>(most));
+  look.add_id(event_id).add_id(until).add(static_cast<std::int64_t>(most));
   return take_candidates(read_candidates(look), most, 0).taken;
 }
 
@@ -319,20 +337,22 @@ ClaimScanner::Fronts ClaimScanner::read_fronts(const std::vector<Candidate>& can
   std::map<std::string_view, std::vector<std::string_view>> by_type;
   std::int64_t last = 0;
   for (const Candidate& one : candidates) {
-    last = std::max(last, one.id);
+    last = std::max(last, one.id, id_before);
     const auto known = blockers_.find(one.aggregate);
-    if (known != blockers_.end() && known->second < one.id && standing.count(known->second) != 0) continue;
+    if (known != blockers_.end() && id_before(known->second, one.id) && standing.count(known->second) != 0) continue;
     if (fronts.try_emplace(one.aggregate).second) by_type[one.aggregate.first].push_back(one.aggregate.second);
   }
   for (const auto& [type, ids] : by_type) {
     Statement& look = statements_.get_list(texts::unsettled, ids.size());
     look.add(type).add_list(ids, [](std::string_view id) { return id; });
-    const Query rows(look.add(last));
+    const Query rows(look.add_id(last));
     while (rows->next())
       fronts[{std::string(type), std::string(rows->text(0))}].events.emplace_back(rows->integer(1),
                                                                                   rows->integer(2) != 0);
   }
-  for (auto& [key, front] : fronts) std::sort(front.events.begin(), front.events.end());
+  for (auto& [key, front] : fronts)
+    std::sort(front.events.begin(), front.events.end(),
+              [](const auto& a, const auto& b) { return id_before(a.first, b.first); });
   return fronts;
 }
 
@@ -357,7 +377,7 @@ bool ClaimScanner::may_go(const Candidate& one, bool open, Fronts& fronts) {
   const auto found = fronts.find(one.aggregate);
   if (found == fronts.end()) return false;  // it waits as before
   Front& front = found->second;
-  if (advance(front, open ? one.id : 0)) return true;
+  if (advance(front, open ? std::optional(one.id) : std::nullopt)) return true;
   if (front.at == front.events.size()) return false;
   if (blockers_.size() == kMostBlockers) blockers_.clear();
   blockers_[one.aggregate] = front.events[front.at].first;
@@ -365,7 +385,7 @@ bool ClaimScanner::may_go(const Candidate& one, bool open, Fronts& fronts) {
 }
 
 /// True when nothing stands before the event but what this claim takes (and dead ones that are to be passed).
-bool ClaimScanner::advance(Front& front, std::int64_t id) const {
+bool ClaimScanner::advance(Front& front, std::optional<std::int64_t> id) const {
   const bool skip_dead = request_->dead_head == DeadHead::skip;
   while (front.at < front.events.size() &&
          (taken_.count(front.events[front.at].first) != 0 || (skip_dead && front.events[front.at].second)))
@@ -388,11 +408,11 @@ std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& cho
     for (const Candidate* one : chosen) {
       if (got.count(one->id) != 0) continue;
       std::int64_t& first = missing.try_emplace(one->aggregate, one->id).first->second;
-      first = std::min(first, one->id);
+      first = std::min(first, one->id, id_before);
     }
     const auto stands_behind = [&](const Event& event) {
       const auto gap = missing.find({event.aggregate_type, event.aggregate_id});
-      return gap != missing.end() && event.id > gap->second;
+      return gap != missing.end() && id_before(gap->second, event.id);
     };
     locked.erase(std::remove_if(locked.begin(), locked.end(), stands_behind), locked.end());
   }

@@ -81,7 +81,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   };
   /// Where a walk over retries or scheduled events goes on.
   struct Timed {
-    Timestamp time{std::chrono::sys_days{std::chrono::year{1000} / 1 / 1}};  ///< DATETIME begins there
+    Timestamp time{kFirstTime};
     std::int64_t id{0};
     bool more{false};  ///< the running claim stopped before the end
     bool done{false};  ///< the running claim has seen all, and left none that it may take later
@@ -100,6 +100,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
 
   [[nodiscard]] std::vector<Event> read_locked(Statement& scan);
   [[nodiscard]] std::vector<Candidate> read_candidates(Statement& scan);
+  [[nodiscard]] std::vector<Candidate> look_timed(Source source, const Timed& from, std::size_t most);
   [[nodiscard]] std::vector<Candidate> look_new(std::int64_t after, std::int64_t until, std::size_t most);
   [[nodiscard]] std::vector<Candidate> look_ids(std::int64_t after, std::size_t most);
   void find_released();
@@ -109,7 +110,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   Looked take_candidates(const std::vector<Candidate>& candidates, std::size_t most, std::size_t passed);
   [[nodiscard]] Fronts read_fronts(const std::vector<Candidate>& candidates);
   [[nodiscard]] std::unordered_set<std::int64_t> standing_blockers(const std::vector<Candidate>& candidates);
-  [[nodiscard]] bool advance(Front& front, std::int64_t id) const;
+  [[nodiscard]] bool advance(Front& front, std::optional<std::int64_t> id) const;
   [[nodiscard]] bool may_go(const Candidate& one, bool open, Fronts& fronts);
   /// Those of the chosen that nobody else holds, `most` at most.
   std::size_t lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most);

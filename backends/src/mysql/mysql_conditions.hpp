@@ -17,23 +17,27 @@ namespace waybill::mysql {
 /// Conditions joined by "and", with their values in order. Their texts are constants, never from outside.
 class Conditions {
  public:
-  using Value = std::variant<std::int64_t, std::string, Timestamp>;
+  using Value = std::variant<std::int64_t, std::uint64_t, std::string, Timestamp>;
 
   void add(std::string_view text) { sql_.append(sql_.empty() ? "" : " AND ").append(text); }
   void add(std::string_view text, Value value) {
     add(text);
     values_.push_back(std::move(value));
   }
+  void add_id(std::string_view text, std::int64_t id) { add(text, static_cast<std::uint64_t>(id)); }
   template <class T>
   void add_if(std::string_view text, const std::optional<T>& value) {
     if (value) add(text, *value);
   }
   [[nodiscard]] const std::string& sql() const { return sql_; }
   void bind(Statement& statement) const {
-    for (const Value& value : values_) std::visit([&](const auto& one) { statement.add(one); }, value);
+    for (const Value& value : values_) std::visit([&](const auto& one) { add_to(statement, one); }, value);
   }
 
  private:
+  static void add_to(Statement& statement, std::uint64_t id) { statement.add_id(static_cast<std::int64_t>(id)); }
+  static void add_to(Statement& statement, const auto& value) { statement.add(value); }
+
   std::string sql_;
   std::vector<Value> values_;
 };

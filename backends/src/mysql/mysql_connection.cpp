@@ -14,9 +14,11 @@ constexpr std::chrono::seconds kMeasureEvery{1};
 /// Waiting for a lock longer than this is answered by trying again: a deadlock that the server did not see. Shorter
 /// than the time-out of the answer, or a lock would look like a lost server.
 constexpr unsigned kLockWait = 5;  // s
+/// Dates and ids that other sessions could write must be copied as they are: to the archive, to a delivery table.
 constexpr const char* kSession =
     "SET time_zone = '+00:00', autocommit = 1, "
-    "sql_mode = 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION,ERROR_FOR_DIVISION_BY_ZERO,NO_ZERO_DATE,NO_ZERO_IN_DATE'";
+    "sql_mode = 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION,ERROR_FOR_DIVISION_BY_ZERO,"
+    "ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO'";
 constexpr const char* kIsolation = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED";
 
 unsigned whole_seconds(Duration duration) {

@@ -110,6 +110,22 @@ Finding lease_finding(Statements& statements) {
           "start a relay: it recovers them"};
 }
 
+Finding row_finding(Statements& statements) {
+  const Query row(statements.get(texts::odd_rows));
+  (void)row->next();
+  if (row->integer(1) != 0)
+    return {Level::warning, "rows",
+            "never delivered, because their publish_status is none of 0 to 4: " + number(row->integer(1)),
+            "UPDATE biz_outbox_event SET publish_status = 0 WHERE publish_status NOT BETWEEN 0 AND 4"};
+  if (row->integer(0) >= 0) return {Level::ok, "rows", "ids are below 2^63, each status is known", {}};
+  return {Level::warning, "rows",
+          "ids have reached " + std::to_string(static_cast<std::uint64_t>(row->integer(0))) +
+              ", which is 2^63 or more: they are delivered, but a signed 64-bit number can't hold them, and they end "
+              "at 2^64",
+          "let writers leave the id to the server; once those rows are delivered and purged: ALTER TABLE "
+          "biz_outbox_event AUTO_INCREMENT = N, above all ids of the table and its archive"};
+}
+
 // The claim must walk its index in order: a sort would lock every candidate, a scan would read every finished row.
 Finding plan_finding(Statements& statements, const std::string& table, bool seed_index) {
   Statement plan =
@@ -150,10 +166,11 @@ std::vector<Finding> MysqlRepository::diagnose() {
                                   checked("transactions", [&] { return transaction_finding(all); }),
                                   checked("leases", [&] { return lease_finding(all); })};
     if (adopted_table == nullptr)
-      findings.insert(findings.end(), {checked("order-index", [&] { return order_finding(all); }),
+      findings.insert(findings.end(), {checked("rows", [&] { return row_finding(all); }),
+                                       checked("order-index", [&] { return order_finding(all); }),
                                        checked("replay-index", [&] { return replay_finding(all); })});
     else
-      for (Finding& finding : adopted_table->findings()) findings.push_back(std::move(finding));
+      for (Finding& finding : adopted()->findings()) findings.push_back(std::move(finding));
     return findings;
   });
 }

@@ -26,10 +26,14 @@ std::string status_list(const std::vector<Status>& statuses) {
   return "publish_status IN (" + text + ")";
 }
 
-Conditions conditions_of(const EventFilter& filter, const Page& page) {
+Conditions conditions_of(const EventFilter& filter, const Page& page, bool signed_ids = false) {
   Conditions conditions;
   conditions.add("deleted = 0");
-  conditions.add_if(page.newest_first ? "id < ?" : "id > ?", page.after_id);
+  const std::string_view behind = page.newest_first ? "id < ?" : "id > ?";
+  if (signed_ids)
+    conditions.add_if(behind, page.after_id);
+  else if (page.after_id)
+    conditions.add_id(behind, *page.after_id);
   if (!filter.statuses.empty()) conditions.add(status_list(filter.statuses));
   if (filter.dead) conditions.add(*filter.dead ? "{dead}" : "NOT {dead}");
   if (filter.due) conditions.add(kDue);
@@ -120,9 +124,9 @@ class Listing {
       {"idx_create_time", nullptr, "", true},
       {"idx_aggregate", &EventFilter::aggregate_type, "aggregate_type = ?", false},
   }};
-  static constexpr std::int64_t kFew = 10'000;     ///< events that are quickly read and sorted
-  static constexpr std::int64_t kSome = 400'000;   ///< entries of an index that are quickly looked through
-  static constexpr std::int64_t kWindow = 20'000;  ///< ids that are quickly walked
+  static constexpr std::int64_t kFew = 10'000;      ///< events that are quickly read and sorted
+  static constexpr std::int64_t kSome = 400'000;    ///< entries of an index that are quickly looked through
+  static constexpr std::uint64_t kWindow = 20'000;  ///< ids that are quickly walked
 
   [[nodiscard]] bool is_said(const Narrow& one) const {
     return one.value != nullptr ? (filter_.*one.value).has_value() : filter_.created_from || filter_.created_until;
@@ -149,8 +153,8 @@ class Listing {
     known.bind(between);
     const Query ids(between);
     if (!ids->next() || ids->is_null(0)) return false;
-    conditions_.add("id >= ?", ids->integer(0));
-    conditions_.add("id <= ?", ids->integer(1));
+    conditions_.add_id("id >= ?", ids->integer(0));
+    conditions_.add_id("id <= ?", ids->integer(1));
     return true;
   }
 
@@ -181,7 +185,10 @@ class Listing {
     }
     if (parts.empty()) return {};
     std::vector<Event> events = read_parts(statements_, parts, page_);
-    backends::make_page(events, page_);
+    std::sort(events.begin(), events.end(), [&](const Event& a, const Event& b) {
+      return page_.newest_first ? id_before(b.id, a.id) : id_before(a.id, b.id);
+    });
+    events.resize(std::min(events.size(), page_.limit));
     return events;
   }
 
@@ -190,12 +197,13 @@ class Listing {
     if (narrow.empty()) return read(conditions_, "PRIMARY");
     const std::optional<std::int64_t> begin = page_.after_id ? page_.after_id : first_id();
     if (!begin) return {};
-    constexpr std::int64_t kLast = std::numeric_limits<std::int64_t>::max();
+    constexpr std::uint64_t kLast = std::numeric_limits<std::uint64_t>::max();
+    const auto from = static_cast<std::uint64_t>(*begin);
     Conditions near = conditions_;
     if (page_.newest_first)
-      near.add("id >= ?", std::max(*begin, kWindow) - kWindow);
+      near.add("id >= ?", std::max(from, kWindow) - kWindow);
     else
-      near.add("id <= ?", std::min(*begin, kLast - kWindow) + kWindow);
+      near.add("id <= ?", std::min(from, kLast - kWindow) + kWindow);
     std::vector<Event> events = read(near, "PRIMARY");
     if (events.size() == page_.limit) return events;
     if (!bound_ids(*narrow.front())) return {};
@@ -222,7 +230,7 @@ std::vector<Event> MysqlRepository::query_within(const EventFilter& filter, cons
   const std::string_view index = adopted_index(filter);
   const bool listed = index.empty() || may_have(filter, Status::cancelled);
   return read_parts(adopted()->view(listed ? View::listed : View::listed_unfinished),
-                    {{conditions_of(filter, page), index}}, page);
+                    {{conditions_of(filter, page, adopted()->table().has_signed_ids()), index}}, page);
 }
 
 std::vector<Event> MysqlRepository::query(const EventFilter& filter, const Page& page) {

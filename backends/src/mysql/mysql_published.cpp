@@ -20,7 +20,7 @@ Statement& published_rows(Statements& statements, std::string_view what, std::st
   return statements.get(texts::published, variant.data(), {{"what", what}, {"index", index}})
       .add(after.time)
       .add(after.time)
-      .add(after.id)
+      .add_id(after.id)
       .add(static_cast<std::int64_t>(limit));
 }
 

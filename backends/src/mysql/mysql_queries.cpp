@@ -25,9 +25,11 @@ Conditions conditions_of(const StatsRequest& request) {
 
 std::uint64_t count_of(const Statement& row, int column) { return static_cast<std::uint64_t>(row.integer(column)); }
 
-std::optional<Timestamp> create_time_of(Statements& statements, std::optional<std::int64_t> id) {
+std::optional<Timestamp> create_time_of(Statements& statements, std::optional<std::int64_t> id,
+                                        const std::optional<Adopted>& adopted) {
   if (!id) return std::nullopt;
-  const Query query(statements.get(texts::create_time_of).add(*id));
+  Statement& look = statements.get(texts::create_time_of);
+  const Query query(adopted && adopted->table().has_signed_ids() ? look.add(*id) : look.add_id(*id));
   return query->next() ? query->optional_time(0) : std::nullopt;
 }
 
@@ -70,7 +72,7 @@ Stats MysqlRepository::stats(const StatsRequest& request) {
       conditions.bind(counts);
       add(counts);
     }
-    stats.oldest_pending = create_time_of(asking(View::unfinished), first_pending);
+    stats.oldest_pending = create_time_of(asking(View::unfinished), first_pending, adopted());
     stats.purged = static_cast<std::uint64_t>(counter(upkeep(), "purged"));
     stats.dropped = static_cast<std::uint64_t>(counter(upkeep(), "dropped"));
     if (has_archive()) stats.archived = static_cast<std::uint64_t>(upkeep().integer(texts::count_archived));
@@ -103,10 +105,10 @@ Backlog MysqlRepository::backlog() {
           default:
             backlog.retryable = living;
         }
-        if (!rows->is_null(3)) oldest = oldest ? std::min(*oldest, rows->integer(3)) : rows->integer(3);
+        if (!rows->is_null(3)) oldest = oldest ? std::min(*oldest, rows->integer(3), id_before) : rows->integer(3);
       }
     }
-    backlog.oldest = create_time_of(asking(View::unfinished), oldest);
+    backlog.oldest = create_time_of(asking(View::unfinished), oldest, adopted());
     return backlog;
   });
 }
@@ -114,7 +116,7 @@ Backlog MysqlRepository::backlog() {
 std::vector<Attempt> MysqlRepository::attempts(std::int64_t event_id) {
   return read("attempts", [&] {
     std::vector<Attempt> found;
-    const Query rows(statements().get(texts::attempts).add(event_id).add(table_name()));
+    const Query rows(statements().get(texts::attempts).add_id(event_id).add(table_name()));
     while (rows->next()) found.push_back(backends::read_attempt(*rows));
     return found;
   });

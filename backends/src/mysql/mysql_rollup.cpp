@@ -1,6 +1,7 @@
 #include "mysql/mysql_rollup.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <string>
 
 #include "mysql/mysql_repository.hpp"
@@ -65,13 +66,13 @@ class Tables final : public backends::RollupTables {
       std::int64_t seen = kPart;
       for (std::int64_t after = cursor; seen == kPart;) {
         seen = 0;
-        const Query rows(get(statements_, texts::new_days, table).add(after).add(kPart));
+        const Query rows(get(statements_, texts::new_days, table).add_id(after).add(kPart));
         while (rows->next()) {
           days.insert(day_at(*rows, 0));
-          after = std::max(after, rows->integer(1));
+          after = std::max(after, rows->integer(1), id_before);
           seen += rows->integer(2);
         }
-        highest = std::max(highest, after);
+        highest = std::max(highest, after, id_before);
       }
     }
     return highest;
@@ -121,6 +122,16 @@ class Tables final : public backends::RollupTables {
   LastClosed closed_;
 };
 
+/// A number that `<` orders as id_before() does the id.
+std::int64_t comparable(std::int64_t id) { return id ^ std::numeric_limits<std::int64_t>::min(); }
+
+/// The counter has a sign, and the step across 2^63 may be more than one addition can hold.
+void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
+  const bool across = from >= 0 && to < 0;
+  if (across) add_to_counter(statements, kCursor, -from);
+  add_to_counter(statements, kCursor, across ? to : to - from);
+}
+
 }  // namespace
 
 void add_to_counter(Statements& statements, std::string_view name, std::int64_t by) {
@@ -140,10 +151,11 @@ void book_purged(Statements& statements, EventTable table, std::int64_t cursor, 
     Statement& counts =
         statements.get_list(texts::purge_counts, ids.size(), table == EventTable::main ? kMain : kArchive);
     const Query rows(counts.add_list(ids, [](std::int64_t id) { return id; }));
-    while (rows->next()) groups.push_back({day_at(*rows, 0), key_at(*rows, 1), count_at(*rows, 3), rows->integer(4)});
+    while (rows->next())
+      groups.push_back({day_at(*rows, 0), key_at(*rows, 1), count_at(*rows, 3), comparable(rows->integer(4))});
   }
   Tables tables(statements);
-  backends::book_purged(tables, cursor, groups);
+  backends::book_purged(tables, comparable(cursor), groups);
 }
 
 // To add nothing locks the counter, and makes it when it is not there.
@@ -159,7 +171,7 @@ RollupResult run_rollup(Statements& statements, Timestamp now, std::size_t limit
   Tables tables(statements, closed);
   const backends::RollupPlan plan = backends::plan_rollup(tables, cursor, limit);
   const RollupResult result = backends::write_rollup(tables, plan);
-  if (plan.cursor != cursor) add_to_counter(statements, kCursor, plan.cursor - cursor);
+  if (plan.cursor != cursor) move_cursor(statements, cursor, plan.cursor);
   if (closed.now != closed.before) add_to_counter(statements, kClosed, closed.now - closed.before);
   return result;
 }

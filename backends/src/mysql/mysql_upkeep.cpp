@@ -29,8 +29,10 @@ std::size_t MysqlRepository::change_matching(const EventFilter& filter, Command 
   const std::string kept = clip_reason(reason);
   const std::size_t changed = write(to_string(command).data(), [&] {
     std::vector<std::int64_t> ids;
-    if (adopted()) adopted()->bring_in_all();
-    for (const Event& event : query_within(*allowed, Page{limit, false, std::nullopt})) ids.push_back(event.id);
+    const auto ask = [&](const EventFilter& which, const Page& page) { return query_within(which, page); };
+    const std::vector<Event> events = adopted() ? adopted()->to_change(*allowed, command, limit, ask)
+                                                : ask(*allowed, Page{limit, false, std::nullopt});
+    for (const Event& event : events) ids.push_back(event.id);
     std::size_t count = 0;
     in_parts(ids, [&](std::span<const std::int64_t> part) {
       const bool requeue = command == Command::requeue;

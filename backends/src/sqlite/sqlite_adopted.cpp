@@ -1,11 +1,13 @@
 #include "sqlite/sqlite_adopted.hpp"
 
 #include <map>
+#include <new>
 
 #include "common/event_row.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_schema.hpp"
+#include "waybill/limits.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -45,6 +47,32 @@ std::optional<std::string> served_table(Statements& statements, const TableModel
   return note->step() ? note->optional_text(0) : std::nullopt;
 }
 
+std::string_view blob_of(sqlite3_value* value) {
+  const auto* bytes = static_cast<const char*>(sqlite3_value_blob(value));
+  return {bytes, static_cast<std::size_t>(sqlite3_value_bytes(value))};
+}
+
+void sql_is_utf8(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
+  sqlite3_result_int(call, utf8_length(blob_of(values[0])) ? 1 : 0);
+}
+
+void sql_text(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
+  try {
+    if (const auto text = backends::text_of_bytes(blob_of(values[0])))
+      sqlite3_result_text64(call, text->data(), text->size(), SQLITE_TRANSIENT, SQLITE_UTF8);
+  } catch (const std::bad_alloc&) {
+    sqlite3_result_error_nomem(call);
+  }
+}
+
+/// SQLite takes any bytes for text. Only our statements call these; nothing in the file names them.
+void add_byte_functions(sqlite3* db) {
+  for (const auto& [name, function] : {std::pair{"waybill_is_utf8", &sql_is_utf8}, {"waybill_text", &sql_text}})
+    if (sqlite3_create_function(db, name, 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, nullptr, function, nullptr, nullptr) !=
+        SQLITE_OK)
+      throw_last_error(db, "open");
+}
+
 }  // namespace
 
 AdoptedTable read_table(Statements& statements, const TableModel& model) {
@@ -71,14 +99,18 @@ Adopted::Adopted(Statements& statements, AdoptedTable adopted, const IClock& clo
               Statements(statements.db(), table().view_texts(View::listed)),
               Statements(statements.db(), table().view_texts(View::listed_unfinished)),
               Statements(statements.db(), table().view_texts(View::one)),
-              Statements(statements.db(), table().view_texts(View::archived))}},
+              Statements(statements.db(), table().view_texts(View::archived)),
+              Statements(statements.db(), table().view_texts(View::keyed))}},
       upkeep_(statements.db(), table().upkeep_texts()),
-      texts_{table().render(texts::adopted_register),      table().render(texts::adopted_register_behind),
-             table().render(texts::adopted_newest_key),    table().render(texts::adopted_show),
-             table().render(texts::adopted_done),          table().render(texts::adopted_stale),
-             table().render(texts::adopted_finished),      table().render(texts::adopted_delete),
-             table().render(texts::adopted_unknown_status)} {
+      texts_{table().render(texts::adopted_register),       table().render(texts::adopted_register_behind),
+             table().render(texts::adopted_newest_key),     table().render(texts::adopted_show),
+             table().render(texts::adopted_done),           table().render(texts::adopted_stale),
+             table().render(texts::adopted_purge),          table().render(texts::adopted_delete),
+             table().render(texts::adopted_unknown_status), table().render(texts::adopted_refresh),
+             table().render(texts::adopted_flawed),         table().render(texts::adopted_give_up),
+             table().render(texts::adopted_bad_rows)} {
   AdoptedTable::require_served(table().model(), served_table(statements_, table().model()));
+  add_byte_functions(statements_.db());
   statements_.use(table().delivery_texts());
   // Prepared once, so that a column that can't be written is told now.
   if (writable) (void)statements_.get(texts_.show);
@@ -113,12 +145,33 @@ void Adopted::show(std::span<const std::int64_t> ids) {
   statements_.get(texts_.show).bind(1, list).run();
 }
 
-std::vector<std::string> Adopted::finished_keys(Timestamp before, std::size_t limit) {
-  std::vector<std::string> keys;
-  const Query rows(statements_.get(texts_.finished));
-  rows->bind(1, before).bind(2, static_cast<std::int64_t>(limit));
-  while (rows->step()) keys.emplace_back(rows->text(0));
-  return keys;
+void Adopted::refresh(std::span<const std::int64_t> ids) {
+  const std::string list = json_list(ids, kItself);
+  statements_.get(texts_.refresh).bind(1, list).run();
+}
+
+void Adopted::give_up(std::span<const std::int64_t> ids) {
+  const std::string list = json_list(ids, kItself);
+  statements_.get(texts_.give_up).bind(1, clock_.now()).bind(2, list).run();
+}
+
+std::vector<Event> Adopted::flawed() {
+  std::vector<Event> events;
+  const Query rows(statements_.get(texts_.flawed));
+  while (rows->step()) events.push_back(read_flawed(*rows));
+  return events;
+}
+
+std::vector<std::string> Adopted::bad_rows(std::int64_t among) {
+  std::vector<std::string> told;
+  const Query rows(statements_.get(texts_.bad_rows).bind(1, among));
+  while (rows->step()) told.push_back(read_bad_rows(*rows));
+  return told;
+}
+
+std::size_t Adopted::remove_finished(Timestamp before, std::size_t limit) {
+  Statement& rows = statements_.get(texts_.purge);
+  return static_cast<std::size_t>(rows.bind(1, before).bind(2, static_cast<std::int64_t>(limit)).run());
 }
 
 void Adopted::remove(std::span<const std::string> keys) {

@@ -36,17 +36,22 @@ class Adopted final : public backends::AdoptedStore {
   std::vector<std::int64_t> done(Duration ago, std::size_t most) override;
   std::vector<std::int64_t> stale(std::size_t most) override;
   void forget(std::span<const std::int64_t> ids) override;
+  void refresh(std::span<const std::int64_t> ids) override;
+  std::vector<Event> flawed() override;
+  void give_up(std::span<const std::int64_t> ids) override;
+  std::vector<std::string> bad_rows(std::int64_t among) override;
   bool insert(const NewEvent& event, Timestamp now) override;
-  std::vector<std::string> finished_keys(Timestamp before, std::size_t limit) override;
+  std::size_t remove_finished(Timestamp before, std::size_t limit) override;
   void remove(std::span<const std::string> keys) override;
 
   Statements& statements_;
   const IClock& clock_;
-  std::array<Statements, 6> views_;
+  std::array<Statements, 7> views_;
   Statements upkeep_;
   /// The texts for this table; their addresses are the statements' keys.
   struct Texts {
-    std::string register_all, register_behind, newest_key, show, done, stale, finished, remove, unknown_status;
+    std::string register_all, register_behind, newest_key, show, done, stale, purge, remove, unknown_status, refresh,
+        flawed, give_up, bad_rows;
   };
   Texts texts_;
   std::string append_text_;  ///< made when first needed

@@ -177,7 +177,7 @@ std::vector<Finding> SqliteRepository::diagnose() {
     if (table == nullptr)
       findings.push_back(replay_finding(statements()));
     else
-      for (Finding& finding : table->findings()) findings.push_back(std::move(finding));
+      for (Finding& finding : adopted()->findings()) findings.push_back(std::move(finding));
     const std::optional<std::string> quarantined = note("quarantined");
     if (quarantined && is_beside(options_.path, *quarantined))
       findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,

@@ -94,8 +94,7 @@ std::size_t SqliteRepository::each_matching(const EventFilter& filter, Command c
   const auto change_adopted = [&](std::size_t most) {  // to search there is to write
     changed = write(doing, [&] {
       Ids ids;
-      adopted()->bring_in_all();
-      for (const Event& event : ask(*allowed, Page{most, false, std::nullopt})) ids.push_back(event.id);
+      for (const Event& event : adopted()->to_change(*allowed, command, most, ask)) ids.push_back(event.id);
       return change(ids);
     });
   };

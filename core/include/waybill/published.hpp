@@ -19,7 +19,12 @@ namespace waybill {
 struct Position {
   Timestamp time{};
   std::int64_t id{0};
-  auto operator<=>(const Position&) const = default;
+  bool operator==(const Position&) const = default;
+  /// Ids count without a sign: MySQL's go on beyond 2^63.
+  constexpr std::strong_ordering operator<=>(const Position& other) const {
+    if (time != other.time) return time <=> other.time;
+    return static_cast<std::uint64_t>(id) <=> static_cast<std::uint64_t>(other.id);
+  }
 };
 
 /// `MICROSECONDS.ID`: microseconds since 1970-01-01 UTC.

@@ -1,1 +1,1 @@
-SELECT COALESCE(MAX({key}), 0) FROM {source} AS t
+SELECT MAX({key}) FROM {source} AS t
