@@ -12,16 +12,14 @@ void check(std::string_view input) {
   if (!kept) return;
   const std::string line = to_cloudevent(*kept);
   must(line.find_first_of("\r\n") == std::string::npos, "a CloudEvent is one line");
-  NewEvent again = parse_cloudevent(line);
-  must(again.create_time == kept->create_time && again.trace_id == event->trace_id, "time and trace are the same");
-  // Of the headers only the trace goes along.
-  again.event_headers = event->event_headers;
+  const NewEvent again = parse_cloudevent(line);
+  must(again.create_time.value_or(kept->create_time) == kept->create_time && again.trace_id == event->trace_id,
+       "time and trace are the same");
   must(content_difference(again, *event).empty(), "a CloudEvent that was taken can be sent on, and is the same event");
   const auto attributes = cloudevent_attributes(*kept);
   for (const auto& [name, value] : attributes)
     must(!name.empty() && utf8_length(value).has_value(), "attributes are valid text");
-  NewEvent binary = parse_cloudevent(attributes, kept->event_payload);
-  binary.event_headers = event->event_headers;
+  const NewEvent binary = parse_cloudevent(attributes, kept->event_payload);
   must(content_difference(binary, *event).empty(), "binary mode says the same");
   const std::string batch = "[" + line + "," + line + "]";
   must(split_array(batch, 2) == std::vector<std::string_view>{line, line},

@@ -8,7 +8,10 @@ namespace waybill::fuzz {
 void check(std::string_view input) {
   const auto event = unless_refused<InvalidEvent>([&] { return parse_event(input); });
   if (!event) return;
-  must(is_valid_json(event->event_payload), "the payload of a line that was taken is JSON");
+  Event bare;
+  bare.event_payload = event->event_payload;
+  must(unless_refused<InvalidEvent>([&] { return to_payload_line(bare); }).has_value(),
+       "the payload of a line that was taken is JSON");
   const std::optional<Event> kept = stored(*event);
   if (!kept) return;
   const std::string line = to_json(*kept);

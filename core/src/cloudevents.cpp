@@ -1,94 +1,71 @@
 // CloudEvents 1.0, JSON format, structured mode (https://github.com/cloudevents/spec, v1.0.2).
 
 #include <algorithm>
-#include <array>
-#include <charconv>
+#include <map>
+#include <type_traits>
 #include <vector>
 
 #include "ascii.hpp"
+#include "envelope.hpp"
 #include "json_object.hpp"
 #include "utf8.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/origin.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr std::string_view kJsonType = "application/json";
-
-void put_escaped(std::string& out, char c) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  const auto byte = static_cast<unsigned char>(c);
-  out += '%';
-  out += kHex[byte >> 4U];
-  out += kHex[byte & 15U];
-}
-
-/// How many characters in front hold no colon but a scheme's: there, RFC 3986 allows none.
-std::size_t colon_free_prefix(std::string_view text) {
-  const std::size_t end = std::min(text.find_first_of("/?#"), text.size());
-  const std::string_view scheme = text.substr(0, text.find(':'));
-  const bool is_scheme =
-      !scheme.empty() && is_alpha(scheme.front()) &&
-      std::all_of(scheme.begin(), scheme.end(), [](char c) { return is_alnum(c) || c == '+' || c == '.' || c == '-'; });
-  return is_scheme ? 0 : end;
-}
-
-/// The text as URI-reference (RFC 3986): unchanged when it is one, else with percent escapes.
-std::string uri_reference(std::string_view text) {
-  constexpr std::string_view kAllowed = "-._~/?:@!$&'()*+,;=";
-  const std::size_t no_colon = colon_free_prefix(text);
-  const bool has_ip_literal = text.find("//[") != std::string_view::npos;
-  const std::size_t fragment = text.find('#');
-  std::string uri;
-  uri.reserve(text.size());
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    const char c = text[at];
-    const bool escape =
-        c == '%' && text.size() - at > 2 && hex_value(text[at + 1]) >= 0 && hex_value(text[at + 2]) >= 0;
-    const bool plain = is_alnum(c) || (kAllowed.find(c) != std::string_view::npos && (c != ':' || at >= no_colon));
-    if (escape || plain || (c == '#' && at == fragment) || ((c == '[' || c == ']') && has_ip_literal))
-      uri += c;
-    else
-      put_escaped(uri, c);
-  }
-  return uri;
-}
-
-bool is_trace_header(std::string_view name) { return name == "traceparent" || name == "tracestate"; }
-
+/// `taken`: the names that the transport has for itself, beside kStreamAttributes; nullptr: none at all.
 template <class Sink>
-void put_trace_headers(Sink& line, const std::optional<std::string>& headers) {
-  // Most headers have none: look before parsing. A key may be spelled with escapes.
-  if (!headers.has_value() ||
-      (headers->find("\"trace") == std::string::npos && headers->find('\\') == std::string::npos))
-    return;
-  std::vector<JsonMember> members;
-  if (read_members(*headers, members)) return;  // a foreign writer's; nothing to take out of it
-  for (const JsonMember& member : members)
-    if (is_trace_header(member.key) && member.kind == JsonKind::string) line.text(member.key, member.text);
+void put_extensions(Sink& line, const Envelope& envelope, std::string_view headers, const ExtraAttributes* taken) {
+  bool exact = envelope.exact;
+  for (const JsonMember& extension : envelope.extensions) {
+    const auto same = [&](const auto& other) { return other.first == extension.key; };
+    const bool gives_way =
+        taken != nullptr && (std::any_of(taken->begin(), taken->end(), same) ||
+                             std::count(kStreamAttributes.begin(), kStreamAttributes.end(), extension.key) > 0);
+    const std::string name = gives_way ? "waybill" + extension.key : extension.key;
+    if (extension.kind == JsonKind::string) {
+      line.text(name, extension.text);
+    } else if constexpr (std::is_same_v<Sink, JsonLine>) {
+      line.raw(name, extension.text);
+    } else {  // where all is text
+      line.text(name, extension.text);
+      exact = false;
+    }
+  }
+  if (!exact) line.text("waybillheaders", on_one_line(headers));
 }
 
 /// All but the data.
 template <class Sink>
-void put_attributes(Sink& line, const Event& event) {
-  const std::string source = uri_reference(event.event_source);
+void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken = nullptr) {
+  const Envelope envelope = envelope_of(event);
+  const std::string& given_source = envelope.source ? *envelope.source : event.event_source;
+  const std::string source = uri_reference(given_source);
   line.text("specversion", "1.0");
-  line.text("id", event.event_no);
+  line.text("id", envelope.id ? *envelope.id : event.event_no);
   line.text("source", source);
-  line.text("type", event.event_type);
-  line.text("subject", event.aggregate_type + "/" + event.aggregate_id);
-  line.text("time", format_time(event.create_time));
-  line.text("datacontenttype", kJsonType);
+  line.text("type", envelope.type ? *envelope.type : event.event_type);
+  const std::string subject = envelope.subject ? *envelope.subject : event.aggregate_type + "/" + event.aggregate_id;
+  if (!subject.empty()) line.text("subject", subject);
+  line.text("time", envelope.time ? *envelope.time : format_time(event.create_time));
+  line.text("datacontenttype", envelope.datacontenttype ? *envelope.datacontenttype : kJsonType);
   line.text("aggregatetype", event.aggregate_type);
   line.text("aggregateid", event.aggregate_id);
   line.number("eventversion", event.event_version);
   // A source that is no URI-reference could not be told from its escaped form.
-  if (source != event.event_source) line.text("eventsource", event.event_source);
+  if (source != given_source) line.text("eventsource", given_source);
   line.text_if_set("topic", event.topic);
   line.text_if_set("routingkey", event.routing_key);
   line.text_if_set("traceid", event.trace_id);
-  put_trace_headers(line, event.event_headers);
+  if (envelope.id) line.text("waybillno", event.event_no);
+  if (const auto receipt = receipt_of(event)) {
+    if (!receipt->origin.empty()) line.text("waybillorigin", receipt->origin);
+    if (!receipt->first_no.empty()) line.text("waybillid", receipt->first_no);
+  }
+  if (event.event_headers) put_extensions(line, envelope, *event.event_headers, taken);
 }
 
 /// Attributes as names and texts, for transports that have a place of their own for each.
@@ -110,8 +87,7 @@ void require_attributes(const Event& event) {
   if (event.event_no.empty()) throw InvalidEvent("event_no", "event_no is empty; a CloudEvent needs an id");
   if (event.event_source.empty()) throw InvalidEvent("event_source", "event_source" + of() + " is empty");
   if (event.event_type.empty()) throw InvalidEvent("event_type", "event_type" + of() + " is empty");
-  if (!is_valid_json(event.event_payload))
-    throw InvalidEvent("event_payload", "event_payload" + of() + " is not valid JSON");
+  require_json_payload(event);
 }
 
 std::string column_with_bad_utf8(const Event& event) {
@@ -150,8 +126,7 @@ class Attributes {
   [[nodiscard]] std::optional<std::string> text(std::string_view name) const {
     const JsonMember* member = find(name);
     if (member == nullptr) return std::nullopt;
-    if (member->kind != JsonKind::string) refuse(member->key, "must be a string");
-    return member->text;
+    return text_of(*member);
   }
   [[nodiscard]] std::string required(std::string_view name) const {
     std::optional<std::string> value = text(name);
@@ -163,37 +138,63 @@ class Attributes {
   std::vector<JsonMember> members_;
 };
 
-void read_aggregate(const Attributes& attributes, NewEvent& event) {
+/// The attribute for its column; when it is too long for that, the whole of it goes into `headers`.
+std::string fit_column(std::string_view name, const std::string& value, JsonLine& headers) {
+  std::string column = fitted(value);
+  if (column != value) headers.text(std::string{kKept}.append(name), value);
+  return column;
+}
+
+/// A subject that is no TYPE/ID names something within its source. Without one, the event waits for no other.
+void aggregate_by_subject(const std::string& subject, NewEvent& event) {
+  const std::size_t slash = subject.find('/');
+  const bool has_both = slash != std::string::npos && slash > 0 && slash + 1 < subject.size();
+  event.aggregate_type = has_both ? fitted(subject.substr(0, slash)) : event.event_source;
+  event.aggregate_id = subject.empty() ? event.event_no : fitted(subject.substr(has_both ? slash + 1 : 0));
+}
+
+void read_aggregate(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
   std::optional<std::string> type = attributes.text("aggregatetype");
   std::optional<std::string> id = attributes.text("aggregateid");
-  if (!type.has_value() && !id.has_value()) {
-    const std::string subject = attributes.text("subject").value_or("");
-    const std::size_t slash = subject.find('/');
-    if (slash == std::string::npos)
-      refuse("subject", "must be TYPE/ID of the aggregate, or aggregatetype and aggregateid must be there");
-    type = subject.substr(0, slash);
-    id = subject.substr(slash + 1);
+  if (id && !type) refuse("aggregatetype", "is required beside aggregateid");
+  if (type && !id) refuse("aggregateid", "is required beside aggregatetype");
+  const JsonMember* given = attributes.find("subject");
+  // Beside an aggregate it is not needed, so one that is no text is passed over.
+  const std::string subject = given == nullptr || (type && given->text.empty()) ? "" : text_of(*given);
+  if (type && id) {
+    event.aggregate_type = fitted(std::move(*type));
+    event.aggregate_id = fitted(std::move(*id));
+  } else {
+    aggregate_by_subject(subject, event);
   }
-  if (!type.has_value()) refuse("aggregatetype", "is required beside aggregateid");
-  if (!id.has_value()) refuse("aggregateid", "is required beside aggregatetype");
-  event.aggregate_type = std::move(*type);
-  event.aggregate_id = std::move(*id);
+  if (is_own_subject(subject, event)) headers.text(std::string{kKept} + "subject", subject);
 }
 
 /// True when the original of an escaped source was there.
-bool read_source(const Attributes& attributes, NewEvent& event) {
-  event.event_source = attributes.required("source");
-  std::optional<std::string> original = attributes.text("eventsource");
-  if (!original.has_value() || uri_reference(*original) != event.event_source) return false;
-  event.event_source = std::move(*original);
-  return true;
+bool read_source(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+  const std::string source = attributes.required("source");
+  const JsonMember* original = attributes.find("eventsource");
+  const bool is_escaped = original != nullptr && uri_reference(original->text) == source;
+  event.event_source = fit_column("source", is_escaped ? text_of(*original) : source, headers);
+  return is_escaped;
 }
 
-std::optional<std::int32_t> parse_int(std::string_view text) {
-  std::int32_t value = 0;
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  return error == std::errc{} && stop == end ? std::optional{value} : std::nullopt;
+void read_time(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+  std::optional<std::string> time = attributes.text("time");
+  if (!time) return;
+  std::replace(time->begin(), time->end(), ' ', 'T');  // RFC 3339, 5.6, lets a blank stand for it
+  event.create_time = parse_time(*time);
+  if (!event.create_time.has_value()) refuse("time", "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
+  if (*event.create_time >= kFirstStorableTime) return;
+  event.create_time.reset();  // no column holds it, and a Go program's unset time is in the year 1
+  headers.text(std::string{kKept} + "time", *time);
+}
+
+void read_receipt(const Attributes& attributes, NewEvent& event) {
+  const std::string origin = attributes.text("waybillorigin").value_or("");
+  const std::string first_no = fitted(attributes.text("waybillid").value_or(""));
+  if (!origin.empty() && !is_origin(origin)) refuse("waybillorigin", "must be 1 to 64 letters, digits and -._:/@");
+  if (!origin.empty() || !first_no.empty()) event.remark = remark_of({origin, first_no});
 }
 
 std::int32_t read_version(const Attributes& attributes) {
@@ -204,71 +205,102 @@ std::int32_t read_version(const Attributes& attributes) {
   return *value;
 }
 
-/// `application/json`, `text/json`, `application/anything+json`, with or without parameters.
-bool is_json_type(std::string_view type) {
-  std::string name{type.substr(0, type.find(';'))};
-  name.erase(std::remove(name.begin(), name.end(), ' '), name.end());
-  std::transform(name.begin(), name.end(), name.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
-  const auto ends_with = [&](std::string_view end) {
-    return name.size() > end.size() && name.compare(name.size() - end.size(), end.size(), end) == 0;
-  };
-  return ends_with("/json") || ends_with("+json");
-}
-
-void require_json_data(const Attributes& attributes) {
-  if (attributes.find("data_base64") != nullptr) refuse("data_base64", "binary data can't be taken; give JSON in data");
-  if (const auto type = attributes.text("datacontenttype"); type.has_value() && !is_json_type(*type))
-    refuse("datacontenttype", "only JSON can be taken");
-}
-
-/// What no column takes, as an object; nullopt when nothing is left.
-std::optional<std::string> read_headers(const Attributes& attributes, bool original_source) {
-  constexpr std::array<std::string_view, 13> kTaken{
-      "specversion",   "id",          "source",       "type",  "subject",    "time",   "data",
-      "aggregatetype", "aggregateid", "eventversion", "topic", "routingkey", "traceid"};
-  JsonLine headers{JsonLine::OnBadUtf8::strict, 256};
-  bool any = false;
-  for (const JsonMember& member : attributes.members()) {
-    if (member.kind == JsonKind::null || std::find(kTaken.begin(), kTaken.end(), member.key) != kTaken.end()) continue;
-    if (member.key == "eventsource" && original_source) continue;
-    if (member.key == "datacontenttype" && member.text == kJsonType) continue;
-    if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
-      refuse(member.key, "must be a string, a whole number or a boolean");
-    headers.raw(member.key, member.raw);
-    any = true;
+/// RFC 4648, with or without padding and line ends.
+std::string decode_data(std::string_view base64) {
+  constexpr std::string_view kAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  std::string bytes;
+  std::size_t bits = 0;
+  unsigned count = 0;
+  for (const char c : base64.substr(0, base64.find_last_not_of("=\r\n") + 1)) {
+    if (c == '\r' || c == '\n') continue;
+    const std::size_t digit = kAlphabet.find(c);
+    if (digit == std::string_view::npos) refuse("data_base64", "is not base64");
+    bits = (bits & 0xFFU) << 6U | digit;
+    count += 6;
+    if (count < 8) continue;
+    count -= 8;
+    bytes += static_cast<char>(bits >> count);
   }
-  return any ? std::optional{std::move(headers).finish()} : std::nullopt;
+  if (count == 6) refuse("data_base64", "is not base64");
+  return bytes;
+}
+
+std::string read_data(const Attributes& attributes) {
+  const JsonMember* data = attributes.find("data");
+  const std::optional<std::string> base64 = attributes.text("data_base64");
+  if (!base64) return data == nullptr ? "null" : std::string{data->raw};
+  if (data != nullptr) refuse("data_base64", "can't stand beside data");
+  std::string bytes = decode_data(*base64);
+  if (bytes.empty()) return "null";
+  if (const auto fault = json_fault(bytes)) refuse("data_base64", "only JSON can be taken, and it is " + *fault);
+  return bytes;
+}
+
+/// What no column takes.
+void read_extensions(const Attributes& attributes, bool original_source, JsonLine& headers) {
+  for (const JsonMember& member : attributes.members()) {
+    const std::string& name = member.key;
+    if (member.kind == JsonKind::null || has_column(name) || name == "data_base64") continue;
+    if (name == "datacontenttype" && member.text == kJsonType) continue;
+    if (name == "eventsource" && original_source) continue;
+    if (name == "waybillheaders" || name == "waybillorigin" || name == "waybillid" || name == "waybillno") continue;
+    if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
+      refuse(name, "must be a string, a whole number or a boolean");
+    headers.raw(name, member.raw);
+  }
+}
+
+/// The headers as their producer wrote them, with the attributes that were added or changed on the way.
+void restore_headers(const std::string& written, NewEvent& event) {
+  auto headers = stored_members(written);
+  if (!headers) refuse("waybillheaders", "must hold a JSON object");
+  const std::string arrived = event.event_headers.value_or("{}");
+  event.event_headers = written;
+  std::map<std::string, std::string> sent;
+  for (const JsonMember& extension : envelope_of(event).extensions) sent[extension.key] = extension.text;
+  std::map<std::string, std::size_t> places;
+  for (std::size_t at = 0; at < headers->size(); ++at) places[(*headers)[at].key] = at;
+  bool changed = false;
+  for (const JsonMember& member : stored_members(arrived).value_or(std::vector<JsonMember>{})) {
+    const auto was = sent.find(member.key);
+    if (was != sent.end() && was->second == (member.kind == JsonKind::string ? member.text : member.raw)) continue;
+    const auto place = places.find(member.key);
+    (place == places.end() ? headers->emplace_back() : (*headers)[place->second]) = member;
+    changed = true;
+  }
+  if (changed) event.event_headers = object_of(*headers);
 }
 
 /// All but the payload.
 NewEvent read_event(const Attributes& attributes) {
   if (attributes.required("specversion") != "1.0") refuse("specversion", "only 1.0 is known");
   NewEvent event;
-  event.event_no = attributes.required("id");
-  event.event_type = attributes.required("type");
-  const bool original_source = read_source(attributes, event);
-  read_aggregate(attributes, event);
-  if (const auto time = attributes.text("time")) {
-    event.create_time = parse_time(*time);
-    if (!event.create_time.has_value()) refuse("time", "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
-  }
+  JsonLine headers{JsonLine::OnBadUtf8::strict, 0};
+  event.event_no = fit_column("id", attributes.required("id"), headers);
+  event.event_type = fit_column("type", attributes.required("type"), headers);
+  const bool original_source = read_source(attributes, event, headers);
+  read_aggregate(attributes, event, headers);
+  read_time(attributes, event, headers);
+  read_receipt(attributes, event);
   event.event_version = read_version(attributes);
   event.topic = attributes.text("topic");
   event.routing_key = attributes.text("routingkey");
   event.trace_id = attributes.text("traceid");
-  require_json_data(attributes);
-  event.event_headers = read_headers(attributes, original_source);
+  if (const auto type = attributes.text("datacontenttype"); type.has_value() && !is_json_type(*type))
+    refuse("datacontenttype", "only JSON can be taken");
+  read_extensions(attributes, original_source, headers);
+  if (std::string object = std::move(headers).finish(); object != "{}") event.event_headers = std::move(object);
+  if (const auto written = attributes.text("waybillheaders")) restore_headers(*written, event);
   return event;
 }
 
 /// The attributes and what `put_more` adds, as one line.
 template <class PutMore>
-std::string write_checked(const Event& event, std::size_t more_bytes, PutMore put_more) {
+std::string write_checked(const Event& event, std::size_t more_bytes, const ExtraAttributes* taken, PutMore put_more) {
   require_attributes(event);
   try {
     JsonLine line{JsonLine::OnBadUtf8::strict, 700 + more_bytes};
-    put_attributes(line, event);
+    put_attributes(line, event, taken);
     put_more(line);
     return std::move(line).finish();
   } catch (const nlohmann::json::type_error&) {
@@ -279,12 +311,12 @@ std::string write_checked(const Event& event, std::size_t more_bytes, PutMore pu
 }  // namespace
 
 std::string to_cloudevent(const Event& event) {
-  return write_checked(event, event.event_payload.size(),
+  return write_checked(event, event.event_payload.size(), nullptr,
                        [&](JsonLine& line) { line.json("data", event.event_payload); });
 }
 
 std::string to_cloudevent_attributes(const Event& event, const ExtraAttributes& extra) {
-  return write_checked(event, 200, [&](JsonLine& line) {
+  return write_checked(event, 200, &extra, [&](JsonLine& line) {
     for (const auto& [name, value] : extra) {
       if (const auto* number = std::get_if<std::int64_t>(&value))
         line.number(name, *number);
@@ -305,8 +337,7 @@ std::vector<Attribute> cloudevent_attributes(const Event& event) {
 NewEvent parse_cloudevent(std::string_view line) {
   const Attributes attributes{line};
   NewEvent event = read_event(attributes);
-  const JsonMember* data = attributes.find("data");
-  event.event_payload = data == nullptr ? "null" : std::string{data->raw};
+  event.event_payload = read_data(attributes);
   return event;
 }
 

@@ -14,7 +14,7 @@
 namespace waybill {
 namespace {
 
-/// Builds nothing; only counts levels. The hot path of every append.
+/// Builds nothing; only counts levels.
 struct Validator {
   using number_integer_t = nlohmann::json::number_integer_t;
   using number_unsigned_t = nlohmann::json::number_unsigned_t;
@@ -43,16 +43,11 @@ void require_kind(const JsonMember& member, JsonKind kind, const char* wanted) {
   if (member.kind != kind) refuse(member.key, std::string{"must be "} + wanted);
 }
 
-const std::string& text_of(const JsonMember& member) {
-  require_kind(member, JsonKind::string, "a string");
-  return member.text;
-}
-
 /// Ids often are numbers where they come from; their digits are kept as written.
 std::string id_of(const JsonMember& member) {
   if (member.kind == JsonKind::integer) return std::string{member.raw};
   require_kind(member, JsonKind::string, "a string or a whole number");
-  return member.text;
+  return text_of(member);
 }
 
 std::int32_t int_of(const JsonMember& member) {
@@ -154,7 +149,7 @@ std::string time_text(const std::optional<Timestamp>& time) {
 
 /// A foreign writer's column may hold anything; what is not JSON is shown as a string.
 void json_or_text(JsonLine& line, std::string_view key, const std::string& value) {
-  is_valid_json(value) ? line.json(key, value) : line.text(key, value);
+  json_fault(value) ? line.text(key, value) : line.json(key, value);
 }
 
 constexpr std::string_view kBlanks = " \t\n\r";
@@ -218,7 +213,7 @@ std::vector<std::string_view> split_array(std::string_view text, std::size_t mos
 
 std::string to_json(const Event& event, bool with_payload) {
   JsonLine line{JsonLine::OnBadUtf8::replace, 900 + event.event_payload.size()};
-  line.text("id", std::to_string(event.id));
+  line.text("id", std::to_string(static_cast<std::uint64_t>(event.id)));
   line.text("event_no", event.event_no);
   line.text("aggregate_type", event.aggregate_type);
   line.text("aggregate_id", event.aggregate_id);
@@ -251,10 +246,14 @@ std::string to_json(const Event& event, bool with_payload) {
   return std::move(line).finish();
 }
 
-std::string to_payload_line(const Event& event) {
-  if (!is_valid_json(event.event_payload))
+void require_json_payload(const Event& event) {
+  if (const auto fault = json_fault(event.event_payload))
     throw InvalidEvent("event_payload",
-                       "event_payload of '" + utf8::for_message(event.event_no) + "' is not valid JSON");
+                       "event_payload of event '" + utf8::for_message(event.event_no) + "' is " + *fault);
+}
+
+std::string to_payload_line(const Event& event) {
+  require_json_payload(event);
   return on_one_line(event.event_payload);
 }
 

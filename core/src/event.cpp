@@ -1,30 +1,27 @@
 #include "waybill/event.hpp"
 
-#include <nlohmann/json.hpp>
-
-#include "waybill/codec.hpp"
+#include "json_object.hpp"
 
 namespace waybill {
 namespace {
 
 constexpr std::array<std::string_view, 5> kStatusNames{"pending", "in_progress", "succeeded", "failed", "cancelled"};
 
-bool same_json(const std::string& a, const std::string& b) { return a == b || json_equal(a, b); }
-
-/// The headers as a repeated call must give them; no headers are the same as empty ones.
-nlohmann::json lasting_headers(const std::optional<std::string>& headers) {
-  if (!headers.has_value() || !is_json_object(*headers)) return nlohmann::json::object();
-  nlohmann::json object = nlohmann::json::parse(*headers);
-  object.erase("traceparent");
-  object.erase("tracestate");
-  return object;
+/// The headers as a repeated call must give them; no headers are the same as empty ones. nullopt: they are no object.
+std::optional<std::string> lasting_headers(const std::optional<std::string>& headers) {
+  if (!headers.has_value()) return "{}";
+  auto members = stored_members(*headers);
+  if (!members) return std::nullopt;
+  std::erase_if(*members, [](const JsonMember& one) { return one.key == "traceparent" || one.key == "tracestate"; });
+  return object_of(*members);
 }
 
 bool same_headers(const std::optional<std::string>& a, const std::optional<std::string>& b) {
   if (a == b) return true;
   // A foreign writer's column may hold anything; only objects can be compared loosely.
-  if ((a.has_value() && !is_json_object(*a)) || (b.has_value() && !is_json_object(*b))) return false;
-  return lasting_headers(a) == lasting_headers(b);
+  const auto left = lasting_headers(a);
+  const auto right = lasting_headers(b);
+  return left && right && same_json(*left, *right);
 }
 
 }  // namespace

@@ -1,176 +1,96 @@
 #include "json_object.hpp"
 
 #include <algorithm>
-#include <cstring>
-#include <iterator>
+#include <set>
 
-#include "quick_json.hpp"
 #include "utf8.hpp"
+#include "waybill/codec.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
 namespace {
 
-/// Lets the parser's callbacks know how far it has read.
-class CountingIterator {
- public:
-  using iterator_category = std::input_iterator_tag;
-  using value_type = char;
-  using difference_type = std::ptrdiff_t;
-  using pointer = const char*;
-  using reference = const char&;
-
-  CountingIterator(const char* at, const char** seen) : at_(at), seen_(seen) {}
-  reference operator*() const { return *at_; }
-  CountingIterator& operator++() {
-    *seen_ = ++at_;
-    return *this;
-  }
-  CountingIterator operator++(int) {
-    CountingIterator old = *this;
-    ++*this;
-    return old;
-  }
-  bool operator==(const CountingIterator& other) const { return at_ == other.at_; }
-  bool operator!=(const CountingIterator& other) const { return at_ != other.at_; }
-
- private:
-  const char* at_;
-  const char** seen_;
-};
-
-bool is_space(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
-
-/// Collects the members of the outermost object.
-class MemberReader : public nlohmann::json_sax<nlohmann::json> {
- public:
-  MemberReader(std::string_view text, std::vector<JsonMember>& members)
-      : seen_(text.data()), start_(text.data()), members_(members) {}
-
-  [[nodiscard]] const char** seen() { return &seen_; }
-  [[nodiscard]] JsonError error() const { return error_; }
-
-  bool null() override { return scalar(JsonKind::null, 0); }
-  bool boolean(bool) override { return scalar(JsonKind::boolean, 0); }
-  // Behind a number the parser has read one character more.
-  bool number_integer(number_integer_t) override { return scalar(JsonKind::integer, 1); }
-  bool number_unsigned(number_unsigned_t) override { return scalar(JsonKind::integer, 1); }
-  bool number_float(number_float_t, const string_t& text) override {
-    // An integer too long for 64 bits comes as a double, too.
-    return scalar(text.find_first_of(".eE") == string_t::npos ? JsonKind::integer : JsonKind::floating, 1);
-  }
-  bool string(string_t& value) override {
-    if (depth_ == 1) members_.back().text = std::move(value);
-    return scalar(JsonKind::string, 0);
-  }
-  bool binary(binary_t&) override { return false; }
-  bool start_object(std::size_t) override { return open(JsonKind::object); }
-  bool start_array(std::size_t) override { return open(JsonKind::array); }
-  bool end_object() override { return close(); }
-  bool end_array() override { return close(); }
-  bool key(string_t& name) override {
-    if (depth_ != 1) return true;
-    const auto same = [&](const JsonMember& member) { return member.key == name; };
-    if (std::any_of(members_.begin(), members_.end(), same)) {
-      error_ = {utf8::for_message(name), "key '" + utf8::for_message(name) + "' is given twice"};
-      return false;
-    }
-    members_.push_back({});
-    members_.back().key = std::move(name);
-    start_ = seen_;
-    return true;
-  }
-  bool parse_error(std::size_t position, const std::string&, const nlohmann::json::exception&) override {
-    error_ = {"", "not valid JSON at byte " + std::to_string(position)};
-    return false;
-  }
-
- private:
-  bool scalar(JsonKind kind, std::ptrdiff_t ahead) {
-    if (depth_ == 0) {
-      error_ = {"", "not a JSON object"};
-      return false;
-    }
-    if (depth_ == 1) finish(kind, seen_ - ahead);
-    return true;
-  }
-  bool open(JsonKind kind) {
-    if (depth_ == 0 && kind != JsonKind::object) {
-      error_ = {"", "not a JSON object"};
-      return false;
-    }
-    if (++depth_ > kMaxJsonDepth + 1) {  // a member's value may be as deep as any JSON
-      error_ = {"", "JSON deeper than " + std::to_string(kMaxJsonDepth) + " levels"};
-      return false;
-    }
-    if (depth_ == 2) members_.back().kind = kind;
-    return true;
-  }
-  bool close() {
-    if (--depth_ == 1) finish(members_.back().kind, seen_);
-    return true;
-  }
-  void finish(JsonKind kind, const char* end) {
-    const char* begin = start_;
-    while (is_space(*begin) || *begin == ':') ++begin;
-    members_.back().kind = kind;
-    members_.back().raw = {begin, static_cast<std::size_t>(end - begin)};
-  }
-
-  const char* seen_;   ///< behind the last character read
-  const char* start_;  ///< behind the last key
-  std::vector<JsonMember>& members_;
-  int depth_{0};
-  JsonError error_;
-};
-
-JsonKind kind_of(simdjson::dom::element_type type) {
-  switch (type) {
-    case simdjson::dom::element_type::ARRAY:
-      return JsonKind::array;
-    case simdjson::dom::element_type::OBJECT:
-      return JsonKind::object;
-    case simdjson::dom::element_type::INT64:
-    case simdjson::dom::element_type::UINT64:
-      return JsonKind::integer;
-    case simdjson::dom::element_type::DOUBLE:
-      return JsonKind::floating;
-    case simdjson::dom::element_type::STRING:
-      return JsonKind::string;
-    case simdjson::dom::element_type::BOOL:
-      return JsonKind::boolean;
-    case simdjson::dom::element_type::NULL_VALUE:
-      break;
-  }
-  return JsonKind::null;
-}
-
 std::string_view without_blanks(std::string_view text) {
-  while (is_space(text.front())) text.remove_prefix(1);
-  while (is_space(text.back())) text.remove_suffix(1);
+  while (!text.empty() && is_json_blank(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_json_blank(text.back())) text.remove_suffix(1);
   return text;
 }
 
-/// The members, if simdjson knows them; false: the other parser finds out what is the matter.
-bool read_quickly(std::string_view text, std::vector<JsonMember>& members) {
-  const auto document = parse_quickly(text);
-  simdjson::dom::object object;
-  if (!document || document->get(object) != simdjson::SUCCESS) return false;
-  members.reserve(object.size());
-  std::size_t at = text.find('{') + 1;
-  for (const simdjson::dom::key_value_pair field : object) {
-    const auto same = [&](const JsonMember& member) { return member.key == field.key; };
-    if (std::any_of(members.begin(), members.end(), same)) return false;
-    const std::size_t colon = end_of_element(text, at, ':');
-    const std::size_t end = end_of_element(text, colon + 1, '}');
-    JsonMember& member = members.emplace_back();
-    member.key = field.key;
-    member.kind = kind_of(field.value.type());
-    member.raw = without_blanks(text.substr(colon + 1, end - colon - 1));
-    if (member.kind == JsonKind::string) member.text = std::string_view{field.value};
-    at = end + 1;
+JsonKind kind_of(std::string_view value) {
+  switch (value.front()) {
+    case '[':
+      return JsonKind::array;
+    case '{':
+      return JsonKind::object;
+    case '"':
+      return JsonKind::string;
+    case 't':
+    case 'f':
+      return JsonKind::boolean;
+    case 'n':
+      return JsonKind::null;
+    default:
+      return value.find_first_of(".eE") == std::string_view::npos ? JsonKind::integer : JsonKind::floating;
   }
-  return true;
+}
+
+/// Of an object without a fault.
+std::vector<JsonMember> split_object(std::string_view text) {
+  std::vector<JsonMember> members;
+  members.reserve(12);
+  for (std::size_t at = text.find('"'); at != std::string_view::npos; at = text.find('"', at)) {
+    const std::size_t colon = end_of_element(text, at, ':');
+    const std::string_view key = without_blanks(text.substr(at, colon - at));
+    at = end_of_element(text, colon + 1, '}');
+    const std::string_view raw = without_blanks(text.substr(colon + 1, at - colon - 1));
+    const JsonKind kind = kind_of(raw);
+    members.push_back({json_unquote(key), key.substr(1, key.size() - 2), kind, raw,
+                       kind == JsonKind::string ? json_unquote(raw) : std::string{}});
+  }
+  return members;
+}
+
+/// Leaves the last member of each key, and returns a key that had several.
+std::optional<std::string> drop_repeated(std::vector<JsonMember>& members) {
+  constexpr std::size_t kFew = 32;  // an event has no more, and they are compared without allocating
+  std::optional<std::string> repeated;
+  std::set<std::string_view> later;
+  for (auto member = members.rbegin(); member != members.rend(); ++member) {
+    const auto same = [&](const JsonMember& other) { return other.key == member->key; };
+    if (members.size() > kFew ? later.insert(member->key).second : std::none_of(members.rbegin(), member, same))
+      continue;
+    repeated = member->key;
+    member->raw = {};
+  }
+  std::erase_if(members, [](const JsonMember& member) { return member.raw.empty(); });
+  return repeated;
+}
+
+std::vector<JsonMember> sorted_members(std::string_view object) {
+  std::vector<JsonMember> members = split_object(object);
+  drop_repeated(members);
+  std::sort(members.begin(), members.end(), [](const JsonMember& a, const JsonMember& b) { return a.key < b.key; });
+  return members;
+}
+
+/// Of values without a fault, and of bounded depth.
+bool same_value(std::string_view a, std::string_view b) {
+  a = without_blanks(a);
+  b = without_blanks(b);
+  if (a == b) return true;
+  const char opener = a.front() == b.front() ? a.front() : ' ';
+  if (opener == '"') return json_unquote(a) == json_unquote(b);
+  if (opener == '[') {
+    const auto left = split_array(a, a.size());
+    const auto right = split_array(b, b.size());
+    return std::equal(left.begin(), left.end(), right.begin(), right.end(), same_value);
+  }
+  if (opener != '{') return json_equal(a, b);
+  const auto left = sorted_members(a);
+  const auto right = sorted_members(b);
+  return std::equal(left.begin(), left.end(), right.begin(), right.end(), [](const JsonMember& x, const JsonMember& y) {
+    return x.key == y.key && same_value(x.raw, y.raw);
+  });
 }
 
 /// True for text that stands in JSON as it is.
@@ -181,17 +101,39 @@ bool needs_no_escape(std::string_view text) {
 }  // namespace
 
 std::optional<JsonError> read_members(std::string_view text, std::vector<JsonMember>& members) {
-  // The parser skips a byte-order mark and takes a NUL for the end of the text.
-  if (text.substr(0, 3) == "\xEF\xBB\xBF") return JsonError{"", "starts with a byte-order mark; remove it"};
-  if (text.find('\0') != std::string_view::npos) return JsonError{"", "holds a NUL byte"};
-  members.clear();
-  if (read_quickly(text, members)) return std::nullopt;
-  members.clear();
-  MemberReader reader{text, members};
-  const CountingIterator begin{text.data(), reader.seen()};
-  const CountingIterator end{text.data() + text.size(), reader.seen()};
-  if (nlohmann::json::sax_parse(begin, end, &reader)) return std::nullopt;
-  return reader.error();
+  auto fault = json_fault(text, kMaxJsonDepth + 1);
+  const std::string_view value = without_blanks(text);
+  if (fault && !value.starts_with('[')) return JsonError{"", std::move(*fault)};
+  if (!value.starts_with('{')) return JsonError{"", "not a JSON object"};
+  members = split_object(value);
+  const auto repeated = drop_repeated(members);
+  if (!repeated) return std::nullopt;
+  return JsonError{utf8::for_message(*repeated), "key '" + utf8::for_message(*repeated) + "' is given twice"};
+}
+
+std::optional<std::vector<JsonMember>> stored_members(std::string_view text) {
+  if (!without_blanks(text).starts_with('{') || json_fault(text)) return std::nullopt;
+  std::vector<JsonMember> members = split_object(text);
+  drop_repeated(members);
+  return members;
+}
+
+std::string object_of(const std::vector<JsonMember>& members) {
+  JsonLine object{JsonLine::OnBadUtf8::strict, 256};
+  for (const JsonMember& member : members) object.json(member.raw_key, member.raw);
+  return std::move(object).finish();
+}
+
+const std::string& text_of(const JsonMember& member) {
+  if (member.kind != JsonKind::string) refuse(member.key, "must be a string");
+  const bool has_escapes = member.text.size() + 2 != member.raw.size();
+  if (has_escapes && !utf8_length(member.text))
+    refuse(member.key, "holds half of a surrogate pair, as when a text is cut inside an emoji");
+  return member.text;
+}
+
+bool same_json(std::string_view a, std::string_view b) {
+  return a == b || (!json_fault(a, kMaxJsonDepth) && !json_fault(b, kMaxJsonDepth) && same_value(a, b));
 }
 
 std::size_t end_of_element(std::string_view text, std::size_t at, char close) {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "json_grammar.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {
@@ -17,6 +18,7 @@ enum class JsonKind { null, boolean, integer, floating, string, object, array };
 /// One member of an object, not of the objects inside it.
 struct JsonMember {
   std::string key;
+  std::string_view raw_key;  ///< as it was written, without its quotes
   JsonKind kind{JsonKind::null};
   std::string_view raw;  ///< the value as it was written, inside the text that was read
   std::string text;      ///< kind string: the decoded characters
@@ -33,10 +35,18 @@ struct JsonError {
   throw InvalidEvent(member, member + ": " + what);
 }
 
-/// The members of the object that `text` is, in order; keys are unique, each value keeps to the rules of
-/// is_valid_json().
+/// The members of the object that `text` is, in order; keys are unique, each value has kMaxJsonDepth levels at most.
 /// Keeping the text of a value is what makes 1.0, 1e2 and integers of any length come out as they went in.
 [[nodiscard]] std::optional<JsonError> read_members(std::string_view text, std::vector<JsonMember>& members);
+
+/// The same of what a table holds, at any depth; of a key that is given twice the last counts. nullopt: no object.
+[[nodiscard]] std::optional<std::vector<JsonMember>> stored_members(std::string_view text);
+/// The object of the members' raw keys and values, on one line.
+[[nodiscard]] std::string object_of(const std::vector<JsonMember>& members);
+/// The characters of a member. Throws as refuse() when it is no string, or none that UTF-8 can say.
+[[nodiscard]] const std::string& text_of(const JsonMember& member);
+/// As json_equal(), for all that json_fault() takes; numbers beyond a double, and what is no JSON, by their bytes.
+[[nodiscard]] bool same_json(std::string_view a, std::string_view b);
 
 /// Where the element that begins at `at` ends: at a comma or `close`, outside of strings and what is nested, or at the
 /// text's end. Whoever reads the element finds out what is wrong inside it.
@@ -56,7 +66,7 @@ class JsonLine {
     line_ += '{';
   }
 
-  /// Keys are ours: plain ASCII without quotes.
+  /// Keys are written as they are given.
   void raw(std::string_view key, std::string_view json) {
     start(key);
     line_ += json;

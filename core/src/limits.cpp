@@ -4,8 +4,9 @@
 #include <cstdint>
 #include <cstring>
 
+#include "envelope.hpp"
+#include "json_grammar.hpp"
 #include "utf8.hpp"
-#include "waybill/codec.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {
@@ -27,7 +28,6 @@ constexpr std::array<FieldLimit, 10> kFieldLimits{{
 }};
 
 // MySQL's DATETIME.
-constexpr Timestamp kFirstStorableTime = std::chrono::sys_days{std::chrono::year{1000} / 1 / 1};
 constexpr Timestamp kEndOfStorableTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1};
 
 std::optional<std::string> text_error(const FieldLimit& limit, std::string_view value) {
@@ -58,9 +58,8 @@ std::optional<std::string> time_error(std::string_view name, const std::optional
   return std::string{name} + " is outside the years 1000 to 9999";
 }
 
-std::string json_rule() {
-  return " bytes; it must be UTF-8, without byte-order mark, at most " + std::to_string(kMaxJsonDepth) +
-         " levels deep, numbers within double's range)";
+FieldError json_error(const std::string& name, std::string_view value, const std::string& what) {
+  return {name, name + " is " + what + " (" + std::to_string(value.size()) + " bytes)"};
 }
 
 /// Everything that needs no parsing.
@@ -91,12 +90,13 @@ std::span<const FieldLimit> field_limits() noexcept { return kFieldLimits; }
 
 std::optional<FieldError> find_violation(const NewEvent& event, const Limits& limits) {
   if (auto error = cheap_violation(event, limits)) return error;
-  if (!is_valid_json(event.event_payload))
-    return FieldError{"event_payload",
-                      "event_payload is not valid JSON (" + std::to_string(event.event_payload.size()) + json_rule()};
-  if (event.event_headers.has_value() && !is_json_object(*event.event_headers))
-    return FieldError{"event_headers", "event_headers is not a valid JSON object (" +
-                                           std::to_string(event.event_headers->size()) + json_rule()};
+  if (const auto fault = json_fault(event.event_payload, kMaxJsonDepth))
+    return json_error("event_payload", event.event_payload, *fault);
+  if (!event.event_headers.has_value()) return std::nullopt;
+  const std::string& headers = *event.event_headers;
+  const auto fault = json_fault(headers, kMaxJsonDepth);
+  if (fault || headers[headers.find_first_not_of(" \t\n\r")] != '{')
+    return json_error("event_headers", headers, "not a valid JSON object" + (fault ? ": " + *fault : ""));
   return std::nullopt;
 }
 

@@ -47,13 +47,13 @@ class Reader {
     left_.remove_prefix(width);
     return value >= low && value <= high;
   }
-  /// `.` and 1 to 9 digits, cut to microseconds.
+  /// `.` and digits, cut to microseconds.
   bool fraction(microseconds& value) {
     std::size_t digits = 0;
     std::int64_t micros = 0;
     for (; digits < left_.size() && is_digit(left_[digits]); ++digits)
       if (digits < 6) micros = micros * 10 + (left_[digits] - '0');
-    if (digits < 1 || digits > 9) return false;
+    if (digits < 1) return false;
     for (std::size_t place = digits; place < 6; ++place) micros *= 10;
     left_.remove_prefix(digits);
     value = microseconds{micros};

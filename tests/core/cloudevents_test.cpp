@@ -45,7 +45,7 @@ TEST_CASE("a CloudEvent has the attributes of the specification, data last") {
         R"("aggregateid":"42","eventversion":1,"data":{"a": 1.0}})");
 }
 
-TEST_CASE("optional columns and trace headers become extensions") {
+TEST_CASE("optional columns and headers become extensions") {
   Event given = event();
   given.topic = "order.created";
   given.routing_key = "eu";
@@ -58,8 +58,8 @@ TEST_CASE("optional columns and trace headers become extensions") {
   CHECK(line["traceid"] == "t-1");
   CHECK(line["traceparent"] == "00-a-b-01");
   CHECK(line["tracestate"] == "v=\"1\"");
-  CHECK_FALSE(line.contains("tenant"));
-  CHECK_FALSE(line.contains("nested"));
+  CHECK(line["tenant"] == "x");
+  CHECK(line["nested"] == R"({"traceparent":1})");
   given.event_headers = R"({"traceparent":5)";
   CHECK_FALSE(json::parse(to_cloudevent(given)).contains("traceparent"));
 }
@@ -124,14 +124,14 @@ TEST_CASE("what a CloudEvent can't do without is missed") {
   }
 }
 
-/// The event as its CloudEvent can say it: no channel, remark, budget or schedule; of the headers the trace only.
-NewEvent told(const Event& given, const std::optional<std::string>& trace_headers) {
+/// The event as its CloudEvent can say it: no channel, remark, budget or schedule.
+NewEvent told(const Event& given, const std::optional<std::string>& headers) {
   NewEvent event;
   static_cast<EventContent&>(event) = given;
   event.publish_channel = NewEvent{}.publish_channel;
   event.remark.reset();
   event.create_time = given.create_time;
-  event.event_headers = trace_headers;
+  event.event_headers = headers;
   for (char& c : event.event_payload)
     if (c == '\n' || c == '\r' || c == '\t') c = ' ';
   return event;
@@ -145,23 +145,13 @@ TEST_CASE("parse_cloudevent inverts to_cloudevent") {
         static_cast<EventContent&>(given) = any_event();
         given.event_payload = any_json(4);
         given.create_time = *any_time();
-        std::optional<std::string> trace;
-        if (*rc::gen::arbitrary<bool>()) {
-          given.event_headers = any_headers();
-        } else if (*rc::gen::arbitrary<bool>()) {
-          json headers{{"traceparent", *any_text(0, 8)}};
-          trace = headers.dump();
-          headers["other"] = 1;
-          given.event_headers = headers.dump();
-        }
         const std::string line = to_cloudevent(given);
         RC_ASSERT(line.find_first_of("\n\r") == std::string::npos);
         const NewEvent again = parse_cloudevent(line);
         const std::optional<std::string> headers = again.event_headers;
         NewEvent expected = told(given, headers);
         RC_ASSERT(again == expected);
-        RC_ASSERT(headers.has_value() == trace.has_value());
-        if (trace.has_value()) RC_ASSERT(json_equal(*headers, *trace));
+        RC_ASSERT(json_equal(headers.value_or("{}"), given.event_headers.value_or("{}")));
       },
       5);
 }
@@ -174,7 +164,10 @@ TEST_CASE("binary mode says the same as the whole object") {
     given.create_time = *any_time();
     NewEvent whole = parse_cloudevent(to_cloudevent(given));
     whole.event_payload = given.event_payload;  // the object is on one line
-    RC_ASSERT(parse_cloudevent(cloudevent_attributes(given), given.event_payload) == whole);
+    const NewEvent binary = parse_cloudevent(cloudevent_attributes(given), given.event_payload);
+    RC_ASSERT(content_difference(binary, whole).empty());
+    whole.event_headers = binary.event_headers;
+    RC_ASSERT(binary == whole);
   });
 }
 
@@ -243,8 +236,13 @@ TEST_CASE("wrong CloudEvents are refused by attribute") {
       {"id", R"({"specversion":"1.0","id":1,"source":"s","type":"t","subject":"a/b"})"},
       {"source", R"({"specversion":"1.0","id":"1","type":"t","subject":"a/b"})"},
       {"type", R"({"specversion":"1.0","id":"1","source":"s","type":null,"subject":"a/b"})"},
-      {"subject", kForeign + "}"},
-      {"subject", kForeign + R"(,"subject":"42"})"},
+      {"subject", kForeign + R"(,"subject":42})"},
+      {"subject", kForeign + R"(,"subject":"\ud83d"})"},
+      {"data_base64", kForeign + R"(,"data_base64":"e3*="})"},
+      {"data_base64", kForeign + R"(,"data_base64":"MTIzN"})"},
+      {"data_base64", kForeign + R"(,"data_base64":"e30=","data":1})"},
+      {"waybillheaders", kForeign + R"(,"waybillheaders":"[]"})"},
+      {"waybillorigin", kForeign + R"(,"waybillorigin":"a b"})"},
       {"aggregateid", kForeign + R"(,"aggregatetype":"A"})"},
       {"aggregatetype", kForeign + R"(,"aggregateid":"A"})"},
       {"time", kForeign + R"(,"subject":"a/b","time":"yesterday"})"},
@@ -264,6 +262,102 @@ TEST_CASE("wrong CloudEvents are refused by attribute") {
     CAPTURE(field, line);
     CHECK(refusal(line).field() == field);
   }
+}
+
+TEST_CASE("headers of any name and value come back, and change no attribute of the event") {
+  check_property(
+      "the round trip in both modes",
+      [] {
+        const std::vector<std::string> names{"tenant",
+                                             "Tenant",
+                                             "X-Tenant",
+                                             "xtenant",
+                                             "id",
+                                             "source",
+                                             "subject",
+                                             "data",
+                                             "data_base64",
+                                             "topic",
+                                             "eventsource",
+                                             "dataschema",
+                                             "datacontenttype",
+                                             "traceparent",
+                                             "waybillheaders",
+                                             "waybillorigin",
+                                             "waybill:id",
+                                             "waybill:source",
+                                             "",
+                                             "a\\r\\nb",
+                                             "\\ud83d",
+                                             "租户"};
+        const std::vector<std::string> values{"\"a\"",
+                                              "\"\"",
+                                              "\"5\"",
+                                              "5",
+                                              "true",
+                                              "null",
+                                              "1.50",
+                                              "1e400",
+                                              "4294967296",
+                                              "[1,\n2]",
+                                              R"("\udc00")",
+                                              R"("a\r\nb: c")",
+                                              R"("order-service")",
+                                              R"("application/json")",
+                                              R"("a\r\nb: c/json")",
+                                              R"("application/cloudevents+json")"};
+        std::string headers;
+        for (int left = *rc::gen::inRange(1, 6); left > 0; --left) {
+          headers += (headers.empty() ? "{\"" : ",\"") + *rc::gen::elementOf(names);
+          headers += "\":" + *rc::gen::elementOf(values);
+        }
+        Event given = event();
+        given.event_headers = headers + "}";
+        const json sent = json::parse(to_cloudevent(given));
+        const json plain = json::parse(to_cloudevent(event()));
+        for (const auto& attribute : plain.items())
+          RC_ASSERT(sent.at(attribute.key()).dump() == attribute.value().dump());
+        RC_ASSERT(content_difference(parse_cloudevent(to_cloudevent(given)), given).empty());
+        RC_ASSERT(
+            content_difference(parse_cloudevent(cloudevent_attributes(given), given.event_payload), given).empty());
+      },
+      5);
+}
+
+TEST_CASE("what is added or changed on the way joins the producer's headers") {
+  Event given = event();
+  given.event_headers = R"({"X-Tenant":"a","traceparent":"first"})";
+  json sent = json::parse(to_cloudevent(given));
+  sent["traceparent"] = "second";
+  sent["hops"] = 1;
+  CHECK(parse_cloudevent(sent.dump()).event_headers == R"({"X-Tenant":"a","traceparent":"second","hops":1})");
+}
+
+TEST_CASE("a CloudEvent leaves the second store as it came into the first") {
+  check_property(
+      "attributes of any length",
+      [] {
+        const auto text = [] {
+          return *rc::gen::element<std::string>("a", "a/b", "/a", "a/", std::string(65, 'x'),
+                                                "a/" + std::string(300, 'y'));
+        };
+        json given{{"specversion", "1.0"}, {"id", text()}, {"source", text()}, {"type", text()}, {"n", 5}, {"data", 1}};
+        given["time"] = *rc::gen::element<std::string>("0001-01-01T00:00:00Z", "2026-11-30T17:38:00.000000Z");
+        given["datacontenttype"] = *rc::gen::element<std::string>("application/json", "Application/X+JSON; v=\"1\"");
+        if (*rc::gen::arbitrary<bool>()) given["subject"] = text();
+        if (*rc::gen::arbitrary<bool>()) given["dataschema"] = "urn:" + text();
+        Event stored = event();
+        const NewEvent first = parse_cloudevent(given.dump());
+        RC_ASSERT(!find_violation(first, {}).has_value());
+        static_cast<EventContent&>(stored) = first;
+        static_cast<EventContent&>(stored) = *rc::gen::arbitrary<bool>()
+                                                 ? parse_cloudevent(to_cloudevent(stored))
+                                                 : parse_cloudevent(cloudevent_attributes(stored), "1");
+        json sent = json::parse(to_cloudevent(stored));
+        for (const char* ours : {"aggregatetype", "aggregateid", "eventversion", "waybillno"}) sent.erase(ours);
+        RC_ASSERT(sent.dump() == given.dump());
+      },
+      2);
 }
 
 TEST_CASE("any bytes are a CloudEvent or a clear error") {

@@ -117,6 +117,29 @@ TEST_CASE("JSON validity agrees with the library's parser") {
       30);
 }
 
+TEST_CASE("a payload is JSON by the grammar alone") {
+  check_property(
+      "as nlohmann's parser says, where that has a value for each number and escape",
+      [] {
+        std::string text =
+            *rc::gen::oneOf(rc::gen::exec([] { return any_json(3); }), text_of("[]{}:,\"\\u01e+-.tn ", 0, 8));
+        if (!text.empty() && *rc::gen::arbitrary<bool>())
+          text[*rc::gen::inRange<std::size_t>(0, text.size())] = *rc::gen::elementOf(std::string{"[]{}:,\"\\0e\n\xC3"});
+        bool expected = true;
+        try {
+          const json parsed = json::parse("[0," + text + "]");
+        } catch (const json::exception& error) {
+          RC_PRE(error.id != 406 && std::string{error.what()}.find("surrogate") == std::string::npos);
+          expected = false;
+        }
+        Event event;
+        event.event_payload = "[1e400," + text + "]";  // which simdjson does not take
+        if (expected) require_json_payload(event);
+        if (!expected) RC_ASSERT_THROWS_AS(require_json_payload(event), InvalidEvent);
+      },
+      10);
+}
+
 TEST_CASE("JSON objects are told from other values") {
   CHECK(is_json_object(" \n{\"a\":1}"));
   CHECK_FALSE(is_json_object("[]"));
@@ -285,7 +308,7 @@ TEST_CASE("a line that is no object is refused without being shown") {
       {kLine + "x", "not valid JSON at byte"},
       {with(R"("remark":"QZ)"), "not valid JSON at byte"},
       {with("\"remark\":\"\xFF\""), "not valid JSON at byte"},
-      {with("\"remark\":\"\",\"topic\":1e999"), "not valid JSON at byte"},
+      {with("\"remark\":\"\",\"topic\":1e"), "not valid JSON at byte"},
       {"\xEF\xBB\xBF" + kLine, "byte-order mark"},
       {kLine + std::string(1, '\0'), "NUL"},
       {R"({"event_payload":)" + nested(kMaxJsonDepth + 1) + "}", "deeper than 100"},

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <fstream>
@@ -48,6 +49,14 @@ bool is_from_elsewhere(const HttpRequest& request) {
   if (!site.empty() && site != "same-origin" && site != "none") return true;
   const std::string_view origin = request.header("Origin");
   return !origin.empty() && !origin.ends_with("//" + std::string{request.header("Host")});
+}
+
+/// Empty when there is none. A scheme has any letter case, and any number of blanks behind it (RFC 9110, 11.1, 11.4).
+std::string_view bearer_token(std::string_view header) {
+  constexpr std::string_view kScheme = "Bearer ";
+  header = header.substr(0, header.find_last_not_of(" \t") + 1);
+  if (header.size() <= kScheme.size() || ::strncasecmp(header.data(), kScheme.data(), kScheme.size()) != 0) return {};
+  return header.substr(header.find_first_not_of(' ', kScheme.size()));
 }
 
 }  // namespace
@@ -99,9 +108,7 @@ std::variant<Caller, HttpResponse> Access::check(const HttpRequest& request, Rol
       return error_response(403, "foreign_origin", "without tokens only this machine is answered, by its own pages");
     return Caller{"local", Role::operate};
   }
-  const std::string_view header = request.header("Authorization");
-  constexpr std::string_view kScheme = "Bearer ";
-  const Digest given = digest_of(header.starts_with(kScheme) ? header.substr(kScheme.size()) : std::string_view{});
+  const Digest given = digest_of(bearer_token(request.header("Authorization")));
   const Caller* caller = nullptr;
   for (const Token& token : tokens_)  // all of them, so that the time tells nothing
     if (::CRYPTO_memcmp(given.data(), token.digest.data(), given.size()) == 0) caller = &token.caller;

@@ -1,5 +1,6 @@
 add_executable(waybill_command
   api/audit.cpp
+  api/content_coding.cpp
   api/ingest.cpp
   api/operate.cpp
   api/pages.cpp
@@ -65,6 +66,7 @@ if(NOT CMAKE_CROSSCOMPILING)
     DEPENDS waybill_command)
   add_custom_target(waybill_manual ALL DEPENDS "${manual}/waybill.1" "${manual}/waybill.bash")
 endif()
+find_package(ZLIB REQUIRED)
 target_link_libraries(waybill_command PRIVATE
   waybill::core waybill::backends waybill::transports waybill::bench waybill::server
-  CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog nlohmann_json::nlohmann_json)
+  CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog nlohmann_json::nlohmann_json ZLIB::ZLIB)

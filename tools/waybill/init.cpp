@@ -7,6 +7,7 @@
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/origin.hpp"
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
 #endif
@@ -26,11 +27,13 @@ it again changes nothing.
 Examples:
   waybill init --store sqlite:events.db
   waybill init --store sqlite:events.db --indexes full
+  waybill init --store sqlite:sensor.db --origin device-7
   waybill init --store sqlite:events.db --print-sql | sqlite3 events.db
   waybill init --store mysql://app@db.example/shop --indexes lean)";
 
 struct InitOptions {
   std::string indexes;
+  std::string origin;
   bool print_sql{false};
 };
 
@@ -64,11 +67,14 @@ void print_schema(const Url& url, const Session& session) {
 
 int run(const InitOptions& options, const Session& session) {
   const Url url = with_indexes(session.store_url(), options.indexes);
+  if (!options.origin.empty() && !is_origin(options.origin))
+    throw ConfigError("--origin must be 1 to 64 letters, digits and -._:/@");
   if (options.print_sql) {
     print_schema(url, session);
     return kDone;
   }
   const auto repository = session.open(url, OpenMode::create);
+  if (!options.origin.empty()) repository->set_note(kOriginNote, options.origin);
   if (session.common.json)
     print_line(nlohmann::ordered_json{{"store", session.store_name()}, {"ready", true}}.dump());
   else
@@ -83,6 +89,9 @@ Action define_init(CLI::App& app, Session& session) {
   app.add_option("--indexes", options->indexes, "lean or full; default: as the store's URL says")
       ->type_name("SET")
       ->check(CLI::IsMember({"full", "lean"}));
+  app.add_option("--origin", options->origin,
+                 "the name by which another waybill knows this store; default: a random one")
+      ->type_name("NAME");
   app.add_flag("--print-sql", options->print_sql, "only print the statements; nothing is opened or changed");
   app.footer(kInitExamples);
   return [options, &session] { return run(*options, session); };

@@ -12,6 +12,7 @@
 
 #include "arguments.hpp"
 #include "line_reader.hpp"
+#include "receiving_store.hpp"
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -24,7 +25,8 @@ namespace {
 constexpr const char* kPutExamples = R"(Input: one JSON object a line; blank lines are passed over.
   --format events       keys are the columns of biz_outbox_event; event_no, aggregate_type, aggregate_id, event_type
                         and event_payload are required
-  --format cloudevents  CloudEvents 1.0, structured; subject is "aggregate_type/aggregate_id"
+  --format cloudevents  CloudEvents 1.0, structured; a subject "TYPE/ID" names the aggregate. An event whose id is
+                        taken by another source gets a number of its own
 
 A bad line is reported as "line N: reason" and the rest goes on. An event that is there already with the same content is
 a duplicate, which is fine: the same input may be put again after a failure.
@@ -79,7 +81,7 @@ class PutJob {
       : options_(options),
         session_(session),
         limits_(session.store_limits()),
-        repository_(session.open(OpenMode::read_write)),
+        repository_(open_receiving(session)),
         input_(options.file),
         reader_(input_.fd(), max_line()) {}
 
@@ -127,6 +129,7 @@ void PutJob::take(std::string_view line) {
   if (line.find_first_not_of(" \t\r") == std::string_view::npos) return;
   try {
     NewEvent event = options_.format == "cloudevents" ? parse_cloudevent(line) : parse_event(line);
+    if (options_.format == "cloudevents") mark_received(event, "");
     if (const auto violation = find_violation(event, limits_)) {
       refuse(reader_.line_number(), violation->message);
       return;
@@ -164,6 +167,10 @@ void PutJob::account(std::size_t index, const AppendResult& result) {
   switch (result.status) {
     case AppendStatus::inserted:
       ++counts_.inserted;
+      if (result.difference.empty()) break;
+      clear_progress();
+      session_.tell("event " + safe_text(batch_[index].event_no) + " of line " + std::to_string(lines_[index]) +
+                    " is stored as " + safe_text(result.difference) + ": another sender has its number");
       break;
     case AppendStatus::duplicate:
       ++counts_.duplicates;

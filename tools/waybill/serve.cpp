@@ -9,6 +9,7 @@
 
 #include "api/service.hpp"
 #include "arguments.hpp"
+#include "receiving_store.hpp"
 #include "reload.hpp"
 #include "server/service_manager.hpp"
 #include "server/traffic.hpp"
@@ -103,7 +104,7 @@ int check(const ServeArguments& arguments, const Session& session) {
 
 void serve(const ServeArguments& arguments, const Session& session, Reload& reload) {
   server::Traffic traffic;
-  const auto open = [&] { return server::count_events(session.open(OpenMode::read_write), traffic); };
+  const auto open = [&] { return server::count_events(open_receiving(session), traffic); };
   server::HttpServerOptions options = server_options(arguments);
   options.answered = [&traffic](unsigned status) { traffic.answered(status); };
   server::Access access = access_of(arguments, options);
@@ -124,8 +125,9 @@ void serve(const ServeArguments& arguments, const Session& session, Reload& relo
   };
   const server::WatchPages pages{{write, [&stores] { return problem_of(stores); }}, access};
   const LogSink log = session.log();
-  const api::Service service{{stores, appender, figures, !arguments.hide_payloads, audit, table_of(url, session)},
-                             std::move(access)};
+  const api::Service service{
+      {stores, appender, figures, !arguments.hide_payloads, audit, table_of(url, session), arguments.max_body},
+      std::move(access)};
   const auto answer = [&](const server::HttpRequest& request) {
     const auto page = pages.answer(request);
     return page ? *page : service.answer(request);
@@ -162,7 +164,7 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_option("--tokens", arguments->tokens, "who may ask: lines of ROLE NAME TOKEN")->type_name("FILE");
   app.add_option("--certificate", arguments->certificate, "PEM, with its chain: serve HTTPS")->type_name("FILE");
   app.add_option("--key", arguments->key, "the certificate's private key, PEM")->type_name("FILE");
-  add_count(app, "--max-body", arguments->max_body, "bytes of a request's body", {1024, 1 << 30});
+  add_count(app, "--max-body", arguments->max_body, "bytes of a request's body, also when unpacked", {1024, 1 << 30});
   app.add_option("--audit", arguments->audit,
                  "gets a line of JSON for each retry, cancel and archive; without it the log does")
       ->type_name("FILE");

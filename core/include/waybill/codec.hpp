@@ -1,6 +1,7 @@
 #pragma once
 // Events as JSON text: one object a line in, one object a line out.
 
+#include <array>
 #include <cstdint>
 #include <initializer_list>
 #include <optional>
@@ -16,7 +17,8 @@
 
 namespace waybill {
 
-/// Valid JSON by RFC 8259: UTF-8, no byte-order mark, at most kMaxJsonDepth levels, numbers within double's range.
+/// JSON that any parser reads: UTF-8, no byte-order mark, at most kMaxJsonDepth levels, numbers within double's range,
+/// surrogates in pairs. Payloads and headers need not keep to the last two.
 [[nodiscard]] bool is_valid_json(std::string_view text);
 /// Valid JSON, and an object.
 [[nodiscard]] bool is_json_object(std::string_view text);
@@ -34,7 +36,7 @@ namespace waybill {
 /// A CloudEvents 1.0 structured-mode object: id -> event_no, source -> event_source, type -> event_type, subject ->
 /// "type/id" of the aggregate (unless aggregatetype and aggregateid are there), time -> create_time, data ->
 /// event_payload (null when missing), the other extensions of to_cloudevent() back to their columns; all else becomes
-/// headers. Throws as parse_event().
+/// headers, and so does what is too long for its column (docs/cloudevents.md). Throws as parse_event().
 [[nodiscard]] NewEvent parse_cloudevent(std::string_view line);
 
 /// A name and its value as text.
@@ -52,18 +54,23 @@ using Attribute = std::pair<std::string, std::string>;
 [[nodiscard]] std::string to_json(const Event& event, bool with_payload = true);
 /// CloudEvents 1.0 structured mode: id = event number, source, type, subject = aggregate_type/aggregate_id, time =
 /// create_time, datacontenttype, data; extensions aggregatetype, aggregateid, eventversion, topic, routingkey, traceid,
-/// and traceparent/tracestate out of the headers. A source that is no URI-reference is percent-encoded and kept as it
+/// and the headers (docs/cloudevents.md). A source that is no URI-reference is percent-encoded and kept as it
 /// was in the extension eventsource. The payload's text is not changed, but for line feeds and tabs between its values.
 /// Throws InvalidEvent when number, source or type is empty, a text is not UTF-8 or the payload not JSON. No line feed.
 [[nodiscard]] std::string to_cloudevent(const Event& event);
 /// Names (plain ASCII) and values that a transport adds to an event's attributes.
 using ExtraAttributes =
     std::initializer_list<std::pair<std::string_view, std::variant<std::int64_t, std::string_view>>>;
+/// Those that ZeroMQ's messages have. to_cloudevent_attributes() writes an extension of such a name, or of one in
+/// `extra`, with "waybill" in front.
+inline constexpr std::array<std::string_view, 4> kStreamAttributes{"epoch", "sequence", "previous", "position"};
 /// The attributes of to_cloudevent() without data, and `extra` behind them: for transports that carry the payload on
 /// its own. Throws as to_cloudevent(), also for a payload that is not JSON.
 [[nodiscard]] std::string to_cloudevent_attributes(const Event& event, const ExtraAttributes& extra);
 /// The attributes of to_cloudevent() without data, in its order. Throws as to_cloudevent().
 [[nodiscard]] std::vector<Attribute> cloudevent_attributes(const Event& event);
+/// Throws InvalidEvent, with the cause, unless the payload keeps to the grammar of RFC 8259. Any depth will do.
+void require_json_payload(const Event& event);
 /// The payload on one line. Throws InvalidEvent when it is not JSON.
 [[nodiscard]] std::string to_payload_line(const Event& event);
 

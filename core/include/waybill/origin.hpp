@@ -40,8 +40,9 @@ class IOriginStore {
 void mark_received(NewEvent& event, std::string_view origin);
 
 /// The store with another append(): a received event whose number belongs to another sender's event gets a number of
-/// its own, the same each time. Unless it is a conflict, `difference` of its result is then that number. When another
-/// process takes a number in the same moment, its event follows in a second transaction.
+/// its own, the same each time. Unless it is a conflict, `difference` of its result is then that number. A batch takes
+/// several transactions when it has a number twice, or another process takes one in the same moment: after an error its
+/// first part may be stored.
 [[nodiscard]] std::unique_ptr<IEventRepository> receive_by_sender(std::unique_ptr<IEventRepository> store);
 /// For adopted tables, which may have no column for what tells senders apart: the number alone counts.
 [[nodiscard]] std::unique_ptr<IEventRepository> receive_by_number(std::unique_ptr<IEventRepository> store);

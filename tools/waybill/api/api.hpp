@@ -28,9 +28,10 @@ struct Context {
   server::StorePool& stores;  ///< read and write
   Appender& appender;         ///< one transaction for many requests
   server::StoreFigures& figures;
-  bool payloads{true};  ///< false: event_payload and event_headers are not shown
-  Audit& audit;         ///< is told each operation by hand
-  std::string table;    ///< whose rows have an event_no; empty: an adopted one, with columns of its own
+  bool payloads{true};   ///< false: event_payload and event_headers are not shown
+  Audit& audit;          ///< is told each operation by hand
+  std::string table;     ///< whose rows have an event_no; empty: an adopted one, with columns of its own
+  std::size_t max_body;  ///< bytes, also of a body that is unpacked
 };
 
 /// One request that found its endpoint.

@@ -8,6 +8,7 @@
 
 #include "api.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/origin.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli::api {
@@ -59,6 +60,9 @@ std::string type_of(const HttpRequest& request) {
   return lower(header.substr(0, header.find_first_of("; \t")));
 }
 
+/// Blanks behind a header's value are no part of it.
+std::string_view unpadded(std::string_view header) { return header.substr(0, header.find_last_not_of(" \t") + 1); }
+
 /// Undoes the escapes of CloudEvents' HTTP binding (3.1.3.2): a quoted string first, then %XX.
 std::string attribute_value(const std::string& name, std::string_view header) {
   std::string unquoted;
@@ -76,13 +80,14 @@ std::string attribute_value(const std::string& name, std::string_view header) {
 /// Those of binary mode, which are headers.
 std::vector<Attribute> attributes_of(const HttpRequest& request) {
   std::vector<Attribute> attributes;
+  const std::string_view type = unpadded(request.header("Content-Type"));
   for (const auto& [header, value] : request.headers) {
     std::string name = lower(header);
-    if (!name.starts_with("ce-")) continue;
+    if (!name.starts_with("ce-") || (name == "ce-datacontenttype" && !type.empty())) continue;
     name.erase(0, 3);
     attributes.emplace_back(name, attribute_value(name, value));
   }
-  if (const std::string type = type_of(request); !type.empty()) attributes.emplace_back("datacontenttype", type);
+  if (!type.empty()) attributes.emplace_back("datacontenttype", type);
   return attributes;
 }
 
@@ -94,9 +99,18 @@ struct Format {
 };
 
 NewEvent read_event(const HttpRequest&, std::string_view part) { return parse_event(part); }
-NewEvent read_cloudevent(const HttpRequest&, std::string_view part) { return parse_cloudevent(part); }
+NewEvent received(const HttpRequest& request, NewEvent event) {
+  const std::string_view origin = unpadded(request.header(kOriginHeader));
+  if (!origin.empty() && !is_origin(origin))
+    throw InvalidEvent("", "Waybill-Origin: must be 1 to 64 letters, digits and -._:/@");
+  mark_received(event, origin);
+  return event;
+}
+NewEvent read_cloudevent(const HttpRequest& request, std::string_view part) {
+  return received(request, parse_cloudevent(part));
+}
 NewEvent read_binary(const HttpRequest& request, std::string_view part) {
-  return parse_cloudevent(attributes_of(request), part);
+  return received(request, parse_cloudevent(attributes_of(request), part));
 }
 
 constexpr auto kFormats = std::to_array<Format>({
@@ -122,6 +136,7 @@ void settle(Result& result, const AppendAnswer& appended) {
   try {
     if (const auto* error = std::get_if<std::exception_ptr>(&appended)) std::rethrow_exception(*error);
     const AppendResult& outcome = std::get<AppendResult>(appended);
+    if (outcome.status != AppendStatus::conflict && !outcome.difference.empty()) result.event_no = outcome.difference;
     switch (outcome.status) {
       case AppendStatus::inserted:
         result.status = "inserted";
@@ -189,6 +204,8 @@ struct Intake {
 /// body as a whole makes no sense.
 std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request, const Format& format,
                              std::function<void()> written) {
+  if (request.body.starts_with("\x1F\x8B"))
+    throw InvalidEvent("", "the body is compressed: say Content-Encoding: gzip");
   const std::vector<std::string_view> parts = format.split(request.body);
   auto intake = std::make_shared<Intake>();
   intake->results.resize(parts.size());

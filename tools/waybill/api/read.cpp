@@ -57,7 +57,7 @@ HttpResponse list(const Context& context, const Call& call) {
   Page page{limit + 1, read_flag(query, "newest"), std::nullopt};  // one more tells whether there are more
   if (read_text(query, "after"))
     page.after_id =
-        static_cast<std::int64_t>(read_number(query, "after", {0, std::numeric_limits<std::int64_t>::max(), 0}));
+        static_cast<std::int64_t>(read_number(query, "after", {0, std::numeric_limits<std::size_t>::max(), 0}));
   const EventFilter filter = read_filter(query, context);
   auto events = context.stores.use([&](IEventRepository& store) { return store.query(filter, page); });
   const bool more = events.size() > limit;
@@ -67,7 +67,8 @@ HttpResponse list(const Context& context, const Call& call) {
     if (&event != &events.front()) body += ',';
     body += event_json(context, std::move(event), payload);
   }
-  body += R"(],"next":)" + (more ? '"' + std::to_string(events.back().id) + '"' : "null") + '}';
+  body +=
+      R"(],"next":)" + (more ? '"' + std::to_string(static_cast<std::uint64_t>(events.back().id)) + '"' : "null") + '}';
   return json_response(std::move(body));
 }
 

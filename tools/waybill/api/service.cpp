@@ -3,6 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "content_coding.hpp"
+
 namespace waybill::cli::api {
 namespace {
 
@@ -55,6 +57,10 @@ std::optional<std::vector<std::string>> match(std::string_view pattern, std::str
   return arguments;
 }
 
+bool is_coded(const HttpRequest& request) {
+  return !request.body.empty() && !request.header("Content-Encoding").empty();
+}
+
 /// What it returns, or the refusal that its exception stands for.
 template <class Work>
 HttpResponse answer_of(const Work& work) {
@@ -93,8 +99,14 @@ HttpResponse Service::call(const Endpoint& endpoint, const HttpRequest& request,
                            std::vector<std::string> arguments) const {
   const auto checked = endpoint.role ? access_.check(request, *endpoint.role) : Caller{};
   if (const auto* refused = std::get_if<HttpResponse>(&checked)) return *refused;
+  std::optional<HttpRequest> decoded;  // only now: a stranger's body is not worth the work
+  if (is_coded(request)) {
+    auto body = decoded_body(request, context_.max_body);
+    if (const auto* refused = std::get_if<HttpResponse>(&body)) return *refused;
+    decoded = {request.method, request.path, request.query, request.headers, std::get<std::string>(std::move(body))};
+  }
   return answer_of([&] {
-    return endpoint.answer(context_, {request, std::move(arguments), std::get<Caller>(checked)});
+    return endpoint.answer(context_, {decoded ? *decoded : request, std::move(arguments), std::get<Caller>(checked)});
   });
 }
 
@@ -105,7 +117,7 @@ server::LateAnswer Service::begin(const HttpRequest& request, std::function<void
       if (endpoint.begin == nullptr || endpoint.path != request.path || endpoint.method != request.method) continue;
       const auto checked = access_.check(request, *endpoint.role);
       const auto* caller = std::get_if<Caller>(&checked);
-      if (caller == nullptr) return {};
+      if (caller == nullptr || is_coded(request)) return {};
       auto answer = endpoint.begin(context_, {request, {}, *caller}, std::move(ready));
       if (answer) return [answer = std::move(answer)] { return answer_of(answer); };
     }

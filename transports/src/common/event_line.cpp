@@ -19,7 +19,7 @@ std::string encode_line(const Event& event, LineFormat format) {
     case LineFormat::event:
       break;
   }
-  if (!is_valid_json(event.event_payload)) throw InvalidEvent("event_payload", "event_payload is not valid JSON");
+  require_json_payload(event);
   return to_json(event);
 }
 

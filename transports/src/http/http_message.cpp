@@ -1,16 +1,18 @@
 #include "http/http_message.hpp"
 
+#include <strings.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdio>
 
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"
+#include "waybill/origin.hpp"
 
 namespace waybill::transports {
 namespace {
 
-constexpr const char* kJson = "Content-Type: application/json";
 constexpr const char* kStructured = "Content-Type: application/cloudevents+json";
 constexpr const char* kBatch = "Content-Type: application/cloudevents-batch+json";
 
@@ -67,9 +69,38 @@ constexpr PlainCharacters kInHeader("!#$&'()*+,/:;<=>?@[\\]^`{|}");
 std::string header(std::string_view prefix, std::string_view name, std::string_view value) {
   std::string line;
   line.reserve(prefix.size() + name.size() + value.size() + 2);
-  line.append(prefix).append(name).append(": ");
+  line.append(prefix).append(name).append(value.empty() ? ";" : ": ");  // libcurl leaves "Name:" out
   percent_encode(value, kInHeader, line);
   return line;
+}
+
+/// The attributes of binary mode. `further` are the route's own headers, which no extension repeats. Returns how many
+/// extensions found no room: common servers refuse a request with more than 8 KiB or 100 lines of headers.
+std::size_t put_binary(const std::vector<Attribute>& attributes, const std::vector<std::string>& further,
+                       std::vector<std::string>& headers) {
+  constexpr std::size_t kMostBytes = 6U << 10;
+  constexpr std::size_t kMostLines = 64;
+  constexpr std::array<std::string_view, 16> kAlwaysSent{
+      "specversion",  "id",    "source",     "type",    "subject",     "time",        "aggregatetype", "aggregateid",
+      "eventversion", "topic", "routingkey", "traceid", "eventsource", "traceparent", "tracestate",    "waybillorigin"};
+  std::size_t bytes = 0;
+  std::size_t omitted = 0;
+  for (const auto& [name, value] : attributes) {
+    const bool is_type = name == "datacontenttype";
+    std::string line = is_type ? "Content-Type: " + value : header("ce-", name, value);
+    const auto same = [&line, size = name.size() + 3](const std::string& own) {
+      return ::strncasecmp(own.c_str(), line.c_str(), size) == 0 && own[size] == ':';
+    };
+    const bool is_full = bytes + line.size() > kMostBytes || headers.size() >= kMostLines;
+    if (!is_type && (is_full || std::any_of(further.begin(), further.end(), same)) &&
+        std::find(kAlwaysSent.begin(), kAlwaysSent.end(), name) == kAlwaysSent.end()) {
+      if (is_full) ++omitted;
+      continue;
+    }
+    bytes += line.size();
+    headers.push_back(std::move(line));
+  }
+  return omitted;
 }
 
 }  // namespace
@@ -78,7 +109,9 @@ RequestWriter::RequestWriter(const HttpOptions& options)
     : mode_(options.mode),
       address_(options.target, options.query),
       headers_(options.headers),
-      signer_(options.sign_secrets) {
+      signer_(options.sign_secrets),
+      origin_(options.origin),
+      to_waybill_(options.target.path.ends_with("/api/v1/events")) {
   if (mode_ == HttpMode::batch && !address_.is_fixed())
     throw ConfigError("mode=batch sends many events to one address: it can't have {topic} and the like in it");
   for (std::size_t at = 0; at < headers_.size(); ++at)
@@ -94,13 +127,13 @@ Request RequestWriter::write(const Event& event, Timestamp now) const {
   request.url = address_.fill(event);
   const std::vector<Attribute> attributes = cloudevent_attributes(event);
   request.headers.reserve(attributes.size() + headers_.size() + 8);
-  if (mode_ == HttpMode::structured) {
+  const std::size_t omitted = mode_ == HttpMode::structured ? 0 : put_binary(attributes, headers_, request.headers);
+  // Another receiver may take the body for the payload, whatever the content's type says.
+  if (mode_ == HttpMode::structured || (omitted > 0 && to_waybill_)) {
     request.body = to_cloudevent(event);
-    request.headers.emplace_back(kStructured);
+    request.headers.assign(1, kStructured);
   } else {
-    request.headers.emplace_back(kJson);
-    for (const auto& [name, value] : attributes)  // but for what the content's type says
-      if (name != "datacontenttype") request.headers.push_back(header("ce-", name, value));
+    if (omitted > 0) request.headers.push_back("ce-waybillomitted: " + std::to_string(omitted));
     request.body = event.event_payload;
   }
   put_trace(attributes, event, request.headers);
@@ -123,6 +156,8 @@ Request RequestWriter::write_batch(const Event& first, std::span<const std::stri
 
 void RequestWriter::finish(Request& request, std::string_view webhook_id, Timestamp now) const {
   request.headers.insert(request.headers.end(), headers_.begin(), headers_.end());
+  if (const std::string origin = origin_ ? origin_() : ""; !origin.empty())
+    request.headers.push_back(header("", kOriginHeader, origin));
   if (signer_.empty()) return;
   std::string id;
   percent_encode(webhook_id, kInHeader, id);

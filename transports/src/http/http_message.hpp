@@ -1,6 +1,7 @@
 #pragma once
 // Events as HTTP requests.
 
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -26,7 +27,7 @@ class RequestWriter {
   explicit RequestWriter(const HttpOptions& options);
 
   [[nodiscard]] const UrlTemplate& address() const noexcept { return address_; }
-  /// Throws InvalidEvent when the event can't be sent.
+  /// Throws InvalidEvent when the event can't be sent. Both throw what HttpOptions::origin does.
   [[nodiscard]] Request write(const Event& event, Timestamp now) const;
   /// All in one, each as `objects` has it (to_cloudevent()); `first` is an event of it.
   [[nodiscard]] Request write_batch(const Event& first, std::span<const std::string_view> objects, Timestamp now) const;
@@ -39,6 +40,8 @@ class RequestWriter {
   UrlTemplate address_;
   std::vector<std::string> headers_;
   WebhookSigner signer_;
+  std::function<std::string()> origin_;
+  bool to_waybill_;  ///< the path is that of `waybill serve`, which takes every mode
 };
 
 }  // namespace waybill::transports

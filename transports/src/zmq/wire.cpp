@@ -7,6 +7,8 @@
 #include <nlohmann/json.hpp>
 #include <random>
 
+#include "waybill/codec.hpp"
+
 namespace waybill::transports {
 namespace {
 
@@ -58,7 +60,7 @@ std::optional<Place> parse_place(std::string_view attributes) {
   for (const auto& [name, value] : object) {
     std::string_view text;
     const bool is_text = value.get(text) == simdjson::SUCCESS;
-    if (name == "id" && is_text) place.event_no = text;
+    if (is_text && (name == "waybillno" || (name == "id" && place.event_no.empty()))) place.event_no = text;
     if (name == "epoch" && is_text) place.epoch = text;
     if (name == "position" && is_text) position = parse_position(text);
     if (name == "sequence" && value.get(place.sequence) != simdjson::SUCCESS) place.sequence = 0;
@@ -176,7 +178,15 @@ std::optional<AckMessage> parse_ack(std::string_view text) {
 
 std::string join_cloudevent(std::string_view attributes, std::string_view payload) {
   OrderedJson json = OrderedJson::parse(attributes.begin(), attributes.end());
-  for (const char* added : {"epoch", "sequence", "previous", "position"}) json.erase(added);
+  for (const std::string_view added : kStreamAttributes) {
+    const std::string name{added};
+    json.erase(name);
+    const auto producers = json.find("waybill" + name);
+    if (producers == json.end()) continue;
+    OrderedJson value = std::move(*producers);
+    json.erase(producers);
+    json[name] = std::move(value);
+  }
   std::string line = json.dump(-1, ' ', false, OrderedJson::error_handler_t::replace);
   line.pop_back();
   line += R"(,"data":)";

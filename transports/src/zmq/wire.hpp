@@ -25,7 +25,10 @@ inline constexpr std::string_view kWelcome = "welcome";
 }  // namespace kind
 
 /// Whoever has everything up to there gets the event at `position` next.
-[[nodiscard]] inline Position just_before(const Position& position) { return {position.time, position.id - 1}; }
+[[nodiscard]] inline Position just_before(const Position& position) {
+  const auto id = static_cast<std::int64_t>(static_cast<std::uint64_t>(position.id) - 1);
+  return {position.id == 0 ? position.time - Duration{1} : position.time, id};
+}
 
 /// What a publisher adds to an event's attributes.
 struct Place {

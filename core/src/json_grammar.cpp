@@ -1,0 +1,156 @@
+#include "json_grammar.hpp"
+
+#include "ascii.hpp"
+#include "quick_json.hpp"
+#include "utf8.hpp"
+#include "waybill/limits.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kEscapeLetters = "\"\\/bfnrt";
+constexpr std::string_view kEscapedCharacters = "\"\\/\b\f\n\r\t";
+
+/// Of the \uXXXX that the text begins with.
+std::optional<unsigned> code_unit(std::string_view text) {
+  if (text.size() < 6 || !text.starts_with("\\u")) return std::nullopt;
+  unsigned unit = 0;
+  for (const char c : text.substr(2, 4)) {
+    if (hex_value(c) < 0) return std::nullopt;
+    unit = unit * 16 + static_cast<unsigned>(hex_value(c));
+  }
+  return unit;
+}
+
+void put_code_point(std::string& text, unsigned point) {
+  unsigned more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+  text += static_cast<char>((more == 0 ? 0 : 0xFF80U >> more) | point >> (6 * more));
+  while (more-- > 0) text += static_cast<char>(0x80U | ((point >> (6 * more)) & 0x3FU));
+}
+
+/// One walk through one text, without recursion. Each step is false when it has found a fault.
+class GrammarWalk {
+ public:
+  GrammarWalk(std::string_view text, std::size_t deepest) : text_(text), deepest_(deepest) {}
+
+  [[nodiscard]] std::optional<std::string> fault() {
+    while (value() && behind_value())
+      if (closers_.empty()) return std::nullopt;
+    return "not valid JSON at byte " + std::to_string(at_ + 1) + ": " + cause_;
+  }
+
+ private:
+  [[nodiscard]] char next() const { return at_ < text_.size() ? text_[at_] : '\0'; }
+  bool skip(char wanted) {
+    if (next() != wanted) return false;
+    ++at_;
+    return true;
+  }
+  void blanks() {
+    while (is_json_blank(next())) ++at_;
+  }
+  bool wrong(std::string_view cause) {
+    cause_ = at_ == text_.size() ? "it ends too early" : next() == '\0' ? "a NUL byte" : cause;
+    return false;
+  }
+
+  /// Up to the end of the first scalar, or of the first array or object that is empty.
+  bool value() {
+    for (blanks(); next() == '[' || next() == '{'; blanks()) {
+      if (closers_.size() == deepest_) return wrong("deeper than " + std::to_string(kMaxJsonDepth) + " levels");
+      const char closer = text_[at_++] == '[' ? ']' : '}';
+      blanks();
+      if (skip(closer)) return true;
+      closers_ += closer;
+      if (closer == '}' && !key()) return false;
+    }
+    if (skip('"')) return rest_of_string();
+    if (skip('-') || is_digit(next())) return number();
+    for (const std::string_view word : {"true", "false", "null"}) {
+      if (!text_.substr(at_).starts_with(word)) continue;
+      at_ += word.size();
+      return true;
+    }
+    return wrong(next() == 'N' || next() == 'I' ? "a value is expected; NaN and Infinity are none"
+                                                : "a value is expected");
+  }
+
+  /// Up to the next value, or the end.
+  bool behind_value() {
+    for (blanks(); !closers_.empty() && skip(closers_.back()); blanks()) closers_.pop_back();
+    if (closers_.empty()) return at_ == text_.size() || wrong("something stands behind the value");
+    if (!skip(',')) return wrong("a comma or the closing bracket is expected");
+    return closers_.back() == ']' || key();
+  }
+
+  bool key() {
+    blanks();
+    if (!skip('"')) return wrong("a key in double quotes is expected");
+    if (!rest_of_string()) return false;
+    blanks();
+    return skip(':') || wrong("a colon is expected");
+  }
+
+  bool rest_of_string() {
+    while (!skip('"')) {
+      if (static_cast<unsigned char>(next()) < ' ') return wrong("a control character that is not escaped");
+      if (skip('\\') && kEscapeLetters.find(next()) == std::string_view::npos && !code_unit(text_.substr(at_ - 1)))
+        return wrong("an escape that JSON does not have");
+      const std::size_t bytes = utf8::character_at(text_, at_);
+      if (bytes == 0) return wrong("bytes that are not UTF-8");
+      at_ += bytes;
+    }
+    return true;
+  }
+
+  bool digits() {
+    if (!is_digit(next())) return wrong("a digit is expected");
+    while (is_digit(next())) ++at_;
+    return true;
+  }
+
+  bool number() {
+    if (!skip('0') && !digits()) return false;
+    if (skip('.') && !digits()) return false;
+    if (!skip('e') && !skip('E')) return true;
+    if (!skip('+')) skip('-');
+    return digits();
+  }
+
+  std::string_view text_;
+  std::size_t deepest_;
+  std::size_t at_{0};
+  std::string closers_;  ///< of the arrays and objects that are open
+  std::string cause_;
+};
+
+}  // namespace
+
+std::optional<std::string> json_fault(std::string_view text, std::size_t deepest) {
+  if (text.starts_with("\xEF\xBB\xBF")) return "not valid JSON: it starts with a byte-order mark; remove it";
+  if (text.find('\0') == std::string_view::npos && parse_quickly(text)) return std::nullopt;
+  return GrammarWalk(text, deepest).fault();
+}
+
+std::string json_unquote(std::string_view literal) {
+  std::string_view left = literal.substr(1, literal.size() - 2);
+  std::string text;
+  for (std::size_t escape = left.find('\\'); escape != std::string_view::npos; escape = left.find('\\')) {
+    text += left.substr(0, escape);
+    left.remove_prefix(escape);
+    const std::optional<unsigned> unit = code_unit(left);
+    if (!unit) {
+      text += kEscapedCharacters[kEscapeLetters.find(left[1])];
+      left.remove_prefix(2);
+      continue;
+    }
+    const unsigned low = code_unit(left.substr(6)).value_or(0);
+    const bool is_pair = (*unit & 0xFC00U) == 0xD800 && (low & 0xFC00U) == 0xDC00;
+    put_code_point(text, is_pair ? 0x10000 + ((*unit & 0x3FFU) << 10U) + (low & 0x3FFU) : *unit);
+    left.remove_prefix(is_pair ? 12 : 6);
+  }
+  text += left;
+  return text;
+}
+
+}  // namespace waybill

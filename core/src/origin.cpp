@@ -1,0 +1,233 @@
+#include "waybill/origin.hpp"
+
+#include <algorithm>
+#include <unordered_map>
+#include <unordered_set>
+
+#include "envelope.hpp"
+#include "waybill/forwarding_repository.hpp"
+
+namespace waybill {
+namespace {
+
+std::string_view origin_of(const NewEvent& event) { return receipt_of(event).value_or(Receipt{}).origin; }
+
+/// The default is that of every store, and so says nothing of the sender.
+bool has_own_source(const NewEvent& event) {
+  static const std::string kDefault = EventContent{}.event_source;
+  return event.event_source != kDefault;
+}
+
+/// Whether the event that holds a number is of the same sender as one that comes with it. Where neither origins nor
+/// sources tell, the time does: a relay says the same microsecond each time.
+bool same_sender(const NewEvent& holder, const NewEvent& event) {
+  if (holder.event_source != event.event_source) return false;
+  const bool same_time = !event.create_time || holder.create_time == event.create_time;
+  if (origin_of(holder).empty() || origin_of(event).empty()) return has_own_source(event) || same_time;
+  if (origin_of(holder) == origin_of(event)) return true;
+  return has_own_source(event) && same_time && content_difference(holder, event).empty();  // it came by two ways
+}
+
+/// The number of an event whose own is another sender's; made of what same_sender() looks at.
+std::string spare_number(const NewEvent& event, std::string_view origin) {
+  std::string identity = event.event_no + '\0' + event.event_source + '\0';
+  identity += origin;
+  if (origin.empty() && !has_own_source(event) && event.create_time) identity += format_time(*event.create_time);
+  return with_digest(event.event_no, identity);
+}
+
+/// Without the type of content, which is JSON however it is spelled, and without a subject unless `other` has one.
+std::optional<std::string> without_form(const std::optional<std::string>& headers, std::string_view other) {
+  auto members = headers ? stored_members(*headers) : std::nullopt;
+  if (!members) return headers;
+  const auto known = stored_members(other).value_or(std::vector<JsonMember>{});
+  std::erase_if(*members, [&](const JsonMember& one) {
+    if (one.key == "datacontenttype") return true;
+    return one.key == std::string{kKept} + "subject" &&
+           std::none_of(known.begin(), known.end(), [&](const JsonMember& has) { return has.key == one.key; });
+  });
+  return members->empty() ? std::nullopt : std::optional{object_of(*members)};
+}
+
+/// The headers as every mode of CloudEvents says them: all values as text.
+std::string headers_as_texts(const std::optional<std::string>& headers) {
+  JsonLine line{JsonLine::OnBadUtf8::strict, 256};
+  if (const auto members = headers ? stored_members(*headers) : std::nullopt)
+    for (const JsonMember& one : *members) {
+      const bool is_typed = one.kind == JsonKind::integer || one.kind == JsonKind::boolean;
+      if (one.key == "traceparent" || one.key == "tracestate") continue;
+      is_typed ? line.text(one.raw_key, one.raw) : line.json(one.raw_key, one.raw);
+    }
+  return std::move(line).finish();
+}
+
+/// An event that comes again may come in another mode, or say more than was kept of it: relays without an origin send
+/// no headers.
+bool has_headers_of(const NewEvent& holder, const NewEvent& event) {
+  if (holder.event_headers == event.event_headers) return true;
+  if (origin_of(holder).empty() != origin_of(event).empty() && holder.create_time == event.create_time) return true;
+  const std::string kept = holder.event_headers.value_or("");
+  return same_json(headers_as_texts(without_form(holder.event_headers, kept)),
+                   headers_as_texts(without_form(event.event_headers, kept)));
+}
+
+/// Who holds the numbers that some events may get.
+class NumberPlan {
+ public:
+  NumberPlan(IEventRepository& store, std::span<const NewEvent> events) {
+    std::vector<std::string> numbers;
+    // The spare one even where the event's own is free: its holder may have been purged.
+    for (const NewEvent& event : events)
+      if (const auto receipt = receipt_of(event)) {
+        numbers.push_back(event.event_no);
+        numbers.push_back(spare_number(event, receipt->origin));
+      }
+    look_up(store, numbers);
+    numbers.clear();
+    // It may have come before its store had an origin.
+    for (const NewEvent& event : events)
+      if (!origin_of(event).empty() && stored_.contains(event.event_no)) numbers.push_back(spare_number(event, ""));
+    look_up(store, numbers);
+  }
+
+  /// Gives the event its number. True when what append() says of it is final: else another
+  /// sender may have been quicker.
+  bool place(NewEvent& event) const {
+    const auto receipt = receipt_of(event);
+    if (!receipt) return true;
+    std::string number = number_for(event);
+    const NewEvent* holder = holder_of(number);
+    if (holder != nullptr && has_headers_of(*holder, event)) event.event_headers = holder->event_headers;
+    if (receipt->first_no.empty() && number != event.event_no)
+      event.remark = remark_of({receipt->origin, event.event_no});
+    else if (receipt->first_no.empty() && receipt->origin.empty())
+      event.remark.reset();
+    event.event_no = std::move(number);
+    return holder != nullptr;
+  }
+
+ private:
+  void look_up(IEventRepository& store, std::span<const std::string> numbers) {
+    if (numbers.empty()) return;
+    const auto keep = [this](Event& event) {
+      NewEvent& holder = stored_[event.event_no];
+      holder.create_time = event.create_time;
+      static_cast<EventContent&>(holder) = std::move(event);
+    };
+    if (auto* shared = dynamic_cast<IOriginStore*>(&store)) {
+      for (Event& event : shared->find_all(numbers)) keep(event);
+      return;
+    }
+    for (const std::string& number : numbers)
+      if (auto event = store.find(number)) keep(*event);
+  }
+
+  [[nodiscard]] const NewEvent* holder_of(const std::string& number) const {
+    const auto found = stored_.find(number);
+    return found == stored_.end() ? nullptr : &found->second;
+  }
+
+  [[nodiscard]] std::string number_for(const NewEvent& event) const {
+    const NewEvent* holder = holder_of(event.event_no);
+    if (holder == nullptr && stored_.empty()) return event.event_no;
+    std::string spare = spare_number(event, origin_of(event));
+    if (holder_of(spare) != nullptr) return spare;
+    if (holder == nullptr || same_sender(*holder, event)) return event.event_no;
+    std::string nameless = spare_number(event, "");
+    return holder_of(nameless) != nullptr ? nameless : spare;
+  }
+
+  std::unordered_map<std::string, NewEvent> stored_;
+};
+
+bool any_received(std::span<const NewEvent> events) {
+  return std::any_of(events.begin(), events.end(), [](const NewEvent& event) { return receipt_of(event).has_value(); });
+}
+
+class ReceivingBySender final : public ForwardingRepository {
+ public:
+  using ForwardingRepository::ForwardingRepository;
+
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
+    if (!any_received(events)) return inner_->append(events);
+    std::vector<AppendResult> results;
+    while (!events.empty()) {
+      // Up to a number that comes again: who holds it is known only when it is committed.
+      std::unordered_set<std::string_view> numbers;
+      std::size_t count = 0;
+      while (count < events.size() && numbers.insert(events[count].event_no).second) ++count;
+      // An event can lose its own number to another sender, and then its spare one to a repetition of itself.
+      for (AppendResult& result : receive(events.first(count), 2)) results.push_back(std::move(result));
+      events = events.subspan(count);
+    }
+    return results;
+  }
+
+ private:
+  // It looks before it writes: an event that got its number only after a conflict would stand behind the later ones of
+  // its aggregate.
+  std::vector<AppendResult> receive(std::span<const NewEvent> events, int more_tries) {
+    const NumberPlan plan(*inner_, events);
+    std::vector<NewEvent> placed(events.begin(), events.end());
+    std::vector<bool> is_final(events.size());
+    for (std::size_t at = 0; at < events.size(); ++at) is_final[at] = plan.place(placed[at]);
+    std::vector<AppendResult> results = inner_->append(placed);
+    std::vector<NewEvent> again;
+    std::vector<std::size_t> places;
+    for (std::size_t at = 0; at < events.size(); ++at) {
+      if (results[at].status != AppendStatus::conflict && placed[at].event_no != events[at].event_no)
+        results[at].difference = placed[at].event_no;
+      if (is_final[at] || results[at].status == AppendStatus::inserted) continue;
+      again.push_back(events[at]);
+      places.push_back(at);
+    }
+    if (again.empty() || more_tries == 0) return results;
+    std::vector<AppendResult> later = receive(again, more_tries - 1);
+    for (std::size_t at = 0; at < places.size(); ++at) results[places[at]] = std::move(later[at]);
+    return results;
+  }
+};
+
+class ReceivingByNumber final : public ForwardingRepository {
+ public:
+  using ForwardingRepository::ForwardingRepository;
+
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
+    if (!any_received(events)) return inner_->append(events);
+    std::vector<NewEvent> plain(events.begin(), events.end());
+    for (NewEvent& event : plain) {
+      if (!receipt_of(event)) continue;
+      const auto stored = event.event_headers ? inner_->find(event.event_no) : std::nullopt;
+      if (stored && !stored->event_headers) event.event_headers.reset();  // see has_headers_of()
+      event.remark.reset();
+    }
+    try {
+      return inner_->append(plain);
+    } catch (const InvalidEvent& error) {
+      if (error.field() != "event_headers") throw;
+    }
+    // The table has no column for headers. A sender can leave out its extensions, but a relay can't.
+    for (std::size_t at = 0; at < events.size(); ++at)
+      if (const auto receipt = receipt_of(events[at]))
+        plain[at].event_headers = receipt->origin.empty() ? without_form(plain[at].event_headers, "") : std::nullopt;
+    return inner_->append(plain);
+  }
+};
+
+}  // namespace
+
+void mark_received(NewEvent& event, std::string_view origin) {
+  Receipt receipt = receipt_of(event).value_or(Receipt{});
+  if (receipt.origin.empty()) receipt.origin = origin;
+  event.remark = remark_of(receipt);
+}
+
+std::unique_ptr<IEventRepository> receive_by_sender(std::unique_ptr<IEventRepository> store) {
+  return std::make_unique<ReceivingBySender>(std::move(store));
+}
+
+std::unique_ptr<IEventRepository> receive_by_number(std::unique_ptr<IEventRepository> store) {
+  return std::make_unique<ReceivingByNumber>(std::move(store));
+}
+
+}  // namespace waybill

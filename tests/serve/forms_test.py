@@ -1,0 +1,169 @@
+"""What a producer wrote arrives: JSON that parsers balk at, headers, and CloudEvents in each of their forms."""
+
+import base64
+import contextlib
+import gzip
+import json
+import sqlite3
+import subprocess
+import threading
+import unittest
+import zlib
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+from server import PATH, WAYBILL, Server, Shop, World, event, mysql_servers
+
+ONE = "application/cloudevents+json"
+ODD = r'{"name":"Hi \ud83d","\udc00":[1e400,-' + "9" * 400 + "]}"
+HEADERS = {"tenant": "a\r\nX-Evil: 1", "X-Request-Id": "r", "Authorization": "x", "Content-Type": "text/plain",
+           "id": "other", "sequence": "007", "epoch": 5, "empty": "", "flag": True, "deep": {"a": [1.5]}}
+MANY = {f"h{number}": "x" * 200 for number in range(200)}
+
+
+def cloudevent(number, **more):
+    return {"specversion": "1.0", "id": str(number), "source": "/shop", "type": "t", **more}
+
+
+def line_with(payload, number=1):
+    return json.dumps(event(number, event_payload="@", event_headers="@")).replace('"@"', payload)
+
+
+class Forms(unittest.TestCase):
+    def setUp(self):
+        self.world = World()
+        self.addCleanup(self.world.close)
+
+    def sql(self, statement, *values):
+        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db", isolation_level=None)) as database:
+            database.execute(statement, values)
+
+    def deliver(self, url):
+        self.sql("UPDATE biz_outbox_event SET publish_status = 0")
+        return self.world.waybill("relay", "--drain", "--to", url).stdout
+
+    def subscribed(self, kind, options, *words):
+        self.sql("UPDATE biz_outbox_event SET publish_status = 0")
+        socket = f"zmq+{kind}+ipc://{self.world.folder}/{kind}"
+        relay = self.world.relay("--to", f"{socket}?{options}")
+        line = subprocess.check_output([WAYBILL, "subscribe", socket, "--count", "1", "--quiet", *words], timeout=120)
+        relay.terminate()
+        relay.wait()
+        return line.decode()
+
+    def as_lines(self):
+        """The one event of the store, by each transport that gives a line of it."""
+        self.deliver("exec:tee got")
+        return [self.deliver("stdout:"), (self.world.folder / "got").read_text(),
+                self.subscribed("pub", f"replay={self.world.folder}/replay", "--from", "start"),
+                self.subscribed("ack", "quorum=1", "--name", "me")]
+
+    def test_what_the_table_takes_is_delivered_and_shown_as_it_is(self):
+        payload = '{"a":' + "[" * 300 + ODD + "]" * 300 + "}"
+        self.world.put([event(1)])
+        self.sql("UPDATE biz_outbox_event SET event_payload = ?1, event_headers = ?1", payload)
+        shown = [self.world.waybill(*words).stdout for words in (("list", "--json"), ("show", "E1", "--payload"))]
+        for text in [*shown, *self.as_lines(), *(self.deliver(f"stdout:?format={f}") for f in ("event", "payload"))]:
+            self.assertIn(payload, text)
+
+    def test_such_json_is_compared_as_json_or_refused_by_its_server(self):
+        respelled = r'{"\uDC00": [1e400, -' + "9" * 400 + r'], "name": "\u0048i \uD83D"}'
+        others = [ODD.replace("d83d", "d83e"), ODD.replace("e400", "e401")]
+        server = Server(self.world)
+        self.assertEqual([server.post(line_with(one))[0] for one in (ODD, respelled, *others)], [201, 200, 409, 409])
+        for url in mysql_servers():
+            with self.subTest(url), Shop(url, "forms") as shop:
+                self.world.waybill("init", store=shop.url)
+                payloads = [r'{"a":"\ud83d"}', '{"a":1e400}', "{}"]
+                lines = "\n".join(line_with(one, number) for number, one in enumerate(payloads))
+                said = self.world.waybill("put", stdin=lines, store=shop.url, status=None).stderr
+                got = self.world.waybill("relay", "--drain", "--to", "stdout:", store=shop.url).stdout
+                for payload, cause in zip(payloads, ("surrogate", "too big", "never refused")):
+                    self.assertTrue(payload in got or cause in said, said)
+
+    def test_a_refusal_names_its_cause(self):
+        causes = {"NaN": "NaN", '"\t"': "control character", r'"\x"': "escape", "[" * 101 + "]" * 101: "deeper",
+                  "{'a':1}": "double quotes"}
+        lines = [*map(line_with, causes), json.dumps(event("\ud83d"))]
+        said = self.world.waybill("put", stdin="\n".join(lines), status=3).stderr.splitlines()
+        for cause, message in zip([*causes.values(), "surrogate"], said):
+            self.assertIn(cause, message)
+
+    def test_headers_arrive_in_every_line(self):
+        self.world.put([event(1, event_headers=HEADERS)])
+        first, *others = map(json.loads, self.as_lines())
+        self.assertEqual(others, [first] * 3)
+        self.assertEqual([first.get(name) for name in ("id", "xrequestid", "sequence", "flag")],
+                         ["E1", "r", "007", True])
+        self.assertEqual(json.loads(first["waybillheaders"]), HEADERS)
+        (self.world.folder / "keep").write_text("printenv WAYBILL_EVENT_HEADERS > got")
+        self.deliver("exec:sh keep?format=payload")
+        self.assertEqual(json.loads((self.world.folder / "got").read_text()), HEADERS)
+
+    def test_headers_leave_those_of_http_alone(self):
+        requests = []
+
+        class Receiver(BaseHTTPRequestHandler):
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                requests.append(self.headers)
+                self.send_response_only(204)
+                self.end_headers()
+
+        self.world.put([event(1, event_headers=HEADERS), event(2, event_headers={**MANY, "traceparent": "t" * 300})])
+        (self.world.folder / "own").write_text("Ce-Flag: mine\n")
+        with HTTPServer(("127.0.0.1", 0), Receiver) as receiver:
+            threading.Thread(target=receiver.serve_forever, args=(0.01,), daemon=True).start()
+            self.deliver(f"http://127.0.0.1:{receiver.server_port}/?header_file=own&concurrency=1")
+            receiver.shutdown()
+        wanted = {"ce-tenant": ["a%0D%0AX-Evil:%201"], "X-Evil": None, "Authorization": None, "ce-id": ["E1"],
+                  "Content-Type": ["application/json"], "ce-empty": [""], "ce-flag": ["mine"], "ce-xrequestid": ["r"]}
+        self.assertEqual({name: requests[0].get_all(name) for name in wanted}, wanted)
+        self.assertEqual(sum(f"ce-{name}" in requests[1] for name in MANY) + int(requests[1]["ce-waybillomitted"]), 200)
+        self.assertIn("ce-traceparent", requests[1])
+
+    def test_the_next_waybill_says_the_same(self):
+        given = cloudevent("i" * 99, source="/s" * 99, type="t" * 99, subject="a.jpg", dataschema="urn:a", count=5,
+                           datacontenttype="application/Vnd.a+json; v=1", data=[1])
+        self.world.waybill("put", "--format", "cloudevents", stdin=json.dumps(given))
+        self.world.put([event(1, event_headers=HEADERS), event(2, event_headers=MANY)])
+        self.world.waybill("put", stdin=line_with(ODD, 3))
+        first = {one["id"]: one for one in map(json.loads, self.deliver("stdout:").splitlines())}
+        self.assertEqual({name: first[given["id"]][name] for name in given}, given)
+        for mode in ("binary", "structured", "batch"):
+            with self.subTest(mode):
+                self.world.waybill("init", store=f"sqlite:{mode}")
+                self.deliver(f"{Server(self.world, store=f'sqlite:{mode}').url}{PATH}?mode={mode}")
+                lines = self.world.waybill("relay", "--drain", "--to", "stdout:", store=f"sqlite:{mode}").stdout
+                second = {one["id"]: one for one in map(json.loads, lines.splitlines()) if one.pop("waybillorigin")}
+                self.assertEqual(second, first)
+
+    def test_each_form_of_a_cloudevent_is_the_same_event(self):
+        token = "0123456789abcdef0"
+        (self.world.folder / "tokens").write_text(f"ingest me {token}\n")
+        server = Server(self.world, "--tokens", "tokens", "--max-body", "50000")
+
+        def post(body, content_type=ONE, scheme="bearer", **headers):
+            return server.post(body, content_type, Authorization=f"{scheme} {token}", **headers)[0]
+
+        body = json.dumps(cloudevent(1, n=5, data="???>>>")).encode()
+        self.assertEqual([post(body, scheme=one) for one in ("bearer", "BEARER  ", "Bearers", "")],
+                         [201, 200, 401, 401])
+        for blanks, time in enumerate(("T00:00:00.1234567890123Z", "t23:59:60z", " 00:00:00-00:00")):
+            data = base64.b64encode(b'"???>>>"' + b" " * blanks).decode()
+            self.assertEqual(post(cloudevent(1, n=5, data_base64=data, time="2026-06-30" + time), ONE.upper()), 200)
+        binary = {f"ce_{name}": value for name, value in cloudevent(1, n="5").items()}
+        self.assertEqual(post('"???>>>"', "Application/JSON ; charset=UTF-8", **binary), 200)
+        packed = gzip.compress(body)
+        for coding, data, status in [
+                ("gzip", packed, 200), ("X-GZIP", gzip.compress(body[:9]) + gzip.compress(body[9:]), 200),
+                ("deflate", zlib.compress(body), 200), ("deflate", zlib.compress(body)[2:-4], 200),
+                ("gzip, deflate", zlib.compress(packed), 200), ("identity", body, 200), ("UTF-8", body, 200),
+                ("gzip", gzip.compress(body.ljust(50000)), 200), ("gzip", gzip.compress(body.ljust(50001)), 413),
+                ("gzip", packed[:-1], 400), ("gzip", packed + b"x", 400), ("", packed, 400),
+                ("gzip,gzip,gzip", packed, 415), ("br", body, 415)]:
+            self.assertEqual(post(data, Content_Encoding=coding), status, coding)
+        self.assertEqual(server.headers["Accept-Encoding"], "gzip, deflate")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,20 @@
+#pragma once
+// The store of the verbs that take events in.
+
+#include <memory>
+
+#include "session.hpp"
+#include "waybill/origin.hpp"
+
+namespace waybill::cli {
+
+/// Open for writing; it tells senders apart where its table can.
+[[nodiscard]] inline std::unique_ptr<IEventRepository> open_receiving(const Session& session) {
+  const Url url = session.store_url();
+  const std::string* table = url.option("table");
+  auto store = session.open(OpenMode::read_write);
+  if (chosen_table(table == nullptr ? "" : *table, session.common.table)) return receive_by_number(std::move(store));
+  return receive_by_sender(std::move(store));
+}
+
+}  // namespace waybill::cli
