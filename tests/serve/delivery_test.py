@@ -1,7 +1,6 @@
 """`waybill relay` against receivers that refuse, pause and come back."""
 
 import json
-import os
 import re
 import shlex
 import sqlite3
@@ -10,7 +9,6 @@ import threading
 import unittest
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 
 from server import TESTS, WAYBILL, World, event, eventually, stop
 
@@ -120,7 +118,7 @@ class Delivery(unittest.TestCase):
         return wait / 1e6
 
     def test_the_manuals_webhooks_outlast_an_hour_of_refusals(self):
-        manual = Path(os.environ.get("README", TESTS.parent / "README.md")).read_text().replace("\\\n", "")
+        manual = (TESTS.parent / "README.md").read_text().replace("\\\n", "")
         line = re.findall("^waybill relay --store sqlite:hooks.db (.*)", manual, re.MULTILINE)[0]
         words = shlex.split(line.replace("$(cat port)", str(self.receiver.server_port)))
         (self.world.folder / "webhook.secret").write_text("whsec_" + "A" * 32)

@@ -232,7 +232,8 @@ TEST_CASE("http: a host that can't be found, reached or trusted is unavailable, 
   const Outcome refused = deliver_one(*open_http(dead.url()));
   CHECK(refused.kind == Kind::unavailable);
   CHECK_THAT(refused.reason, Contains("refused"));
-  const Outcome unknown = deliver_one(*open_http("http://no-such-host.invalid/"));
+  // A label of 64 letters fits into no DNS question, so no name server is asked.
+  const Outcome unknown = deliver_one(*open_http("http://" + std::string(64, 'x') + ".invalid/"));
   CHECK(unknown.kind == Kind::unavailable);
   CHECK_THAT(unknown.reason, Contains("DNS"));
   HttpServer plain([](const HttpRequest&) { return http_reply(204); });
