@@ -14,9 +14,9 @@ constexpr Duration kFarthestZone = std::chrono::hours{14} + kClockTolerance;
 // the lease right, so the claim's time counts only where `changed` can't be a heartbeat's.
 std::optional<Timestamp> start_of_lease(const Wait& wait, Timestamp now) {
   const bool fits = wait.changed && *wait.changed < wait.end;
-  if (fits && is_ahead(wait.changed, now)) return wait.changed;
-  if (!is_ahead(wait.claimed, now) || *wait.claimed >= wait.end) return std::nullopt;
-  return fits && *wait.changed > *wait.claimed - kFarthestZone ? std::nullopt : wait.claimed;
+  const Timestamp claimed = wait.claimed.value_or(now);
+  if (is_ahead(claimed, now) && claimed < wait.end && (!fits || wait.changed < claimed - kFarthestZone)) return claimed;
+  return fits ? wait.changed : std::nullopt;
 }
 
 // The claim is the later one when the clock went back between it and the settlement.

@@ -211,7 +211,7 @@ class SteppingClock : public Contract {
     if (what == 3) {
       REQUIRE(succeed(event) == SettleStatus::applied);
       promise_of(event).done = true;
-    } else if (what < 6) {
+    } else if (what < 6 && event.last_publish_time > now() - 30min) {  // else, on MySQL, it may be a time zone
       REQUIRE(release(event, now() + length) == SettleStatus::applied);
     } else if (what < 10 && event.retry_count + 1 < event.max_retry_count) {
       REQUIRE(fail(event, now() + length) == SettleStatus::applied);

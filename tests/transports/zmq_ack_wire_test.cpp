@@ -136,12 +136,17 @@ TEST_CASE("an acknowledgement counts only with its epoch, from a known subscribe
 }
 
 TEST_CASE("an acknowledgement counts only for its sequences of the batch that is under way") {
-  AckBed bed({"a"}, 0, never_resent());
+  AckBed bed({}, 1, never_resent());
   BareMember a(bed, "a");
   auto batch = offer_batch(bed, 4);
   a.get(4);
   a.ack(1, 4);
   REQUIRE(batch.get() == "++++");
+  BareMember late(bed, "late");  // it has never had a batch
+  late.epoch = a.epoch;
+  late.ack(1, 4);
+  late.sync();
+  late.socket.close();
   a.ack(5, 8);  // before they were sent
   a.sync();
   batch = offer_batch(bed, 4);

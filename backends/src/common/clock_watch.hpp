@@ -48,7 +48,7 @@ class WaitRows {
   virtual std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) = 0;
   /// False when another program may have stamped `changed` with its local time.
   virtual bool believes(const StoredWait& /*row*/, Timestamp /*now*/) { return true; }
-  /// In one transaction, those whose status and end are still as read. Returns how many.
+  /// Those whose status and end are still as read. Returns how many.
   virtual std::size_t restart(std::span<const Restart> restarts) = 0;
   /// What IDeliveryStore::expired() answers.
   virtual std::vector<ExpiredLease> run_out(std::size_t limit) = 0;

@@ -22,7 +22,7 @@ class MysqlRepository::Waits final : public backends::WaitRows {
                                          std::size_t most) override {
     return store_.read("read waits", [&] {
       Statement& look = statement(sql::mysql::waits, status);
-      look.add(after).add(below.end).add(below.end).add(below.tries).add(below.end).add(below.tries).add(below.id);
+      look.add(after).add(below.end).add(below.end).add(below.tries).add(below.end).add(below.tries).add_id(below.id);
       const Query rows(look.add(static_cast<std::int64_t>(most)));
       std::vector<backends::StoredWait> page;
       while (rows->next()) page.push_back(backends::read_wait(*rows, status));
@@ -42,7 +42,7 @@ class MysqlRepository::Waits final : public backends::WaitRows {
       std::vector<std::int64_t> ids;
       for (const auto& [place, wait] : restarts) {
         Statement& row = statement(sql::mysql::restart_wait, wait.status);
-        row.add(wait.end).add(wait.changed).add(wait.claimed).add(place.id).add(place.end);
+        row.add(wait.end).add(wait.changed).add(wait.claimed).add_id(place.id).add(place.end);
         if (row.run() != 0) ids.push_back(place.id);
       }
       if (store_.adopted()) store_.adopted()->show(ids);

@@ -24,6 +24,14 @@ class SqliteRepository::Waits final : public backends::WaitRows {
   }
 
   std::size_t restart(std::span<const Restart> restarts) override {
+    std::size_t count = 0;
+    const auto step = [&](std::size_t most) { count += restart_at_once(restarts.first(most)); };
+    while (!restarts.empty()) restarts = restarts.subspan(store_.fitting(restarts.size(), LastResort::none, step));
+    return count;
+  }
+
+ private:
+  std::size_t restart_at_once(std::span<const Restart> restarts) {
     return store_.write("restart waits", [&] {
       std::vector<std::int64_t> ids;
       for (const auto& [place, wait] : restarts) {
@@ -38,7 +46,6 @@ class SqliteRepository::Waits final : public backends::WaitRows {
     });
   }
 
- private:
   Statement& statement(std::string_view text, Status status) {
     const bool lease = status == Status::in_progress;
     const char* index = lease ? "idx_outbox_lease" : status == Status::failed ? "idx_outbox_failed" : "idx_outbox_new";
