@@ -77,7 +77,7 @@ class Forms(unittest.TestCase):
                 lines = "\n".join(line_with(one, number) for number, one in enumerate(payloads))
                 said = self.world.waybill("put", stdin=lines, store=shop.url, status=None).stderr
                 got = self.world.waybill("relay", "--drain", "--to", "stdout:", store=shop.url).stdout
-                for payload, cause in zip(payloads, ("surrogate", "too big", "never refused")):
+                for payload, cause in zip(payloads, ("surrogate", "too big", "never refused"), strict=True):
                     self.assertTrue(payload in got or cause in said, said)
 
     def test_a_refusal_names_its_cause(self):
@@ -85,7 +85,7 @@ class Forms(unittest.TestCase):
                   "{'a':1}": "double quotes"}
         lines = [*map(line_with, causes), json.dumps(event("\ud83d"))]
         said = self.world.waybill("put", stdin="\n".join(lines), status=3).stderr.splitlines()
-        for cause, message in zip([*causes.values(), "surrogate"], said):
+        for cause, message in zip([*causes.values(), "surrogate"], said[:-1], strict=True):
             self.assertIn(cause, message)
 
     def test_headers_arrive_in_every_line(self):
