@@ -38,9 +38,9 @@ TEST_CASE_METHOD(OddRows, "whatever a column holds, the row is refused, delivere
       if (!set("E2", column + " = " + value)) continue;
       const std::vector<Event> claimed = store->claim(request).events;
       for (const Event& event : claimed) REQUIRE(succeed(*store, event) == SettleStatus::applied);
-      REQUIRE(claimed.size() == (column == "deleted" ? 2 : 3));
+      REQUIRE(claimed.size() == (column == "deleted" || column == "publish_status" ? 2 : 3));
       REQUIRE(store->backlog().depth() == 0);
-      if (column == "deleted" || column == "event_version")
+      if (column == "deleted" || column == "publish_status" || column == "event_version")
         if (number_of(program, std::string("SELECT typeof(") + value + ") <> 'integer'") != 0) REQUIRE(doctor_warns());
     }
 }

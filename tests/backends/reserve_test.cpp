@@ -1,9 +1,11 @@
 // A full disk can be emptied by delivering, whoever filled it. WAYBILL_TEST_SEED=N repeats a run.
 
+#include <atomic>
 #include <fstream>
 #include <optional>
 #include <random>
 #include <set>
+#include <thread>
 
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
@@ -21,7 +23,6 @@ class FilledStore {
 
   void fill(Filler filler) {
     const std::size_t bytes = one_of({1, 200, 1900, 9000, 40'000});
-    UNSCOPED_INFO("payloads of " << bytes);
     for (const std::size_t batch : {one_of({10, 100}), std::size_t{1}}) {
       const auto store = filler == Filler::program ? nullptr : file_.open();
       REQUIRE(code_of([&] {
@@ -46,6 +47,7 @@ class FilledStore {
     const std::size_t failing = one_of({0, 10, 100});
     const std::size_t limit = one_of({100, 1000});
     const ClaimRequest request = ordered ? ordered_request(limit) : claim_request(limit);
+    CAPTURE(accepted_, ordered, failing, limit);
     std::set<std::string> delivered;
     std::vector<Settlement> outcomes;
     for (bool more = true; more;) {
@@ -137,6 +139,43 @@ TEST_CASE("on a full disk all events can be delivered or cancelled, and purged")
       store.deliver();
     store.clear();
   }
+}
+
+TEST_CASE("a program that writes on and on does not get at the room that delivery needs") {
+  const auto disk = SmallDisk::make("3m");
+  if (disk == nullptr) return skip("mounting is not allowed here");
+  StoreFile file(disk->path());
+  const auto store = file.create();
+  SQLite::Database program = file.other_program();
+  SqliteOutbox::configure(program.getHandle());
+  std::size_t accepted = 0;
+  std::atomic<int> refused{0};
+  std::jthread writer([&](const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
+      if (program.tryExec("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, "
+                          "event_source, publish_channel, event_payload) VALUES (hex(randomblob(9)), 'A', '1', 'T', "
+                          "'s', 'MQ', json_quote(hex(zeroblob(10000))))") == 0) {
+        ++accepted;
+      } else {
+        ++refused;
+        std::this_thread::sleep_for(1ms);
+      }
+    }
+  });
+  for (int round = 0; round < 20; ++round) {
+    for (const int seen = refused; refused == seen;) std::this_thread::sleep_for(1ms);
+    try {
+      for (const Event& event : store->claim(claim_request(3)).events) succeed(*store, event);
+    } catch (const StorageError& error) {
+      REQUIRE((error.code() == ErrorCode::full || error.code() == ErrorCode::busy));  // a relay tries again
+    }
+  }
+  writer.request_stop();
+  writer.join();
+  deliver_all(*store);
+  const Stats stats = store->stats({});
+  CHECK(stats.of(Status::succeeded) + stats.of(Status::in_progress) + stats.purged == accepted);
+  CHECK(is_sound(program));
 }
 
 TEST_CASE("a full store without a reserve makes room from its finished events, and says so") {

@@ -77,8 +77,18 @@ void adopt_a_table(const StatementTrace& trace) {
   (void)store->claim(ordered_request());
   look_behind(file, *store, trace);
   for (int i = 0; i < 3; ++i) (void)deliver_all(*store);
+  append(*store, make_event("unfit"));
+  file.other_program().exec("UPDATE shop_event SET what = X'FF' WHERE nr = 'unfit'");
+  (void)store->requeue({}, 10);
+  (void)store->diagnose();
   (void)store->find("A1");
   (void)store->purge(file.clock->now() + 1h, 1);
+}
+
+/// Those that the store's own connection has.
+void declare_functions(SQLite::Database& database) {
+  for (const char* name : {"waybill_is_utf8", "waybill_text"})
+    database.createFunction(name, 1, true, nullptr, [](sqlite3_context*, int, sqlite3_value**) {});
 }
 
 /// Every way to use a store; the texts it ran.
@@ -141,6 +151,7 @@ TEST_CASE("every SQL text the store runs can be prepared on a fresh schema") {
   database.exec(sqlite_schema_sql(full_schema(true)));
   for (const Named& query : kQueries)
     if (query.name == "order_index" || query.name == "published_index") database.exec(std::string(query.text));
+  declare_functions(database);
   database.exec(kSqliteShopTable);
   file.options.table = shop_table();
   (void)file.create()->claim(ordered_request());
@@ -264,6 +275,7 @@ TEST_CASE(
         "1, 'shop', 'MQ', '{}', 'NEW', 1, 1 FROM n");
     database.exec("ANALYZE");
   }
+  declare_functions(database);
   int searches = 0;
   for (const std::string& text : texts) {
     const bool registers = holds(text, "INSERT INTO `waybill_delivery` {values} LEFT JOIN `waybill_delivery`");

@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "sqlite/sqlite_buffer.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
 
@@ -30,12 +31,13 @@ constexpr std::string_view kRollback = "ROLLBACK";
 constexpr std::string_view kDataVersion = "PRAGMA data_version";
 constexpr int kCachePages = -16384;  // KiB: enough for the hot leaves of every index, small enough for a device
 
-// The formats of the WAL and of its index, in bytes: sqlite.org/walformat.html.
+// The formats of the WAL and of its index: sqlite.org/walformat.html.
 constexpr std::int64_t kWalHead = 32;
 constexpr std::int64_t kFrameHead = 24;
+constexpr std::uint32_t kWalIndexVersion = 3007000;
 constexpr int kWalIndexBlock = 32768;
-constexpr std::size_t kCommitsAt = 8;  // iChange
-constexpr std::size_t kFramesAt = 16;  // mxFrame
+constexpr std::size_t kCommitsAt = 2;  // the word iChange
+constexpr std::size_t kFramesAt = 4;   // the word mxFrame
 
 bool file_exists(const std::string& path) {
   struct stat info {};
@@ -200,51 +202,61 @@ void Connection::set_pragmas() {
   if (options_.mode == OpenMode::create) run("PRAGMA auto_vacuum = incremental");
   run("PRAGMA journal_mode = WAL");
   set_durability(options_.durability);
-  limit_wal();
+  // The WAL shrinks to this size when it starts over after a checkpoint; that of a bounded store to what is in it, so
+  // that its size on disk is what counts.
+  const std::uint64_t wal_limit = options_.max_bytes != 0 ? 0 : std::uint64_t{options_.checkpoint_pages} * 4096 * 2;
+  run("PRAGMA journal_size_limit = " + std::to_string(wal_limit));
   run("PRAGMA wal_autocheckpoint = 0");
   // The table's checks are for plain SQL; what comes through here was checked before (13 % of a whole cycle).
   run("PRAGMA ignore_check_constraints = 1");
   sqlite3_wal_hook(handle(), &Connection::on_wal, this);
 }
 
-void Connection::limit_wal() {
-  // The WAL shrinks to this size when it starts over after a checkpoint; that of a bounded store to what is in it, so
-  // that its size on disk is what counts.
-  const std::uint64_t wal_limit = options_.max_bytes != 0 ? 0 : std::uint64_t{options_.checkpoint_pages} * 4096 * 2;
-  run("PRAGMA journal_size_limit = " + std::to_string(wal_limit));
-}
-
-void Connection::restart_wal() {
-  run("PRAGMA journal_size_limit = 0");
-  try {
-    // The smallest commit there is: one page, as it was.
-    WriteTransaction transaction(*statements_);
-    run("PRAGMA user_version = " + std::to_string(statements_->integer("PRAGMA user_version")));
-    transaction.commit();
-  } catch (const StorageError&) {
-    limit_wal();
-    throw;
-  }
-  limit_wal();
+void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& give_room,
+                           const std::function<void()>& take_room) {
+  const std::int64_t page_size = statements_->integer("PRAGMA page_size");
+  if (!close_gate(wait_for_lock)) return;
+  // The gate goes on reading until the lock is ours again: else another writer could start the WAL over, and fill it.
+  sqlite3_stmt* reading = nullptr;
+  sqlite3_prepare_v2(gate_->getHandle(), "SELECT 1 FROM sqlite_schema", -1, &reading, nullptr);
+  std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> pin(reading, &sqlite3_finalize);
+  sqlite3_step(reading);
+  trim_wal(page_size);
+  give_room();
+  if (!move_wal(take_room)) return;
+  const WriteTransaction never_committed(*statements_);
+  pin.reset();
+  // The WAL starts over with the first page that is written to it.
+  add_to_counter(*statements_, "wal_restarts", 1);
+  sqlite3_db_cacheflush(handle());
+  trim_wal(page_size);
+  take_room();
 }
 
 void Connection::trim_wal(std::int64_t page_size) {
-  const std::int64_t frames = wal_index_word(kFramesAt);
+  const volatile std::uint32_t* index = wal_index();
   sqlite3_file* wal = nullptr;
-  if (frames != 0 && sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) == SQLITE_OK)
-    wal->pMethods->xTruncate(wal, kWalHead + frames * (kFrameHead + page_size));
+  if (index == nullptr || sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
+      wal->pMethods == nullptr)
+    return;
+  const std::int64_t frames = index[kFramesAt];
+  wal->pMethods->xTruncate(wal, kWalHead + frames * (kFrameHead + page_size));
 }
 
-std::uint32_t Connection::commits() const { return wal_index_word(kCommitsAt); }
+std::uint32_t Connection::commits() const {
+  const volatile std::uint32_t* index = wal_index();
+  return index == nullptr ? 0 : index[kCommitsAt];
+}
 
-std::uint32_t Connection::wal_index_word(std::size_t offset) const {
+const volatile std::uint32_t* Connection::wal_index() const {
   sqlite3_file* file = nullptr;
   volatile void* index = nullptr;
   if (sqlite3_file_control(handle(), "main", SQLITE_FCNTL_FILE_POINTER, &file) != SQLITE_OK ||
       file->pMethods == nullptr || file->pMethods->iVersion < 2 || file->pMethods->xShmMap == nullptr ||
       file->pMethods->xShmMap(file, 0, kWalIndexBlock, 0, &index) != SQLITE_OK || index == nullptr)
-    return 0;
-  return static_cast<volatile std::uint32_t*>(index)[offset / sizeof(std::uint32_t)];
+    return nullptr;
+  const auto* words = static_cast<const volatile std::uint32_t*>(index);
+  return words[0] == kWalIndexVersion ? words : nullptr;
 }
 
 int Connection::on_wal(void* self, sqlite3*, const char*, int pages) noexcept {
@@ -276,7 +288,11 @@ bool Connection::try_checkpoint(Duration wait_for_lock) noexcept {
   }
 }
 
-bool Connection::checkpoint(Duration wait_for_lock, const std::function<void()>& make_room) {
+bool Connection::checkpoint(Duration wait_for_lock) {
+  return close_gate(wait_for_lock) && move_wal([] {});
+}
+
+bool Connection::close_gate(Duration wait_for_lock) {
   if (gate_ == nullptr) {
     gate_ = std::make_unique<SQLite::Database>(options_.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX);
     counted_.emplace_back(options_.path);
@@ -284,14 +300,18 @@ bool Connection::checkpoint(Duration wait_for_lock, const std::function<void()>&
     gate_->exec("PRAGMA wal_autocheckpoint = 0");
   }
   gate_busy_.set_timeout(wait_for_lock);
-  if (gate_->tryExec("BEGIN IMMEDIATE") != SQLITE_OK) return false;
-  if (make_room) make_room();
+  return gate_->tryExec("BEGIN IMMEDIATE") == SQLITE_OK;
+}
+
+bool Connection::move_wal(const std::function<void()>& before_opening) {
   int in_wal = 0;
   int moved = 0;
   const int code = sqlite3_wal_checkpoint_v2(handle(), "main", SQLITE_CHECKPOINT_PASSIVE, &in_wal, &moved);
-  if (code != SQLITE_OK && sqlite3_extended_errcode(handle()) == SQLITE_IOERR_FSYNC) write_wal_again();
+  const int extended = sqlite3_extended_errcode(handle());
+  if (code != SQLITE_OK && extended == SQLITE_IOERR_FSYNC) write_wal_again();
+  before_opening();
   gate_->exec("ROLLBACK");
-  if (code != SQLITE_OK && code != SQLITE_BUSY) throw_last_error(handle(), "checkpoint");
+  if (code != SQLITE_OK && code != SQLITE_BUSY) throw_error(extended, "checkpoint", sqlite3_errstr(code));
   syncs += 3;  // the log before its pages are moved, the file behind them, the log's new head
   return code == SQLITE_OK && in_wal == moved;
 }

@@ -126,11 +126,12 @@ class Connection {
   void checkpoint_if_due() noexcept;
   /// Moves the WAL into the file while a second connection of ours holds the write lock, so that nobody can commit
   /// meanwhile: SQLite before 3.51.3 may lose commits otherwise. False when the lock was not to be had in time.
-  /// `make_room` runs once the lock is held, and must not throw.
-  bool checkpoint(Duration wait_for_lock, const std::function<void()>& make_room = {});
-  /// After a complete checkpoint: gives the WAL's room back to the disk, unless somebody reads just then.
-  void restart_wal();
-  /// While the write lock is held: cuts off what lies behind the WAL's last commit.
+  bool checkpoint(Duration wait_for_lock);
+  /// A checkpoint that also gives the WAL's room back to the disk, unless somebody reads. `give_room` and `take_room`
+  /// run under the write lock, so that no other writer gets at that room in between; they must not throw.
+  void empty_wal(Duration wait_for_lock, const std::function<void()>& give_room,
+                 const std::function<void()>& take_room);
+  /// While the write lock is held: cuts off what lies behind the WAL's last commit. No commit may follow.
   void trim_wal(std::int64_t page_size);
   /// While the write lock is held: how many commits there were, of any connection. Wraps around.
   [[nodiscard]] std::uint32_t commits() const;
@@ -149,8 +150,11 @@ class Connection {
 
  private:
   void set_pragmas();
-  void limit_wal();
-  [[nodiscard]] std::uint32_t wal_index_word(std::size_t offset) const;
+  [[nodiscard]] bool close_gate(Duration wait_for_lock);
+  /// Behind close_gate(), which it undoes after `before_opening`.
+  bool move_wal(const std::function<void()>& before_opening);
+  /// The head of the WAL's index; nullptr when there is none of a known format.
+  [[nodiscard]] const volatile std::uint32_t* wal_index() const;
   /// After a failed sync Linux takes the pages for written. The next sync would succeed without them, and a power cut
   /// behind it would leave a WAL older than the file: damage. Written again, they are synced with the others.
   void write_wal_again();

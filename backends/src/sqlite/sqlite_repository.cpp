@@ -255,11 +255,12 @@ ClaimResult SqliteRepository::claim(const ClaimRequest& request) {
   return result;
 }
 
-std::string SqliteRepository::reason_to_keep(std::string_view reason) const {
+std::string SqliteRepository::reason_to_keep(std::string_view reason, std::string_view owner) const {
   constexpr std::size_t kBrief = 40;  // bytes
   std::string kept = clip_reason(reason);
-  if (kept.size() <= kBrief || !session_->reserve.is_scarce()) return kept;
-  std::size_t end = kBrief;
+  // In the place of the owner's name, a reason does not lengthen the row.
+  std::size_t end = session_->reserve.is_used_up() ? owner.size() : kBrief;
+  if (kept.size() <= end || !session_->reserve.is_scarce()) return kept;
   while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // within a character
   return kept.substr(0, end);
 }
@@ -267,7 +268,7 @@ std::string SqliteRepository::reason_to_keep(std::string_view reason) const {
 SettleStatus SqliteRepository::settle_one(const Settlement& settlement, Timestamp now) {
   const Token& token = settlement.token;
   Statement& row = statements().get(settle_text(settlement.command));
-  const std::string reason = reason_to_keep(settlement.reason);
+  const std::string reason = reason_to_keep(settlement.reason, token.owner);
   row.bind(1, token.id).bind(2, std::int64_t{token.version}).bind(3, token.owner).bind(4, now);
   if (settlement.command != Command::succeed) row.bind(5, settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.bind(6, reason);
@@ -319,6 +320,7 @@ void SqliteRepository::succeed_together(std::span<const Settlement> settlements,
 std::vector<SettleStatus> SqliteRepository::settle_within(std::span<const Settlement> settlements, Rows rows) {
   std::vector<SettleStatus> statuses;
   statuses.reserve(settlements.size());
+  session_->reserve.expect_rows(settlements.size());
   const Timestamp time = now();
   const std::span<const Settlement> all = settlements;
   while (!settlements.empty()) {
@@ -351,7 +353,10 @@ std::vector<SettleStatus> SqliteRepository::settle(std::span<const Settlement> s
   backends::require_sensible(settlements);
   if (settlements.empty()) return {};
   auto statuses = all_fitting(settlements, [&](std::span<const Settlement> part) {
-    return settling([&](Rows rows) { return write("settle", [&] { return settle_within(part, rows); }); });
+    return settling([&](Rows rows) {
+      return write(
+          "settle", [&] { return settle_within(part, rows); }, Purpose::settle);
+    });
   });
   changed_ = true;
   return statuses;

@@ -113,6 +113,8 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   std::vector<SettleStatus> all_fitting(std::span<const Item> items, Step step);
   /// False when there is no finished event to remove.
   bool purge_for_room();
+  /// Gives some unused pages back to the disk; false when there are none.
+  bool shrink();
   /// `work` within one read transaction: one snapshot.
   template <class Work>
   auto read(const char* doing, Work work) -> decltype(work());
@@ -170,7 +172,7 @@ class SqliteRepository final : public IEventRepository, public IOriginStore {
   [[nodiscard]] bool still_matches(const EventFilter& filter, std::int64_t id);
   void return_space(bool is_last, Timestamp before);
   void set_twins_aside(ClaimResult& claimed);
-  [[nodiscard]] std::string reason_to_keep(std::string_view reason) const;
+  [[nodiscard]] std::string reason_to_keep(std::string_view reason, std::string_view owner = {}) const;
 
   SqliteOptions options_;
   Bounds bounds_;

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "sqlite/sqlite_buffer.hpp"
+#include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_mark.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -28,6 +29,7 @@ constexpr std::uint64_t kTendEvery = 256;  // transactions, on a disk with room
 struct DiskSpace {
   std::int64_t size{std::int64_t{1} << 60};
   std::int64_t free{size};
+  std::int64_t for_root{0};  ///< beside that; some of it is not even root's
 };
 
 DiskSpace disk_of(const std::string& path) {
@@ -36,7 +38,7 @@ DiskSpace disk_of(const std::string& path) {
   const auto bytes = [&](std::uint64_t blocks) {
     return static_cast<std::int64_t>(std::min<std::uint64_t>(blocks * info.f_frsize, DiskSpace{}.size));
   };
-  return {bytes(info.f_blocks), bytes(info.f_bavail)};
+  return {bytes(info.f_blocks), bytes(info.f_bavail), bytes(info.f_bfree) - bytes(info.f_bavail)};
 }
 
 std::int64_t length_of(const std::string& path) {
@@ -56,6 +58,13 @@ bool resize_reserve(const std::string& store, std::int64_t bytes) {
     ::close(file);
   }
   return done || disk_of(store).free >= bytes - held;
+}
+
+/// To `bytes`, or nearly: a file system needs some of what it calls free for itself.
+void grow_reserve(const std::string& store, std::int64_t bytes) {
+  const auto held = [&] { return length_of(store + kReserveSuffix); };
+  for (std::int64_t step = bytes - held(); step >= kKiB && held() < bytes; step /= 2)
+    resize_reserve(store, std::min(bytes, held() + step));
 }
 
 std::int64_t most_reserved(const SqliteOptions& options) {
@@ -106,19 +115,49 @@ Reserve::Sizes Reserve::measure() {
 }
 
 void Reserve::begin(bool draw) {
+  drawn_ = false;
   if (!is_low()) return;
   begun_ = measure();
-  if (draw) resize_reserve(path_, begun_.wal_fits() ? begun_.growth : 0);
+  drawn_ = draw;
+  if (draw) lend(begun_.wal_fits() ? begun_.growth : 0);
 }
 
 void Reserve::admit(Purpose purpose) {
-  if (!low_) return;
+  if (low_) require_room(purpose);
+  if (!drawn_) return;
+  // The commit lets go of the lock. So its pages are written before, but for the last ones.
+  if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
+    throw_error(code, "sqlite", sqlite3_errstr(code));
+  take_back(4 * begun_.page);
+}
+
+void Reserve::give_up() {
+  if (!drawn_) return;
+  if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal(begun_.page);
+  take_back();
+}
+
+void Reserve::lend(std::int64_t but) {
+  lent_from_ = held();
+  resize_reserve(path_, but);
+}
+
+void Reserve::take_back(std::int64_t but) {
+  // What a disk has left is known only by asking for it.
+  const DiskSpace disk = disk_of(path_);
+  const std::int64_t before = held();
+  grow_reserve(path_, std::min(before + disk.free + disk.for_root, lent_from_ + but));
+  resize_reserve(path_, std::max(before, held() - but));
+}
+
+void Reserve::require_room(Purpose purpose) {
   const Sizes sizes = measure();
   // Behind a WAL that does not fit any more there is nothing to protect: delivery goes as far as it gets.
   if (sizes.file <= begun_.file || (purpose != Purpose::append && !begun_.wal_fits())) return;
   std::int64_t needed = sizes.growth;
   if (purpose == Purpose::append) needed += sizes.to_deliver;
   if (purpose == Purpose::change) needed += sizes.to_work / 2;
+  if (purpose == Purpose::settle) needed += sizes.to_work / 3;
   if (held() >= needed || resize_reserve(path_, needed)) return;
   throw StorageError(ErrorCode::full,
                      "no room on the disk: what is left is kept for delivery and purge; nothing was written");
@@ -139,24 +178,27 @@ void Reserve::tend() noexcept {
 }
 
 void Reserve::refill() {
-  const Sizes sizes = measure();
+  Sizes sizes = measure();
+  if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // the other writers may be root as well
   const std::int64_t share = low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
   const std::int64_t wanted =
-      (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(most_, std::max(share, sizes.to_deliver));
+      (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(most_ - most_ / 32, std::max(share, sizes.to_deliver));
   const std::int64_t now = held();
-  if (now >= wanted && now <= wanted + wanted / 16) return;
-  resize_reserve(path_, std::min(wanted + wanted / 32, sizes.usable) / sizes.page * sizes.page);
+  const std::int64_t ample = wanted + wanted / 32;  // so that not each transaction changes it
+  if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable));
+  if (now > wanted + wanted / 16) resize_reserve(path_, ample);
 }
 
 bool Reserve::try_empty_wal(Duration wait_for_lock) {
-  const std::int64_t page = outbox_.integer("PRAGMA page_size");
-  const bool moved = connection_.checkpoint(wait_for_lock, [&] {
-    connection_.trim_wal(page);
-    resize_reserve(path_, 0);
-  });
-  if (moved) connection_.restart_wal();
+  bool emptied = false;
+  connection_.empty_wal(
+      wait_for_lock, [&] { lend(0); },
+      [&] {
+        take_back();
+        emptied = length_of(path_ + "-wal") < kKiB;
+      });
   refill();
-  return moved && length_of(path_ + "-wal") <= kSmallWal;
+  return emptied;
 }
 
 bool Reserve::empty_wal() {

@@ -14,7 +14,7 @@
 namespace waybill::sqlite {
 
 /// What a transaction is for. Each kind has to leave room for those behind it.
-enum class Purpose { append, change, remove };
+enum class Purpose { append, change, settle, remove };
 
 /// Before a file is opened: a full disk gets room for the index of the WAL, which even a reader needs.
 void make_room_to_open(const std::string& path);
@@ -30,6 +30,8 @@ class Reserve {
   void begin(bool draw);
   /// Before its commit. Throws `full` unless the next checkpoint fits, and what `purpose` has to leave.
   void admit(Purpose purpose);
+  /// Before its rollback.
+  void give_up();
   /// Outside of transactions: brings the reserve to its size, if it can.
   void tend() noexcept;
   /// Moves the WAL into the file at the reserve's cost, and cuts it. False when readers or writers prevent it. Throws
@@ -38,6 +40,10 @@ class Reserve {
 
   /// As of begin(): there may not be room enough to deliver all that is pending.
   [[nodiscard]] bool is_scarce() const noexcept { return low_ && begun_.room() < begun_.to_deliver; }
+  /// As of begin(): there is hardly room to work.
+  [[nodiscard]] bool is_used_up() const noexcept { return low_ && begun_.room() < begun_.to_work; }
+  /// The transaction is about to lengthen so many rows, each of which may split its page.
+  void expect_rows(std::size_t rows) noexcept { begun_.to_deliver += static_cast<std::int64_t>(rows) * begun_.page; }
   /// As of begin(): how many pages a transaction may spend on what can wait.
   [[nodiscard]] std::int64_t spare_pages() const noexcept {
     return low_ ? begun_.room() / begun_.page / 8 : std::numeric_limits<std::int64_t>::max();
@@ -57,8 +63,12 @@ class Reserve {
     [[nodiscard]] std::int64_t room() const noexcept { return wal_fits() ? usable + wal - growth : usable; }
   };
   [[nodiscard]] Sizes measure();
+  void require_room(Purpose purpose);
   bool try_empty_wal(Duration wait_for_lock);
   void refill();
+  /// Both under the write lock: in between, another writer would use the room up.
+  void lend(std::int64_t but);
+  void take_back(std::int64_t but = 0);
 
   Connection& connection_;
   const SqliteOptions& options_;
@@ -66,7 +76,9 @@ class Reserve {
   std::string path_;
   std::int64_t most_;  ///< beside what the checkpoint needs; 0: there is no reserve
   bool low_{false};
-  Sizes begun_;  ///< only on a disk that is low
+  bool drawn_{false};          ///< by the running transaction
+  std::int64_t lent_from_{0};  ///< what was held before lend()
+  Sizes begun_;                ///< only on a disk that is low
   std::uint64_t tended_{0};
   int covered_wal_pages_{128};  ///< a longer WAL than this needs a larger reserve
 };

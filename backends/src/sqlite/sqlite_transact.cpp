@@ -68,6 +68,7 @@ void SqliteRepository::transact_once(Purpose purpose, bool draw, const std::func
       session_->mark.raise(last_id);
     } catch (...) {
       if (adopted()) adopted()->rolled_back();
+      session_->reserve.give_up();
       throw;
     }
     session_->connection.checkpoint_if_due();
@@ -88,9 +89,7 @@ void SqliteRepository::transact(Purpose purpose, const std::function<void()>& wo
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::full || !session_->reserve.is_low()) throw;
       session_->scanner.start_over();  // its cursors have passed events that are not claimed after all
-      const std::uint64_t commits = session_->connection.own_commits();
       const bool emptied = session_->reserve.empty_wal();
-      writers_->pace.add_commits(session_->connection.own_commits() - commits);
       // While a reader pins the WAL, new events would use up the reserve.
       if (!draw && (emptied || purpose != Purpose::append)) continue;
       out_of_room_ = emptied;

@@ -68,6 +68,7 @@ std::size_t SqliteRepository::each_matching(const EventFilter& filter, Command c
   const char* doing = to_string(command).data();
   const auto ask = [&](const EventFilter& which, const Page& page) { return query_within(which, page); };
   const auto change = [&](const Ids& ids) {
+    session_->reserve.expect_rows(ids.size());
     const std::string kept = reason_to_keep(reason);
     const Timestamp time = now();
     std::size_t count = 0;
@@ -160,6 +161,7 @@ std::size_t SqliteRepository::purge(Timestamp before, std::size_t limit) {
       purged = write("purge", remove, Purpose::remove);
     });
   }
+  while (purged == 0 && session_->reserve.is_low() && shrink()) continue;  // there it goes in small steps
   // The file gets shorter when the WAL has been moved into it.
   if (purged < limit) session_->connection.try_checkpoint(options_.busy_timeout);
   return purged;
@@ -194,13 +196,20 @@ void SqliteRepository::return_space(bool is_last, Timestamp before) {
   run_script(statements(), "PRAGMA incremental_vacuum(" + std::to_string(pages) + ")", "return space");
 }
 
+bool SqliteRepository::shrink() {
+  const auto unused = [&] { return statements().integer("PRAGMA freelist_count"); };
+  const auto work = [&] {
+    const std::int64_t before = unused();
+    return_space(false, {});
+    return unused() < before;
+  };
+  return write("purge", work, Purpose::remove);
+}
+
 bool SqliteRepository::purge_for_room() {
   constexpr std::size_t kAtOnce = 200;
+  if (shrink()) return true;
   if (adopted()) return false;  // those rows are the user's
-  const auto pages = [&] { return guarded("purge", [&] { return statements().integer("PRAGMA page_count"); }); };
-  const std::int64_t before = pages();
-  (void)purge_own(Timestamp::min(), 1);  // no event: unused pages go first
-  if (pages() < before) return true;
   const std::size_t purged = purge_own(Timestamp::max(), kAtOnce);
   if (purged != 0 && options_.log)
     options_.log(LogLevel::warning, "the disk is full: the " + std::to_string(purged) +

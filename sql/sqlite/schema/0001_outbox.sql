@@ -13,8 +13,7 @@ CREATE TABLE biz_outbox_event (
     routing_key       TEXT             CHECK (length(routing_key) <= 128),
     event_payload     TEXT    NOT NULL CHECK (json_valid(event_payload)),
     event_headers     TEXT             CHECK (json_type(event_headers) = 'object'),
-    publish_status    INTEGER NOT NULL DEFAULT 0 CHECK (publish_status BETWEEN 0 AND 4)
-                              CHECK (typeof(publish_status) = 'integer'),
+    publish_status    INTEGER NOT NULL DEFAULT 0 CHECK (publish_status BETWEEN 0 AND 4),
     retry_count       INTEGER NOT NULL DEFAULT 0,
     max_retry_count   INTEGER NOT NULL DEFAULT 5,
     next_retry_time   INTEGER          CHECK (typeof(next_retry_time) IN ('integer', 'null')),

@@ -23,8 +23,6 @@ class Pace {
   /// go on. `has_company` is asked about ten times a second at most.
   [[nodiscard]] Time take(Time now, std::uint32_t commits, const std::function<bool()>& has_company);
   void release(Time now, std::uint64_t committed);
-  /// Commits of ours that came behind release().
-  void add_commits(std::uint64_t committed) { commits_ += committed; }
 
   /// Whether there were commits that this one was not told of.
   [[nodiscard]] bool has_missed(std::uint32_t commits) const;
