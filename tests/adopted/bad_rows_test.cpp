@@ -1,6 +1,5 @@
 // Rows that can't be events as they are: each is dead with its reason, and the others go on.
 
-#include <algorithm>
 #include <random>
 
 #include "adopted/command.hpp"
@@ -85,13 +84,16 @@ class LaxTable : public InShops {
       if (finding.name == "rows" && finding.level != Finding::Level::ok) return finding.detail;
     return {};
   }
-  /// Claims and settles what is there; how many.
+  /// Claims and settles until a claim brings nothing; how many. In order, what follows a scheduled event takes two.
   static std::size_t deliver_at_once(IEventRepository& store, const ClaimRequest& request) {
-    std::vector<Settlement> settlements;
-    for (const Event& event : store.claim(request).events)
-      settlements.push_back(settlement_of(event, Command::succeed));
-    const std::vector<SettleStatus> statuses = store.settle(settlements);
-    return static_cast<std::size_t>(std::count(statuses.begin(), statuses.end(), SettleStatus::applied));
+    for (std::size_t count = 0;;) {
+      std::vector<Settlement> settlements;
+      for (const Event& event : store.claim(request).events)
+        settlements.push_back(settlement_of(event, Command::succeed));
+      if (settlements.empty()) return count;
+      for (const SettleStatus status : store.settle(settlements)) REQUIRE(status == SettleStatus::applied);
+      count += settlements.size();
+    }
   }
 
   TableModel model;

@@ -195,7 +195,7 @@ std::string AdoptedTable::state(std::string_view name) const {
       "last_publish_time", "published_time",  "fail_reason",     "version",   "update_time"};
   std::string value = content(name);
   if (name == "update_time" && !has(name)) value = has("create_time") ? content("create_time") : "d.create_time";
-  if (name == "create_time" && !has(name)) return "d.create_time";
+  if (name == "create_time") return has(name) ? "COALESCE(" + value + ", d.create_time)" : "d.create_time";
   if (std::find(kDelivered.begin(), kDelivered.end(), name) == kDelivered.end()) return value;
   return "CASE WHEN d.id IS NULL THEN " + value + " ELSE d." + std::string(name) + " END";
 }

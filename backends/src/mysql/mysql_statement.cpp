@@ -222,7 +222,7 @@ std::string_view Statement::text(int column) const {
   return one.null != 0 ? std::string_view{} : std::string_view(one.buffer.data(), one.length);
 }
 
-Timestamp Statement::time(int column) const { return from_mysql(field(column).time); }
+Timestamp Statement::time(int column) const { return is_null(column) ? Timestamp{} : from_mysql(field(column).time); }
 
 std::optional<std::string> Statement::optional_text(int column) const {
   if (is_null(column)) return std::nullopt;
