@@ -1,0 +1,12 @@
+# Each guard of each statement, on each database. With the system's Python, for which PyMySQL is installed.
+if(NOT TARGET waybill_command)
+  return()
+endif()
+foreach(dialect IN ITEMS sqlite mysql)
+  string(TOUPPER ${dialect} switch)
+  if(WAYBILL_WITH_${switch})
+    add_test(NAME sql.guards.${dialect}
+      COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/guards_test.py $<TARGET_FILE:waybill_command> ${dialect})
+    set_tests_properties(sql.guards.${dialect} PROPERTIES TIMEOUT 600 COST 40)
+  endif()
+endforeach()

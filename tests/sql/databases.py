@@ -1,0 +1,101 @@
+"""The tables of `waybill init` on each database, behind one way to run a statement."""
+
+import contextlib
+import datetime
+import itertools
+import os
+import re
+import sqlite3
+import subprocess
+import tempfile
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pymysql
+from world import DAY, NOW, Day, Time
+
+SQL = Path(__file__).parents[2] / "sql"
+EPOCH = datetime.datetime(1970, 1, 1)
+MICROSECOND = datetime.timedelta(microseconds=1)
+
+
+def statements(dialect):
+    return {path.stem: " ".join(re.sub("(?m)^--.*", "", path.read_text()).split())
+            for path in sorted((SQL / dialect / "queries").glob("*.sql"))}
+
+
+def date_of(day):
+    return (EPOCH + datetime.timedelta(days=day)).date().isoformat()
+
+
+class Refused(Exception):
+    """The statement is sound SQL, but never ends, fails on these rows or does not fit the partial index that it names."""
+
+
+class Sqlite:
+    name = "SQLite"
+    names = {"day": f"(create_time / {DAY})", "stat_day": "(strftime('%s', stat_date) / 86400)",
+             "date": "date(?1 * 86400, 'unixepoch')", "until": "date(?2 * 86400, 'unixepoch')"}
+
+    def __init__(self, path):
+        self.connection = sqlite3.connect(path, isolation_level=None, cached_statements=2000)
+
+    def run(self, text, values=()):
+        steps = itertools.count()
+        self.connection.set_progress_handler(lambda: next(steps) > 10, 100_000)
+        try:
+            rows = self.connection.execute(text, [date_of(v) if isinstance(v, Day) else v for v in values])
+        except sqlite3.Error as error:
+            if isinstance(error, sqlite3.IntegrityError) or str(error) in ("no query solution", "interrupted"):
+                raise Refused(error) from error
+            raise
+        return rows.fetchall()
+
+
+class Mysql:
+    names = {"day": "(TO_DAYS(create_time) - 719528)", "stat_day": "(TO_DAYS(stat_date) - 719528)",
+             "date": "FROM_DAYS(? + 719528)"}
+
+    def __init__(self, url):
+        self.cursor = pymysql.connect(host=url.hostname, port=url.port or 3306, user=url.username,
+                                      password=url.password, ssl={"check_hostname": False}).cursor()
+        self.name = self.run("SELECT VERSION()")[0][0]
+        self.run(f"SET time_zone = '+00:00', timestamp = {NOW // 1_000_000}")
+
+    def run(self, text, values=()):
+        values = [EPOCH + v * MICROSECOND if isinstance(v, Time) else date_of(v) if isinstance(v, Day) else v
+                  for v in values]
+        try:
+            self.cursor.execute(text.replace("%", "%%").replace("?", "%s"), values)
+        except pymysql.Error as error:
+            if isinstance(error, pymysql.IntegrityError) or error.args[0] == pymysql.constants.ER.SUBQUERY_NO_1_ROW:
+                raise Refused(error) from error
+            raise
+        return [tuple((v - EPOCH) // MICROSECOND if isinstance(v, datetime.datetime) else v for v in row)
+                for row in self.cursor.fetchall()]
+
+
+def sqlite(command):
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run([command, "init", "--quiet", "--store", f"sqlite:{folder}/a.db?indexes=full"], check=True)
+        database = Sqlite(f"{folder}/a.db")
+        for index in ("order_index", "published_index"):
+            database.run(statements("sqlite")[index])
+        database.run("CREATE TABLE sample (a INT PRIMARY KEY, b INT)")
+        database.run("CREATE INDEX partial ON sample (b) WHERE b > 0")
+        database.run("UPDATE waybill_schema SET applied = version")
+        yield database
+
+
+def mysql(command):
+    ours, theirs = (f"waybill_guards_{os.getpid()}_{n}" for n in (1, 2))
+    for url in map(urlsplit, os.environ["WAYBILL_TEST_MYSQL"].split()):
+        database = Mysql(url)
+        with contextlib.ExitStack() as end:
+            for name in (theirs, ours):  # a table of another database must not be taken for ours
+                database.run(f"CREATE DATABASE {name} CHARACTER SET utf8mb4")
+                end.callback(database.run, f"DROP DATABASE {name}")
+                database.run(f"CREATE TABLE {name}.sample (a INT PRIMARY KEY, b INT) COLLATE utf8mb4_bin")
+            subprocess.run([command, "init", "--quiet", "--store", url._replace(path=f"/{ours}").geturl()], check=True)
+            database.run(f"USE {ours}")
+            yield database

@@ -1,0 +1,422 @@
+"""What each statement must select or change, said in Python: `w` is a world (world.py), `e` an event."""
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+
+from world import DAY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY, Time
+
+PENDING, HELD, DONE, FAILED, CANCELLED = range(5)
+ONE, SOME, LIMIT = 5, [2, 3, 5, 6, 7, 8, 9, 11], 3
+SOME_JSON = str(SOME)
+FAR = Time(LATER + DAY)
+SETTLES = {"succeed": DONE, "fail": FAILED, "reject": FAILED, "release": PENDING, "expire": FAILED}
+NEEDED = ("event_no aggregate_type aggregate_id event_type event_version event_source publish_channel event_payload "
+          "publish_status retry_count max_retry_count version deleted create_time update_time").split()
+
+# What the stores fill in is the contract suite's matter; here each name is some condition of its own. The archive
+# stands for an adopted table.
+NAMES = {
+    "columns": ", ".join(["id", *NEEDED]), "what": "id", "lean": "id", "list": SOME_JSON[1:-1], "index": "",
+    "table": "biz_outbox_event", "direction": "ASC", "order": "next_retry_time, id", "fresh": "", "kept": "",
+    "page": "retry_count < 2", "filter": "version = 1", "conditions": "version = 1",
+    "tries": "= ?", "in_progress": "1",
+    "dead": "(publish_status = 3 AND (retry_count >= max_retry_count OR next_retry_time IS NULL))",
+    "from:claim": "publish_status IN (0, 3)", "from:cancel": "publish_status IN (0, 3)",
+    "from:requeue": "publish_status = 3", "to:claim": "1", "to:cancel": "4", "to:requeue": "0",
+    **{f"from:{command}": "publish_status = 1" for command in SETTLES},
+    **{f"to:{command}": str(status) for command, status in SETTLES.items()},
+    "source": "biz_outbox_event_archive", "delivery": "biz_outbox_event", "key": "t.id", "key_name": "id",
+    "key_column": "id", "link": "d.id = t.id", "by_key": "", "by_status": "", "done_index": "idx_create_time",
+    "visible": "NOT coalesce(t.deleted, 0)",
+    "again": "t.topic = 'a'", "finished_time": "t.update_time", "status": "'odd'",
+    **dict.fromkeys(["live", "open", "open_by_key", "finished_by_key", "pending", "known"], "t.version = 1"),
+    "registered_columns": ", ".join(NEEDED), "registered_values": ", ".join(f"t.{name}" for name in NEEDED),
+}
+FRAMES = {"filter": "SELECT id FROM biz_outbox_event WHERE %s"}
+TESTED_ELSEWHERE = {"old_transactions": "tests/mysql/doctor_test.cpp"}
+# Faults, by how their names begin, in guards that follow from the others: those lead to an index, or save a write.
+ASIDE = ("without publish_status = 4", "without deleted <> 0")
+MAKES_NO_DIFFERENCE = {
+    "adopted_stale": "bound of d.next_retry_time > 0", "count_all": ASIDE, "list_cancelled": ASIDE,
+    "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time",
+    "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
+    "list_retries": "bound of next_retry_time", "list_scheduled": "bound of next_retry_time",
+    "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
+}
+
+
+@dataclass
+class Case:
+    model: object  # of a world: the rows selected, or those written
+    values: list
+    columns: int = 1  # so many are compared
+    shows: str = "id"  # of a written row
+    table: str = ""  # that is written, when it is not the first one named
+    names: dict = field(default_factory=dict)
+
+
+CASES = {"sqlite": defaultdict(list), "mysql": defaultdict(list)}
+
+
+def case(name, model, both=None, *, sqlite=None, mysql=None, **more):
+    """With the values of its parameters: in both dialects, or in those that have the statement."""
+    for dialect, values in (("sqlite", sqlite), ("mysql", mysql)):
+        if both is not None or values is not None:
+            CASES[dialect][name].append(Case(model, both if values is None else values, **more))
+
+
+def is_in(e, *statuses):
+    return e.publish_status in statuses and not e.deleted
+
+
+def unsettled(e):
+    return is_in(e, PENDING, HELD, FAILED)
+
+
+def dead(e):
+    return e.publish_status == FAILED and (e.retry_count >= e.max_retry_count or e.next_retry_time is None)
+
+
+def timed(e):
+    return e.next_retry_time is not None
+
+
+def due(e):
+    return not timed(e) or e.next_retry_time <= NOW
+
+
+def new(e):
+    return is_in(e, PENDING) and not timed(e)
+
+
+def scheduled(e):
+    return is_in(e, PENDING) and timed(e)
+
+
+def retryable(e):
+    return is_in(e, FAILED) and not dead(e)
+
+
+def claimable(e):
+    return (is_in(e, PENDING) or retryable(e)) and due(e)
+
+
+def ours(e):
+    return (e.publish_status, e.version, e.locked_by) == (HELD, 1, "me")
+
+
+def ran_out(e, by=NOW):
+    return e.lock_until is not None and e.lock_until <= by
+
+
+def recent(e):
+    return PAST <= e.create_time < LATER
+
+
+def aggregate(e):
+    return e.aggregate_type + e.aggregate_id
+
+
+def rows(keep, show=lambda e: e.id, of="event", by=None, limit=None):
+    def model(w):
+        kept = sorted(filter(keep, getattr(w, of)), key=lambda row: getattr(row, by) if by else 0)
+        return [show(row) for row in kept[:limit]]
+    return model
+
+
+def counts(*keeps, of="event"):
+    return lambda w: [tuple(sum(map(keep, getattr(w, of))) for keep in keeps)]
+
+
+def groups(keep, key, of="event"):
+    return lambda w: [(*group, n) for group, n in sorted(Counter(rows(keep, key, of)(w)).items())]
+
+
+def least(keep, show=lambda e: e.id):
+    return lambda w: [min(rows(keep, show)(w), default=None)]
+
+
+def change(name, keep, sqlite, mysql, show=lambda e: e.id, **more):
+    """SQLite changes a row at a time, MySQL a list."""
+    case(name, rows(lambda e: e.id == ONE and keep(e), show), sqlite=[ONE, *sqlite], **more)
+    case(name.replace("_row", "_rows"), rows(lambda e: e.id in SOME and keep(e), show), mysql=mysql, **more)
+
+
+# --- claims
+
+def run_behind(w):
+    head = [aggregate(e) for e in w.event if e.id == ONE]
+    return [e.id for e in w.event if aggregate(e) in head and is_in(e, PENDING) and due(e) and e.id <= 9]
+
+
+def signs(w):
+    def having(status, *times):
+        return [e.id for e in w.event if e.publish_status == status and e.next_retry_time in times]
+    kinds = having(PENDING, None), having(PENDING, PAST, NOW), having(FAILED, PAST, NOW), having(FAILED, None)
+    return [(max(kinds[0], default=None), *map(len, kinds))]
+
+
+def earlier(e):
+    return unsettled(e) and aggregate(e) == "aa" and 3 < e.id < 6
+
+
+for name, kind in (("retries", retryable), ("scheduled", scheduled)):
+    behind = rows(lambda e, kind=kind: kind(e) and due(e) and (e.next_retry_time, e.id) > (PAST, ONE),
+                  by="next_retry_time")
+    case(f"claim_{name}", behind, sqlite=[NOW, PAST, ONE])
+    case(f"look_{name}", behind, mysql=[PAST, PAST, ONE, 99])
+case("claim_new", rows(lambda e: new(e) and 2 < e.id <= 9), sqlite=[2, 9])
+untried = rows(lambda e: new(e) and e.retry_count == 0 and 4 < e.id <= 9)
+case("look_new", untried, mysql=[4, 9, 99], names={"fresh": "AND retry_count = 0", "kept": "AND deleted = 0"})
+case("look_released", untried, mysql=[0, 4, 9, 99])
+case("next_released", rows(lambda e: e.publish_status == PENDING and not timed(e) and e.retry_count > 0,
+                           lambda e: e.retry_count, by="retry_count", limit=1), mysql=[0])
+case("lock_rows", rows(lambda e: e.id in SOME and claimable(e), limit=LIMIT), mysql=[LIMIT])
+case("claim_rows", rows(lambda e: e.id in SOME and e.publish_status in (PENDING, FAILED)),
+     sqlite=["me", FAR, NOW, SOME_JSON], mysql=["me", FAR, NOW, NOW])
+case("aggregate_run", run_behind, sqlite=[ONE, 9, NOW], mysql=[ONE, 9, 99])
+case("claimable_signs", signs, mysql=[PAST, PAST], columns=5)
+case("earlier_unsettled", rows(earlier, lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
+case("earlier_undead", rows(lambda e: earlier(e) and not dead(e), lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
+case("unsettled", rows(lambda e: unsettled(e) and aggregate(e) == "aa" and e.id <= 9, lambda e: ("a", e.id)),
+     mysql=["a", 9], columns=2, names={"list": "'a'"})
+case("unsettled_rows", rows(lambda e: unsettled(e) and e.id in SOME), mysql=[])
+case("next_due", least(lambda e: (scheduled(e) or retryable(e)) and not due(e), lambda e: e.next_retry_time),
+     sqlite=[NOW], mysql=[])
+
+# --- leases and outcomes
+
+AGAIN = {"show": lambda e: (e.id, FAR if e.retry_count + 1 < e.max_retry_count else None),
+         "shows": "id, next_retry_time", "columns": 2}
+change("settle_succeed", ours, [1, "me", NOW], [1, "me"])
+change("settle_release", ours, [1, "me", NOW, FAR], [FAR, 1, "me"])
+change("settle_reject", ours, [1, "me", NOW, None, "why"], ["why", 1, "me"])
+change("settle_fail", ours, [1, "me", NOW, FAR, "why"], [FAR, "why", 1, "me"], **AGAIN)
+change("settle_expire", lambda e: ours(e) and ran_out(e), [1, "me", NOW, FAR, "why"], [FAR, "why", 1, "me"], **AGAIN)
+change("cancel_dead", dead, [NOW], [])
+case("settle_succeed_rows", rows(lambda e: e.id in SOME and ours(e)), sqlite=[SOME_JSON, 1, "me", NOW])
+case("held_rows", rows(lambda e: e.id in SOME and ours(e)), mysql=[1, "me"])
+case("outcome_rows", rows(lambda e: e.id in SOME), mysql=[])
+case("extend", rows(lambda e: e.id == ONE and ours(e)), sqlite=[ONE, 1, "me", NOW, FAR])
+case("extend", rows(lambda e: e.id in SOME), mysql=[7])
+case("expired", rows(lambda e: is_in(e, HELD) and ran_out(e), by="lock_until", limit=LIMIT),
+     sqlite=[NOW, LIMIT], mysql=[LIMIT])
+case("count_expired", counts(lambda e: is_in(e, HELD) and ran_out(e, FIVE_MINUTES_AGO)),
+     sqlite=[FIVE_MINUTES_AGO], mysql=[])
+case("count_leaseless", counts(lambda e: is_in(e, HELD) and e.lock_until is None), [])
+case("add_attempts", rows(lambda e: e.id in SOME), mysql=["", "fail", "", 0, ""], shows="event_id")
+case("attempts", rows(lambda a: (a.event_id, a.event_table) == (ONE, "a"), lambda a: a.attempt_time, "attempt"),
+     [ONE, "a"])
+case("forget_attempts", rows(lambda a: a.attempt_time < NOW and a.event_table == "a", of="attempt"), [NOW, "a"])
+case("trim_attempts", rows(lambda a: a.id <= ONE, of="attempt"), [ONE])
+
+# --- upkeep, inbox, notes
+
+change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
+change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
+change("delete_row", lambda e: True, [], [99])
+change("archive_copy", lambda e: True, [NOW], [])
+for name in ("purge_archived", "adopted_delete"):
+    case(name, rows(lambda e: e.id == ONE, of="archive"), sqlite=[ONE])
+    case(name, rows(lambda e: e.id in SOME, of="archive"), mysql=[99])
+case("finished", rows(lambda e: e.publish_status in (DONE, CANCELLED) and e.update_time < NOW, limit=LIMIT),
+     [NOW, LIMIT])
+case("old_archived", rows(lambda e: e.update_time < NOW, of="archive", by="update_time", limit=LIMIT), [NOW, LIMIT])
+case("drop_candidates", rows(lambda e: is_in(e, PENDING, FAILED), limit=LIMIT), sqlite=[LIMIT])
+case("inbox_forget", rows(lambda r: r.consume_time < LATER, lambda r: r.event_no, "inbox", limit=2), [LATER, 2],
+     shows="event_no")
+case("counter", lambda w: [sum(r.value for r in w.counter if r.name == "b")], ["b"])
+case("note", rows(lambda r: r.name == "a", lambda r: r.value, "note"), ["a"])
+case("forget_note", rows(lambda r: r.name == r.value == "a", lambda r: r.name, "note"), sqlite=["a", "a"], shows="name")
+case("set_note", lambda w: [] if any(r.name == r.value == "a" for r in w.note) else ["a"], ["a", "a"], shows="name")
+
+
+# --- replay
+
+def last_gone(keep):
+    places = rows(lambda e: e.id in SOME and is_in(e, DONE) and keep(e),
+                  lambda e: f"{e.last_publish_time or 0:020}.{e.id:020}")
+    return lambda w: sorted(places(w))[-1:]
+
+
+case("note_gone", last_gone(lambda e: True), sqlite=[SOME_JSON], shows="value")
+case("note_gone", last_gone(lambda e: e.last_publish_time), mysql=[], shows="value")
+case("held", rows(lambda e: is_in(e, HELD) and e.locked_by == "me", lambda e: e.publish_channel), ["me"])
+published = rows(lambda e: is_in(e, DONE) and (e.last_publish_time or 0, e.id) > (PAST, 6), by="last_publish_time")
+case("published", published, sqlite=[PAST, 6, 99])
+case("published", published, mysql=[PAST, PAST, 6, 99], names={"index": "PRIMARY"})
+
+# --- lists
+
+for name, table in (("find", "event"), ("find_archived", "archive")):
+    case(name, rows(lambda e: e.id == ONE, of=table), ["E5"])
+for name, table in (("find_numbers", "event"), ("find_numbers_now", "event"), ("find_archived_numbers", "archive")):
+    case(name, rows(lambda e: e.id in (5, 6), of=table), mysql=[], names={"list": "'E5', 'E6'"})
+case("find_by_id", rows(lambda e: e.id == ONE), sqlite=[ONE])
+case("create_time_of", rows(lambda e: e.id == ONE, lambda e: e.create_time), [ONE])
+case("list", rows(lambda e: e.version == 1, limit=LIMIT), mysql=[LIMIT])
+case("find_many", rows(lambda e: e.version == 1, limit=1), mysql=[0], names={"index": "PRIMARY"})
+case("ids_between", least(lambda e: e.version == 1), mysql=[], names={"index": "PRIMARY"})
+
+FILTER = {
+    2: ("[0, 2]", lambda e: e.publish_status in (PENDING, DONE)), 3: (1, dead), 4: (NOW, claimable),
+    5: (NOW, lambda e: e.publish_status == HELD and ran_out(e)), 6: ("E5", lambda e: e.id == ONE),
+    7: ("a", lambda e: e.aggregate_type == "a"), 8: ("a", lambda e: e.aggregate_id == "a"),
+    9: ("a", lambda e: e.event_type == "a"), 10: ("a", lambda e: e.topic == "a"),
+    11: ("a", lambda e: e.publish_channel == "a"), 12: ("a", lambda e: e.trace_id == "a"),
+    13: (PAST, lambda e: e.create_time >= PAST), 14: (LATER, lambda e: e.create_time < LATER),
+    15: (1, lambda e: e.retry_count >= 1),
+}
+
+
+def asked(*numbers):
+    return [FILTER[number][0] if number in numbers else None for number in range(1, 16)]
+
+
+def listing(name, *numbers, keep=lambda e: True):
+    def listed(e):
+        return e.retry_count < 2 and e.version == 1 and keep(e) and all(FILTER[number][1](e) for number in numbers)
+    case(f"list_{name}", rows(listed, limit=LIMIT), sqlite=[*asked(*numbers), LIMIT])
+
+
+for number, (_, keep) in FILTER.items():
+    case("filter", rows(lambda e, keep=keep: keep(e) and not e.deleted), sqlite=asked(number))
+for name, *numbers in [("id",), ("number", 6), ("aggregate", 7, 8), ("aggregate_type", 7), ("aggregate_id", 8),
+                       ("type", 9, 13, 14), ("topic", 10, 13, 14), ("trace", 12), ("time", 13, 14)]:
+    listing(f"by_{name}", *numbers)
+listing("new", keep=new)
+listing("scheduled", keep=scheduled)
+listing("in_progress", keep=lambda e: is_in(e, HELD))
+listing("retries", keep=lambda e: is_in(e, FAILED) and timed(e))
+listing("given_up", keep=lambda e: is_in(e, FAILED) and not timed(e))
+listing("cancelled", keep=lambda e: is_in(e, CANCELLED))
+
+
+# --- counts
+
+def by_status(keep, first=lambda e: e.publish_status == PENDING):
+    def model(w):
+        for status in range(5):
+            if kept := [e for e in w.event if keep(e) and e.publish_status == status]:
+                yield status, len(kept), sum(map(dead, kept)), min((e.id for e in kept if first(e)), default=None)
+    return model
+
+
+def all_less_deleted(w):
+    yield from by_status(lambda e: unsettled(e) or e.publish_status in (DONE, CANCELLED))(w)
+    for status, count, *_ in by_status(lambda e: e.deleted and e.publish_status in (DONE, CANCELLED))(w):
+        yield status, -count, 0, None
+
+
+def of_status(*statuses):
+    return lambda e: is_in(e, *statuses)
+
+
+for name in ("count_by_status", "count_type_by_status"):
+    case(name, by_status(lambda e: not e.deleted and e.event_type == e.topic == "a" and recent(e)),
+         sqlite=["a", "a", PAST, LATER], columns=4)
+    case(name, by_status(lambda e: not e.deleted and e.event_type == "a"), sqlite=["a", None, None, None], columns=4)
+case("count_by_status", by_status(lambda e: not e.deleted), sqlite=[None] * 4, columns=4)
+case("count_by_status", by_status(lambda e: e.version == 1), mysql=[], columns=4)
+case("count_all", counts(of_status(PENDING), of_status(HELD), of_status(*range(5)), of_status(FAILED),
+                         of_status(CANCELLED)), sqlite=[], columns=5)
+case("count_all", all_less_deleted, mysql=[], columns=4)
+case("count_backlog", counts(of_status(PENDING), of_status(HELD), retryable), sqlite=[], columns=3)
+case("count_backlog", by_status(unsettled, lambda e: not dead(e)), mysql=[], columns=4)
+case("count_dead", counts(lambda e: dead(e) and not e.deleted), sqlite=[])
+case("count_unsettled", counts(unsettled), sqlite=[])
+case("count_of_aggregate_type", counts(lambda e: e.aggregate_type == "a"), sqlite=["a", PAST, LATER])
+case("count_of_aggregate_type", lambda w: [0], sqlite=["a", NOW, NOW])
+case("count_of_time", counts(recent), sqlite=[None, PAST, LATER])
+case("count_of_topic", counts(lambda e: recent(e) and e.topic == "a"), sqlite=["a", PAST, LATER])
+case("count_of_type", counts(lambda e: recent(e) and e.event_type == "a"), sqlite=["a", PAST, LATER])
+case("first_pending", least(of_status(PENDING)), sqlite=[])
+case("first_started", least(lambda e: is_in(e, HELD) or retryable(e)), sqlite=[])
+case("backlog_by_channel", groups(lambda e: unsettled(e) and not dead(e), lambda e: (e.publish_channel, e.topic)), [],
+     columns=3)
+
+
+# --- daily counts
+
+def cell(row):
+    return row.stat_date if hasattr(row, "stat_date") else row.create_time // DAY, row.event_type, row.publish_status
+
+
+def changed_days(w):
+    difference = Counter(rows(unsettled, cell)(w))
+    difference.subtract({cell(r): r.event_count for r in w.stat if r.publish_status in (PENDING, HELD, FAILED)})
+    return {key[0] for key, count in difference.items() if count != 0}
+
+
+def count_day(w):
+    for table in ("event", "archive"):
+        yield from groups(lambda e: recent(e) and not e.deleted, lambda e: cell(e)[1:], table)(w)
+
+
+case("changed_days", changed_days, [])
+case("count_day", count_day, sqlite=[PAST, NOW], mysql=[PAST, NOW] * 2, columns=3)
+case("new_days", lambda w: {cell(e)[0] for e in w.event if e.id > 9}, sqlite=[9], mysql=[9, 99])
+case("closing_days", lambda w: {TODAY} & {r.stat_date for r in w.stat}, mysql=[TODAY - 1, TODAY])
+case("purge_counts", groups(lambda e: e.id in SOME and not e.deleted, cell), sqlite=[SOME_JSON], mysql=[], columns=4)
+case("stat_of_day", rows(lambda r: r.stat_date == TODAY, lambda r: r.event_type, "stat"), [TODAY])
+case("drop_stat", rows(lambda r: cell(r) == (TODAY, "a", DONE), cell, "stat"), [TODAY, "a", DONE], shows="{stat_day}")
+case("unqueue_day", rows(lambda r: r.stat_date == TODAY, lambda r: TODAY, "day"), [TODAY], shows="{stat_day}")
+case("daily_stats", rows(lambda r: r.event_count, cell, "stat"), sqlite=[None] * 3, mysql=[], columns=3,
+     names={"conditions": "event_count > 0"})
+case("daily_stats", rows(lambda r: r.event_count and cell(r)[:2] == (TODAY, "a"), cell, "stat"),
+     sqlite=[TODAY, TODAY + 1, "a"], columns=3)
+
+
+# --- adopted tables
+
+def live(t):
+    return t.version == 1 and not t.deleted
+
+
+def unregistered(after):
+    return lambda w: [t.id for t in w.archive if live(t) and t.id > after and all(e.id != t.id for e in w.event)][:2]
+
+
+def stale(keep):
+    def model(w):
+        theirs = {t.id: t for t in w.archive}
+        for e in filter(keep, w.event):
+            t = theirs.get(e.id)
+            if not t or not live(t) or (t.topic == "a" and (dead(e) or e.publish_status == CANCELLED)):
+                yield e.id
+    return model
+
+
+def shown(w):
+    return {t.id for t in w.archive if t.version == 1} & {e.id for e in w.event} & set(SOME)
+
+
+case("adopted_register", unregistered(0), sqlite=[NOW, 2], mysql=[2], names={"order": "t.id"})
+case("adopted_register_behind", unregistered(ONE), sqlite=[NOW, 2, ONE], mysql=[ONE, 2], names={"order": "t.id"})
+case("adopted_done", rows(lambda e: e.publish_status == DONE and e.update_time < NOW), [NOW, 99])
+case("adopted_finished", rows(lambda t: live(t) and t.update_time < NOW, of="archive"), sqlite=[NOW, 99])
+case("adopted_finished", rows(lambda t: live(t) and t.update_time < NOW, lambda t: str(t.id), "archive"),
+     mysql=[NOW, 99])
+case("adopted_show", shown, sqlite=[SOME_JSON], names={"assignments": "remark = 'shown'"})
+case("adopted_show", shown, mysql=[], names={"assignments": "t.remark = 'shown'"}, table="{source}")
+case("adopted_stale", stale(lambda e: scheduled(e) or is_in(e, FAILED) or e.publish_status == CANCELLED), sqlite=[99])
+case("adopted_stale", stale(lambda e: e.publish_status >= FAILED or (e.publish_status == PENDING and timed(e))),
+     mysql=[99])
+case("adopted_unknown_status", rows(lambda t: t.version != 1, lambda t: "odd", "archive", limit=1), [])
+case("adopted_pending_sign", counts(lambda t: t.version == 1, of="archive"), mysql=[])
+
+# --- the catalogue; databases.py makes the table `sample`
+
+case("has_table", lambda w: [1], ["sample"])
+case("has_table", lambda w: [0], ["partial"])
+case("has_index", lambda w: [1], sqlite=["partial"])
+case("has_index", lambda w: [0], sqlite=["sample"])
+case("table_columns", lambda w: ["a", "b"], ["sample"])
+case("table_indexes", lambda w: ["sqlite_autoindex_sample_1"], sqlite=["sample"])
+case("table_indexes", lambda w: ["PRIMARY"], mysql=["sample"])
+case("index_columns", lambda w: [("PRIMARY", "a")], mysql=["sample"], columns=2)
+case("table_collation", lambda w: ["utf8mb4_bin"], mysql=["sample"])
+case("store_birth", lambda w: [1], sqlite=[])
+case("last_event_id", lambda w: [max((e.id for e in w.event), default=0)], sqlite=["biz_outbox_event"])
+FRAMES["schema_parts"] = "SELECT name FROM (%s) WHERE tbl_name IN ('sample', 'sqlite_sequence')"
+case("schema_parts", lambda w: ["sample", "partial"], sqlite=[])
