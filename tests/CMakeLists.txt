@@ -9,6 +9,7 @@ add_subdirectory(contract)
 add_subdirectory(adopted)
 add_subdirectory(backends)
 add_subdirectory(mysql)
+add_subdirectory(sql)
 add_subdirectory(transports)
 add_subdirectory(server)
 add_subdirectory(cli)
@@ -25,6 +26,17 @@ endif()
 # The house rules over the source tree, and the rules' own test.
 add_test(NAME tidy.tree COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/tidy/check_tree.py)
 add_test(NAME tidy.rules COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/tidy/rules_test.py)
+
+# What makes a run of the suite fail.
+add_test(NAME tidy.suite
+  COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/tidy/run_suite_test.py)
+if(WAYBILL_SANITIZE MATCHES "^(address|thread)")
+  add_executable(waybill_faulty tidy/faulty.cpp)
+  waybill_target(waybill_faulty)
+  set_target_properties(waybill_faulty PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+  add_test(NAME sanitizer.reports COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/tidy/run_suite_test.py
+    $<TARGET_FILE:waybill_faulty> ${WAYBILL_SANITIZE})
+endif()
 
 # The soak itself is run by tools/soak.
 add_test(NAME soak.books COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/soak/books_test.py)

@@ -5,6 +5,7 @@
 #include <random>
 
 #include "cli/cli_fixture.hpp"
+#include "support/seed.hpp"
 
 namespace waybill::test {
 namespace {
@@ -59,7 +60,7 @@ std::map<std::string, std::vector<std::string>> by_subject(const std::vector<Jso
 }
 
 TEST_CASE("init, put, relay in order, stats, put again: what went in comes out once, in order, unchanged") {
-  const unsigned seed = std::random_device{}();
+  const auto seed = static_cast<unsigned>(test_seed());
   INFO("seed " << seed);
   std::mt19937 random{seed};
   const auto events = random_events(random);

@@ -174,9 +174,19 @@ TEST_CASE("questions work on a file one may not write, changes say why they don'
   cli.put({event_json("E1")});
   namespace fs = std::filesystem;
   fs::permissions(cli.path("a.db"), fs::perms::owner_read);
-  CHECK(cli.stats().at("by_status").at("pending") == 1);
-  // root may write everything
-  if (::geteuid() != 0) CHECK(cli.on_store({"cancel", "E1"}).exit_code == 1);
+  const auto run = [&](const std::string& verb) {
+    ProcessOptions options;
+    options.program = "setpriv";
+    options.arguments = {WAYBILL_COMMAND, verb, "E1", "--store", "sqlite:" + cli.path("a.db").string()};
+    // Without that capability the permissions hold for root, too.
+    if (::geteuid() == 0)
+      options.arguments.insert(options.arguments.begin(), {"--bounding-set=-dac_override", "--inh-caps=-dac_override"});
+    return run_process(options, {}, cli.path(""));
+  };
+  CHECK_THAT(run("show").out, Contains("pending"));
+  const ProcessResult refused = run("cancel");
+  CHECK(refused.exit_code == 1);
+  CHECK_THAT(refused.err, Contains("readonly") || Contains("read-only"));
   fs::permissions(cli.path("a.db"), fs::perms::owner_all);
 }
 

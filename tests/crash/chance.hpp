@@ -2,10 +2,11 @@
 // Chance that can be repeated.
 
 #include <cstdint>
-#include <cstdlib>
 #include <iostream>
 #include <random>
 #include <string>
+
+#include "support/seed.hpp"
 
 namespace waybill::test {
 
@@ -13,7 +14,7 @@ namespace waybill::test {
 /// a seed repeats what the test does and when, not what the machine makes of it.
 class Chance {
  public:
-  explicit Chance(const std::string& test) : seed_(pick()), engine_(seed_) {
+  explicit Chance(const std::string& test) : seed_(test_seed()), engine_(seed_) {
     std::cout << test << ": repeat with WAYBILL_TEST_SEED=" << seed_ << std::endl;
   }
 
@@ -25,11 +26,6 @@ class Chance {
   [[nodiscard]] bool percent(int share) { return between(1, 100) <= share; }
 
  private:
-  static std::uint64_t pick() {
-    const char* given = std::getenv("WAYBILL_TEST_SEED");
-    return given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device{}();
-  }
-
   std::uint64_t seed_;
   std::mt19937_64 engine_;
 };

@@ -11,11 +11,8 @@ function(waybill_interop name)
 endfunction()
 
 if(WAYBILL_WITH_HTTP)
-  add_test(NAME interop.npm COMMAND ${CMAKE_COMMAND}
-    -DFROM=${CMAKE_CURRENT_SOURCE_DIR} -DTO=${node_folder} -P ${CMAKE_CURRENT_SOURCE_DIR}/install_packages.cmake)
-  set_tests_properties(interop.npm PROPERTIES FIXTURES_SETUP npm TIMEOUT 300)
+  waybill_npm_packages(interop ${node_folder})
   waybill_interop(http)
-  set_tests_properties(interop.http PROPERTIES FIXTURES_REQUIRED npm)
 endif()
 
 waybill_interop(prometheus)

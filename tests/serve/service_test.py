@@ -126,7 +126,9 @@ class Units(unittest.TestCase):
                 copy = Path(folder, unit.name.replace("@", "@test"))
                 copy.write_text(text, encoding="utf-8")
                 done = subprocess.run(["systemd-analyze", "verify", copy], capture_output=True, text=True, check=False)
-                self.assertEqual((done.returncode, done.stdout + done.stderr), (0, ""))
+                # It reads the machine's other units as well, and says what is wrong with those.
+                ours = [line for line in (done.stdout + done.stderr).splitlines() if "waybill" in line]
+                self.assertEqual((done.returncode, ours), (0, []))
 
 
 if __name__ == "__main__":

@@ -13,6 +13,16 @@ else()
   target_link_libraries(waybill_test_main INTERFACE Catch2::Catch2WithMain)
 endif()
 
+# All that tests need from the network is fetched by this target, before they run.
+add_custom_target(test_packages)
+
+# The packages of this folder's package-lock.json, into `folder`.
+function(waybill_npm_packages name folder)
+  add_custom_target(${name}_packages COMMAND ${CMAKE_COMMAND} -DFROM=${CMAKE_CURRENT_SOURCE_DIR} -DTO=${folder}
+    -P ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/install_packages.cmake)
+  add_dependencies(test_packages ${name}_packages)
+endfunction()
+
 # waybill_test(core SOURCES a_test.cpp … LIBS waybill::core …): the program waybill_core_tests in build/<preset>/tests,
 # each of its test cases known to ctest as `core.<name of the case>`. Those with a COST take long and begin early.
 function(waybill_test name)
@@ -28,10 +38,13 @@ function(waybill_test name)
   endif()
   # rapidcheck's templates take minutes to optimise and gain nothing: what is tested is optimised in its own library.
   target_compile_options(${target} PRIVATE -O0)
+  # No try block for each assertion, and Catch2's and rapidcheck's templates once for many sources.
+  target_compile_definitions(${target} PRIVATE CATCH_CONFIG_FAST_COMPILE)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 24)
   set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
   target_include_directories(${target} PRIVATE "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/..")
   target_link_libraries(${target} PRIVATE ${ARG_LIBS} waybill_test_main rapidcheck)
-  set(properties TIMEOUT ${ARG_TIMEOUT})
+  set(properties TIMEOUT ${ARG_TIMEOUT} SKIP_REGULAR_EXPRESSION "TEST.SKIPPED:")  # skip.hpp
   if(ARG_COST)
     list(APPEND properties COST ${ARG_COST})
   endif()

@@ -121,10 +121,13 @@ long peak_memory(pid_t pid) {
       status >> kib;
       return kib;
     }
-  return 0;
+  throw std::runtime_error("process " + std::to_string(pid) + " has ended: its memory is not known");
 }
 
-void free_memory_at_once() { ::setenv("ASAN_OPTIONS", "quarantine_size_mb=8", 1); }
+void free_memory_at_once() {
+  const char* given = std::getenv("ASAN_OPTIONS");  // they say where reports go
+  ::setenv("ASAN_OPTIONS", (std::string(given != nullptr ? given : "") + ":quarantine_size_mb=8").c_str(), 1);
+}
 
 ProcessResult run_process(ProcessOptions options, const std::string& input, const std::filesystem::path& scratch,
                           std::chrono::seconds deadline) {

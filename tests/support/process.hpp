@@ -49,7 +49,7 @@ class Process {
   std::optional<ProcessEnd> end_;
 };
 
-/// The most memory that a running process has had, in KiB.
+/// The most memory that a running process has had, in KiB. Throws when it has ended.
 [[nodiscard]] long peak_memory(pid_t pid);
 /// For programs that are started after it: a sanitizer keeps 256 MB of freed memory, which would count as well.
 void free_memory_at_once();

@@ -27,6 +27,7 @@ class Mutant:
     stores: str = "memory"  # relays are the same on every store
     code: list = field(default_factory=list)  # (file, text, replacement)
     sql: list = field(default_factory=list)  # (text, replacement): in every statement of SQLite that has it
+    seed: int = 1  # where the search begins: for a rare fault, the seed that the test has printed
 
 
 MUTANTS = [
@@ -175,7 +176,7 @@ def main(source, out, paths):
     with open(out / "mutants.inc", "w") as listing:
         for mutant in MUTANTS:
             edits = ", ".join("{" + quoted(text) + ", " + quoted(wrong) + "}" for text, wrong in mutant.sql)
-            listing.write(f'{{"{mutant.name}", "{mutant.check}", "{mutant.stores}", {{{edits}}}}},\n')
+            listing.write(f'{{"{mutant.name}", "{mutant.check}", "{mutant.stores}", {{{edits}}}, {mutant.seed}}},\n')
 
 
 if __name__ == "__main__":

@@ -20,6 +20,7 @@ struct Mutant {
   std::string_view check;
   std::string_view stores;
   std::vector<SqlEdit> sql;
+  std::uint64_t seed;
 };
 
 const std::vector<Mutant>& mutants() {
@@ -31,9 +32,10 @@ const std::vector<Mutant>& mutants() {
 
 constexpr std::uint64_t kSeeds = 400;  // most need fewer than ten
 
-/// The first seed that finds it, and what is broken there; 0 when none does.
-std::pair<std::uint64_t, Verdict> hunt(const StoreKind& kind) {
-  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
+/// The first seed from `first` on that finds it, and what is broken there; 0 when none does.
+std::pair<std::uint64_t, Verdict> hunt(const StoreKind& kind, std::uint64_t first) {
+  for (std::uint64_t tried = 0; tried < kSeeds; ++tried) {
+    const std::uint64_t seed = (first - 1 + tried) % kSeeds + 1;
     const Verdict verdict = simulate(Scenario::draw(seed), kind);
     if (!verdict.right()) return {seed, verdict};
   }
@@ -46,7 +48,7 @@ TEST_CASE("every deliberate fault is found, by the check that is about it") {
     for (const StoreKind& kind : stores_named("local")) {
       if (mutant.stores.find(kind.name) == std::string_view::npos) continue;
       waybill_mutant_at_work = static_cast<int>(at) + 1;
-      const auto [seed, verdict] = hunt(kind);
+      const auto [seed, verdict] = hunt(kind, mutant.seed);
       waybill_mutant_at_work = 0;
       std::printf("%-60s %-7s seed %3d  %s: %s\n", std::string(mutant.name).c_str(), kind.name.c_str(),
                   static_cast<int>(seed), verdict.check.c_str(), verdict.what.c_str());

@@ -1,0 +1,95 @@
+"""Runs each linter on its files among those that RELEASED does not have, moved or not. Called by tools/lint."""
+
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+from collections import defaultdict
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+RELEASED = "45c62c0"
+WORK = Path("build/lint")
+
+
+def git(*words: str) -> list[str]:
+    return subprocess.check_output(["git", *words, "-z"], text=True).split("\0")[:-1]
+
+
+def new_files() -> list[str]:
+    added = git("diff", RELEASED, "--name-only", "--find-renames", "-l0", "--diff-filter=A")
+    return sorted(added + git("ls-files", "--others", "--exclude-standard"))
+
+
+def language(name: str) -> str:
+    """The usual suffix; of a script without one, that of its interpreter."""
+    suffix = Path(name).suffix
+    if not suffix and (script := re.match(rb"#!.*(sh|python3)\n", Path(name).read_bytes())):
+        return ".sh" if script[1] == b"sh" else ".py"
+    return {".hpp": ".cpp", ".mjs": ".js"}.get(suffix, suffix)
+
+
+def flags_by_source() -> dict[str, tuple[str, ...]]:
+    flags = {}
+    for entry in json.loads(Path("build/dev/compile_commands.json").read_text()):
+        sources = [entry["file"]]
+        if "/Unity/" in entry["file"]:
+            sources = re.findall('#include "(.*)"', Path(entry["file"]).read_text())
+        words = shlex.split(entry["command"])
+        for source in sources:
+            flags[source] = tuple(word for word in words[1:words.index("-o")] if not word.startswith("-W"))
+    return flags
+
+
+def clang_tidy(files: list[str]) -> Iterator[list[str]]:
+    """A target's files as one unit, as they are built. What no target lists gets the flags of its nearest neighbour."""
+    known = flags_by_source()
+    units = defaultdict(list)
+    for path in map(os.path.abspath, files):
+        _, nearest = max((len(os.path.commonprefix([path, source])), source) for source in known)
+        units[known[nearest]].append(path)
+    only = "|".join(re.escape(name) + "$" for name in files)
+    for number, (flags, paths) in enumerate(units.items()):
+        unit = WORK / f"unit_{number}.cpp"
+        unit.write_text("".join(f'#include "{path}"\n' for path in paths))
+        yield ["clang-tidy-14", "--quiet", f"--header-filter={only}", str(unit), "--", *flags]
+
+
+def commands(files: list[str]) -> Iterator[list[str]]:
+    yield from clang_tidy([name for name in files if language(name) == ".cpp"])
+    sources = [name for name in files if not name.startswith(("tests/", "fuzz/")) or name == "tests/lint/lint.py"]
+    for suffix, among, command in [
+        (".sh", files, "shellcheck"),
+        (".py", files, "ruff check --no-cache --line-length 120 --target-version py311 --select E,F,B,PLE"),
+        (".py", sources, f"mypy --strict --scripts-are-modules --follow-imports silent --cache-dir {WORK}/mypy"),
+        (".js", files, f"eslint --config {WORK}/eslint.config.mjs"),
+        (".js", sources, "tsc --noEmit --allowJs --checkJs --strict --target es2022 --module es2022"),
+    ]:
+        if chosen := [name for name in among if language(name) == suffix]:
+            yield command.split() + chosen
+
+
+def passes(command: list[str]) -> bool:
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode == 0:
+        return True
+    # tsc can't be kept from checking the released files that new ones import.
+    blamed = set(re.findall(r"^(\S+)\(\d+,\d+\): error TS", done.stdout, re.MULTILINE))
+    if blamed and blamed.isdisjoint(command):
+        return True
+    print(f"--- {command[0]}\n{done.stdout}", flush=True)
+    return False
+
+
+def main() -> int:
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        results = list(pool.map(passes, commands(new_files())))
+    print(f"lint: {results.count(True)} passed, {results.count(False)} failed")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
