@@ -3,6 +3,8 @@ waybill_library(backends SOURCES
   src/common/adopted_store.cpp
   src/common/adopted_sql.cpp
   src/common/adopted_table.cpp
+  src/common/adopted_values.cpp
+  src/common/clock_watch.cpp
   src/common/new_event_cursor.cpp
   src/common/requests.cpp
   src/common/rollup.cpp
@@ -16,6 +18,7 @@ if(WAYBILL_WITH_SQLITE)
   target_sources(waybill_backends PRIVATE
     src/sqlite/sqlite_adopted.cpp
     src/sqlite/sqlite_buffer.cpp
+    src/sqlite/sqlite_clock.cpp
     src/sqlite/sqlite_connection.cpp
     src/sqlite/sqlite_claim.cpp
     src/sqlite/sqlite_diagnose.cpp
@@ -24,14 +27,19 @@ if(WAYBILL_WITH_SQLITE)
     src/sqlite/sqlite_losses.cpp
     src/sqlite/sqlite_mark.cpp
     src/sqlite/sqlite_options.cpp
+    src/sqlite/sqlite_origin.cpp
     src/sqlite/sqlite_outbox.cpp
+    src/sqlite/sqlite_pace.cpp
     src/sqlite/sqlite_published.cpp
     src/sqlite/sqlite_quarantine.cpp
     src/sqlite/sqlite_queries.cpp
     src/sqlite/sqlite_repository.cpp
+    src/sqlite/sqlite_reserve.cpp
     src/sqlite/sqlite_rollup.cpp
     src/sqlite/sqlite_schema.cpp
     src/sqlite/sqlite_statement.cpp
+    src/sqlite/sqlite_transact.cpp
+    src/sqlite/sqlite_types.cpp
     src/sqlite/sqlite_upkeep.cpp
     src/sqlite/sqlite_wakeup.cpp
     src/sqlite/sqlite_writer.cpp)
@@ -47,11 +55,13 @@ if(WAYBILL_WITH_MYSQL)
   target_sources(waybill_backends PRIVATE
     src/mysql/mysql_adopted.cpp
     src/mysql/mysql_claim.cpp
+    src/mysql/mysql_clock.cpp
     src/mysql/mysql_connection.cpp
     src/mysql/mysql_diagnose.cpp
     src/mysql/mysql_errors.cpp
     src/mysql/mysql_list.cpp
     src/mysql/mysql_options.cpp
+    src/mysql/mysql_origin.cpp
     src/mysql/mysql_outbox.cpp
     src/mysql/mysql_published.cpp
     src/mysql/mysql_queries.cpp

@@ -18,6 +18,7 @@ if(WAYBILL_WITH_HTTP)
     src/http/http_options.cpp
     src/http/http_outcome.cpp
     src/http/http_transport.cpp
+    src/http/store_origin.cpp
     src/http/url_template.cpp
     src/http/webhook_signature.cpp)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)

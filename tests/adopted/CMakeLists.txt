@@ -6,6 +6,7 @@ find_package(SQLiteCpp REQUIRED)
 waybill_test(adopted LIBS waybill::core waybill::backends SQLiteCpp nlohmann_json::nlohmann_json SOURCES
   ../crash/audit.cpp
   ../support/process.cpp
+  bad_rows_test.cpp
   by_hand_test.cpp
   cli_test.cpp
   delivery_test.cpp

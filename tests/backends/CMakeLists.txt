@@ -14,11 +14,13 @@ waybill_test(backends LIBS waybill::backends waybill::sql SQLiteCpp SOURCES
   access_test.cpp
   bounded_test.cpp
   checkpoint_test.cpp
+  column_types_test.cpp
   concurrency_test.cpp
   damage_test.cpp
   diagnose_test.cpp
   fault_vfs.cpp
   full_disk_test.cpp
+  inbox_guard_test.cpp
   inbox_test.cpp
   io_fault_test.cpp
   list_test.cpp
@@ -30,9 +32,11 @@ waybill_test(backends LIBS waybill::backends waybill::sql SQLiteCpp SOURCES
   power_test.cpp
   random_calls.cpp
   random_damage_test.cpp
+  reserve_test.cpp
   rollup_test.cpp
   schema_test.cpp
   seed_queries_test.cpp
+  sharing_test.cpp
   sqlite_fixture.cpp
   statement_trace.cpp
   statements_test.cpp

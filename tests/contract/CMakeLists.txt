@@ -3,13 +3,17 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   append_test.cpp
   buffer_test.cpp
   claim_test.cpp
+  clock_test.cpp
   contract_fixture.cpp
   describe.cpp
   differential_test.cpp
+  endpoint_limits_test.cpp
   fairness_test.cpp
+  fencing_test.cpp
   large_test.cpp
   lease_test.cpp
   ordering_test.cpp
+  origin_model_test.cpp
   published_test.cpp
   query_test.cpp
   random_commands.cpp

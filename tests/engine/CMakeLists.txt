@@ -3,6 +3,8 @@ waybill_test(engine LIBS waybill::backends SOURCES
   ../support/process.cpp
   appender_test.cpp
   breaker_test.cpp
+  claim_cost_test.cpp
+  endpoint_test.cpp
   engine_fixture.cpp
   gate_test.cpp
   order_property_test.cpp

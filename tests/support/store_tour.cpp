@@ -1,6 +1,7 @@
 #include "support/store_tour.hpp"
 
 #include "support/store_calls.hpp"
+#include "waybill/origin.hpp"
 
 namespace waybill::test {
 namespace {
@@ -47,7 +48,10 @@ void settle_in_every_way(IEventRepository& store, ManualClock& clock) {
     request.lease = 1s;
     const Event event = store.claim(request).events.at(0);
     const Token token = token_of(event);
+    clock.advance(1h);
     (void)store.extend({&token, 1}, 1s);
+    clock.advance(-1h);
+    (void)store.expired(1);  // starts the lease again
     clock.advance(1s);
     (void)store.expired(1);
     Settlement settlement = settlement_of(event, command);
@@ -115,6 +119,10 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)store.diagnose();
   store.set_note("routes", "all");
   (void)store.note("routes");
+  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) {
+    shared->add_note("routes", "none");
+    (void)shared->find_all(std::vector<std::string>{"F1"});
+  }
   NewEvent old = make_event("of another day");
   old.create_time = clock.now() - 48h;
   append_one(store, old);

@@ -20,8 +20,10 @@ endif()
 if(WAYBILL_WITH_ZMQ)
   target_sources(waybill_transports_tests PRIVATE
     zmq_ack_test.cpp
+    zmq_ack_wire_test.cpp
     zmq_fixture.cpp
     zmq_guard_test.cpp
+    zmq_held_test.cpp
     zmq_pub_test.cpp
     zmq_stream_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_ZMQ=1)

@@ -15,6 +15,7 @@ POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
 MEMORY = "backends/src/memory/memory_repository.cpp"
+WAITS = "backends/src/memory/memory_waits.hpp"
 STATEMENT = "backends/src/sqlite/sqlite_statement.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
 SQLITE = "backends/src/sqlite/sqlite_repository.cpp"
@@ -42,7 +43,7 @@ MUTANTS = [
              "return MUTANT || (state.lock_until.has_value() && *state.lock_until <= input.now);")],
            [("AND {from:expire} AND lock_until <= ?4", "AND {from:expire}")]),
     Mutant("recovery is told of leases that are not over", "recovery", "memory sqlite",
-           [(MEMORY, "if (until > at ||", "if ((!MUTANT && until > at) ||")],
+           [(WAITS, "if (until > at ||", "if ((!MUTANT && until > at) ||")],
            [("WHERE publish_status = 1 AND deleted = 0 AND lock_until <= ?1",
              "WHERE publish_status = 1 AND deleted = 0 AND ?1 = ?1")]),
     Mutant("an event that is given back counts as failed once more", "books", "memory sqlite",
@@ -55,8 +56,7 @@ MUTANTS = [
     Mutant("the budget is one attempt too long", "books claim", "memory sqlite",
            [(LIFECYCLE, "state.retry_count >= state.max_retry_count ?",
              "state.retry_count >= state.max_retry_count + MUTANT ?"),
-            (RELAY, "if (event.retry_count + 1 < event.max_retry_count)",
-             "if (event.retry_count + 1 < event.max_retry_count + MUTANT)")],
+            (RELAY, "if (!is_fatal(event, outcome))", "if (MUTANT || !is_fatal(event, outcome))")],
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),
     Mutant("a claim takes events that are not due", "claim", "memory sqlite",
