@@ -2,7 +2,7 @@
 
 import re
 
-TOKEN = re.compile(r"/\*.*?\*/|'[^']*'|\{[^}]*\}|[\w.?]+|<>|<=>|[<>]=|\S")
+TOKEN = re.compile(r"/\*.*?\*/|'[^']*'|\{[^}]*\}|[\w.?]+|<>|<<|>>|<=>|[<>]=|\S")
 CLAUSES = {"WHERE", "ON", "HAVING", "WHEN"}
 ENDS = CLAUSES | {"ORDER", "GROUP", "LIMIT", "UNION", "FOR", "THEN", "SET", "JOIN", "LEFT", "RETURNING", ")", ";"}
 OFF_BY_ONE = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}

@@ -10,6 +10,7 @@ import databases
 import guards
 import models
 import world
+from cases import CASES, NAMES
 
 # Every statement meets all of them: a guard that is lost has no mutant that could ask for more.
 WORLDS = {"sqlite": 400, "mysql": 150}
@@ -22,23 +23,27 @@ class Trial:
         self.database, self.name, self.text, self.cases = database, name, text, cases
         self.alive = {fault: wrong for fault, wrong in guards.mutants(text).items()
                       if not fault.startswith(models.MAKES_NO_DIFFERENCE.get(name, ()))}
-        self.written = re.match(r"(?:UPDATE|DELETE FROM|(?:INSERT|REPLACE)[A-Z ]* INTO) (\S+)", text)
+        self.written = re.match(r"(?:UPDATE(?: IGNORE)?|DELETE FROM|(?:INSERT|REPLACE)[A-Z ]* INTO) (\S+)", text)
         self.is_ordered = not self.written and re.search(r"ORDER BY [^()]*$", text)
 
     def result(self, text, case):
-        names = {**models.NAMES, **self.database.names, **case.names}
+        names = {**NAMES, **self.database.names, **case.names}
 
         def run(sql, values=()):
             while "{" in sql:
                 sql = re.sub(r"\{([^}]*)\}", lambda found: names[found[1]], sql)
             return self.database.run(sql, values)
 
-        if not self.written:
+        if not self.written and not case.after:
             return self.normal(run(text, case.values), case)
-        look = f"SELECT {case.shows}, t.* FROM {case.table or self.written[1]} AS t"
-        before = set(run(look))
         run("SAVEPOINT trial")
         try:
+            if case.after:
+                run(case.after)
+            if not self.written:
+                return self.normal(run(text, case.values), case)
+            look = f"SELECT {case.shows}, t.* FROM {case.table or self.written[1]} AS t"
+            before = set(run(look))
             run(text, case.values)
             after = set(run(look))
         finally:
@@ -96,7 +101,7 @@ def problems_on(database, texts, cases, worlds):
 
 
 def main(command, dialect, *only):
-    cases = models.CASES[dialect]
+    cases = CASES[dialect]
     texts = {name: models.FRAMES.get(name, "%s") % text for name, text in databases.statements(dialect).items()}
     problems = [f"{name}: there is no such statement" for name in cases.keys() - texts.keys()]
     problems += [f"{name}: has guards, and no case in models.py" for name, text in texts.items()

@@ -1,37 +1,12 @@
-"""What each statement must select or change, said in Python: `w` is a world (world.py), `e` an event."""
+"""What each statement must select or change, said in Python."""
 
-from collections import Counter, defaultdict
-from dataclasses import dataclass, field
+from collections import Counter
 
-from world import DAY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY, Time
+from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, change,
+                   claimable, counts, dead, due, groups, is_in, least, new, ours, ran_out, recent, retryable, rows,
+                   scheduled, timed, unsettled)
+from world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
 
-PENDING, HELD, DONE, FAILED, CANCELLED = range(5)
-ONE, SOME, LIMIT = 5, [2, 3, 5, 6, 7, 8, 9, 11], 3
-SOME_JSON = str(SOME)
-FAR = Time(LATER + DAY)
-SETTLES = {"succeed": DONE, "fail": FAILED, "reject": FAILED, "release": PENDING, "expire": FAILED}
-NEEDED = ("event_no aggregate_type aggregate_id event_type event_version event_source publish_channel event_payload "
-          "publish_status retry_count max_retry_count version deleted create_time update_time").split()
-
-# What the stores fill in is the contract suite's matter; here each name is some condition of its own. The archive
-# stands for an adopted table.
-NAMES = {
-    "columns": ", ".join(["id", *NEEDED]), "what": "id", "lean": "id", "list": SOME_JSON[1:-1], "index": "",
-    "table": "biz_outbox_event", "direction": "ASC", "order": "next_retry_time, id", "fresh": "", "kept": "",
-    "page": "retry_count < 2", "filter": "version = 1", "conditions": "version = 1",
-    "tries": "= ?", "in_progress": "1",
-    "dead": "(publish_status = 3 AND (retry_count >= max_retry_count OR next_retry_time IS NULL))",
-    "from:claim": "publish_status IN (0, 3)", "from:cancel": "publish_status IN (0, 3)",
-    "from:requeue": "publish_status = 3", "to:claim": "1", "to:cancel": "4", "to:requeue": "0",
-    **{f"from:{command}": "publish_status = 1" for command in SETTLES},
-    **{f"to:{command}": str(status) for command, status in SETTLES.items()},
-    "source": "biz_outbox_event_archive", "delivery": "biz_outbox_event", "key": "t.id", "key_name": "id",
-    "key_column": "id", "link": "d.id = t.id", "by_key": "", "by_status": "", "done_index": "idx_create_time",
-    "visible": "NOT coalesce(t.deleted, 0)",
-    "again": "t.topic = 'a'", "finished_time": "t.update_time", "status": "'odd'",
-    **dict.fromkeys(["live", "open", "open_by_key", "finished_by_key", "pending", "known"], "t.version = 1"),
-    "registered_columns": ", ".join(NEEDED), "registered_values": ", ".join(f"t.{name}" for name in NEEDED),
-}
 FRAMES = {"filter": "SELECT id FROM biz_outbox_event WHERE %s"}
 TESTED_ELSEWHERE = {"old_transactions": "tests/mysql/doctor_test.cpp"}
 # Faults, by how their names begin, in guards that follow from the others: those lead to an index, or save a write.
@@ -41,105 +16,9 @@ MAKES_NO_DIFFERENCE = {
     "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time",
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
     "list_retries": "bound of next_retry_time", "list_scheduled": "bound of next_retry_time",
+    "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": "bound of",
     "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
 }
-
-
-@dataclass
-class Case:
-    model: object  # of a world: the rows selected, or those written
-    values: list
-    columns: int = 1  # so many are compared
-    shows: str = "id"  # of a written row
-    table: str = ""  # that is written, when it is not the first one named
-    names: dict = field(default_factory=dict)
-
-
-CASES = {"sqlite": defaultdict(list), "mysql": defaultdict(list)}
-
-
-def case(name, model, both=None, *, sqlite=None, mysql=None, **more):
-    """With the values of its parameters: in both dialects, or in those that have the statement."""
-    for dialect, values in (("sqlite", sqlite), ("mysql", mysql)):
-        if both is not None or values is not None:
-            CASES[dialect][name].append(Case(model, both if values is None else values, **more))
-
-
-def is_in(e, *statuses):
-    return e.publish_status in statuses and not e.deleted
-
-
-def unsettled(e):
-    return is_in(e, PENDING, HELD, FAILED)
-
-
-def dead(e):
-    return e.publish_status == FAILED and (e.retry_count >= e.max_retry_count or e.next_retry_time is None)
-
-
-def timed(e):
-    return e.next_retry_time is not None
-
-
-def due(e):
-    return not timed(e) or e.next_retry_time <= NOW
-
-
-def new(e):
-    return is_in(e, PENDING) and not timed(e)
-
-
-def scheduled(e):
-    return is_in(e, PENDING) and timed(e)
-
-
-def retryable(e):
-    return is_in(e, FAILED) and not dead(e)
-
-
-def claimable(e):
-    return (is_in(e, PENDING) or retryable(e)) and due(e)
-
-
-def ours(e):
-    return (e.publish_status, e.version, e.locked_by) == (HELD, 1, "me")
-
-
-def ran_out(e, by=NOW):
-    return e.lock_until is not None and e.lock_until <= by
-
-
-def recent(e):
-    return PAST <= e.create_time < LATER
-
-
-def aggregate(e):
-    return e.aggregate_type + e.aggregate_id
-
-
-def rows(keep, show=lambda e: e.id, of="event", by=None, limit=None):
-    def model(w):
-        kept = sorted(filter(keep, getattr(w, of)), key=lambda row: getattr(row, by) if by else 0)
-        return [show(row) for row in kept[:limit]]
-    return model
-
-
-def counts(*keeps, of="event"):
-    return lambda w: [tuple(sum(map(keep, getattr(w, of))) for keep in keeps)]
-
-
-def groups(keep, key, of="event"):
-    return lambda w: [(*group, n) for group, n in sorted(Counter(rows(keep, key, of)(w)).items())]
-
-
-def least(keep, show=lambda e: e.id):
-    return lambda w: [min(rows(keep, show)(w), default=None)]
-
-
-def change(name, keep, sqlite, mysql, show=lambda e: e.id, **more):
-    """SQLite changes a row at a time, MySQL a list."""
-    case(name, rows(lambda e: e.id == ONE and keep(e), show), sqlite=[ONE, *sqlite], **more)
-    case(name.replace("_row", "_rows"), rows(lambda e: e.id in SOME and keep(e), show), mysql=mysql, **more)
 
 
 # --- claims
@@ -166,11 +45,12 @@ for name, kind in (("retries", retryable), ("scheduled", scheduled)):
     case(f"claim_{name}", behind, sqlite=[NOW, PAST, ONE])
     case(f"look_{name}", behind, mysql=[PAST, PAST, ONE, 99])
 case("claim_new", rows(lambda e: new(e) and 2 < e.id <= 9), sqlite=[2, 9])
-untried = rows(lambda e: new(e) and e.retry_count == 0 and 4 < e.id <= 9)
+untried = rows(lambda e: new(e) and e.retry_count == 0 and 4 <= e.id <= 9)
 case("look_new", untried, mysql=[4, 9, 99], names={"fresh": "AND retry_count = 0", "kept": "AND deleted = 0"})
 case("look_released", untried, mysql=[0, 4, 9, 99])
-case("next_released", rows(lambda e: e.publish_status == PENDING and not timed(e) and e.retry_count > 0,
-                           lambda e: e.retry_count, by="retry_count", limit=1), mysql=[0])
+for tries, more in ((-1, (1, 2)), (1, (2,))):
+    case("next_released", rows(lambda e, n=more: e.publish_status == PENDING and not timed(e) and e.retry_count in n,
+                               lambda e: e.retry_count, by="retry_count", limit=1), mysql=[tries])
 case("lock_rows", rows(lambda e: e.id in SOME and claimable(e), limit=LIMIT), mysql=[LIMIT])
 case("claim_rows", rows(lambda e: e.id in SOME and e.publish_status in (PENDING, FAILED)),
      sqlite=["me", FAR, NOW, SOME_JSON], mysql=["me", FAR, NOW, NOW])
@@ -207,8 +87,26 @@ case("count_leaseless", counts(lambda e: is_in(e, HELD) and e.lock_until is None
 case("add_attempts", rows(lambda e: e.id in SOME), mysql=["", "fail", "", 0, ""], shows="event_id")
 case("attempts", rows(lambda a: (a.event_id, a.event_table) == (ONE, "a"), lambda a: a.attempt_time, "attempt"),
      [ONE, "a"])
-case("forget_attempts", rows(lambda a: a.attempt_time < NOW and a.event_table == "a", of="attempt"), [NOW, "a"])
-case("trim_attempts", rows(lambda a: a.id <= ONE, of="attempt"), [ONE])
+case("forget_attempts", rows(lambda a: a.attempt_time < NOW and a.event_table == "a", of="attempt"),
+     sqlite=[NOW, "a", 99], mysql=[NOW, "a"])
+case("trim_attempts", rows(lambda a: a.id <= ONE, of="attempt"), sqlite=[ONE])
+case("trim_attempts", lambda w: [a.id for a in w.attempt[:-2]], mysql=[2])
+
+
+def waits(tries, before):
+    def place(e):
+        return e.next_retry_time or 0, tries(e), e.id
+    places = rows(lambda e: is_in(e, PENDING) and place(e)[0] > EARLY and place(e) < before, place)
+    return lambda w: sorted(places(w), reverse=True)
+
+
+WAIT = {"end": "next_retry_time", "status": "0", "index": "idx_outbox_new", "tries": "version",
+        "by_tries": "version DESC,"}
+case("waits", waits(lambda e: 0, (NOW, 0, ONE)), sqlite=[EARLY, NOW, ONE, 99], names=WAIT, columns=3)
+case("waits", waits(lambda e: e.version, (NOW, 1, ONE)), mysql=[EARLY, NOW, NOW, 1, NOW, 1, ONE, 99], names=WAIT,
+     columns=3)
+case("restart_wait", rows(lambda e: (e.id, e.publish_status, e.next_retry_time) == (ONE, PENDING, LATER)),
+     [FAR, NOW, NOW, ONE, LATER], names=WAIT)
 
 # --- upkeep, inbox, notes
 
@@ -216,6 +114,8 @@ change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
 change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
 change("delete_row", lambda e: True, [], [99])
 change("archive_copy", lambda e: True, [NOW], [])
+case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),
+     sqlite=[NOW, SOME_JSON])
 for name in ("purge_archived", "adopted_delete"):
     case(name, rows(lambda e: e.id == ONE, of="archive"), sqlite=[ONE])
     case(name, rows(lambda e: e.id in SOME, of="archive"), mysql=[99])
@@ -228,6 +128,7 @@ case("inbox_forget", rows(lambda r: r.consume_time < LATER, lambda r: r.event_no
 case("counter", lambda w: [sum(r.value for r in w.counter if r.name == "b")], ["b"])
 case("note", rows(lambda r: r.name == "a", lambda r: r.value, "note"), ["a"])
 case("forget_note", rows(lambda r: r.name == r.value == "a", lambda r: r.name, "note"), sqlite=["a", "a"], shows="name")
+case("add_note", lambda w: {"a"} - {r.name for r in w.note}, ["a", "c"], shows="name")
 case("set_note", lambda w: [] if any(r.name == r.value == "a" for r in w.note) else ["a"], ["a", "a"], shows="name")
 
 
@@ -252,6 +153,9 @@ for name, table in (("find", "event"), ("find_archived", "archive")):
     case(name, rows(lambda e: e.id == ONE, of=table), ["E5"])
 for name, table in (("find_numbers", "event"), ("find_numbers_now", "event"), ("find_archived_numbers", "archive")):
     case(name, rows(lambda e: e.id in (5, 6), of=table), mysql=[], names={"list": "'E5', 'E6'"})
+for name, table in (("find_numbers", "event"), ("find_archived_numbers", "archive")):
+    case(name, rows(lambda e: e.id in (5, 6), of=table), sqlite=['["E5", "E6"]'])
+case("inserted_ids", rows(lambda e: e.id >= ONE, lambda e: e.event_no, limit=LIMIT), mysql=[ONE, LIMIT])
 case("find_by_id", rows(lambda e: e.id == ONE), sqlite=[ONE])
 case("create_time_of", rows(lambda e: e.id == ONE, lambda e: e.create_time), [ONE])
 case("list", rows(lambda e: e.version == 1, limit=LIMIT), mysql=[LIMIT])
@@ -348,13 +252,14 @@ def changed_days(w):
     return {key[0] for key, count in difference.items() if count != 0}
 
 
-def count_day(w):
-    for table in ("event", "archive"):
+def count_day(w, tables=("event", "archive")):
+    for table in tables:
         yield from groups(lambda e: recent(e) and not e.deleted, lambda e: cell(e)[1:], table)(w)
 
 
 case("changed_days", changed_days, [])
-case("count_day", count_day, sqlite=[PAST, NOW], mysql=[PAST, NOW] * 2, columns=3)
+case("count_day", count_day, sqlite=[PAST, NOW], mysql=[PAST, NOW] * 2, columns=3, names={"ids": "1"})
+case("count_day", lambda w: count_day(w, ["archive"]), sqlite=[PAST, NOW], columns=3, names={"ids": "0"})
 case("new_days", lambda w: {cell(e)[0] for e in w.event if e.id > 9}, sqlite=[9], mysql=[9, 99])
 case("closing_days", lambda w: {TODAY} & {r.stat_date for r in w.stat}, mysql=[TODAY - 1, TODAY])
 case("purge_counts", groups(lambda e: e.id in SOME and not e.deleted, cell), sqlite=[SOME_JSON], mysql=[], columns=4)
@@ -373,8 +278,20 @@ def live(t):
     return t.version == 1 and not t.deleted
 
 
-def unregistered(after):
-    return lambda w: [t.id for t in w.archive if live(t) and t.id > after and all(e.id != t.id for e in w.event)][:2]
+def unregistered(after, *keyless):
+    return lambda w: sorted({t.id for t in w.archive if live(t) and t.id > after}
+                            - {e.id for e in w.event} - set(keyless))[:2]
+
+
+def refreshed(w):
+    failed = {e.id for e in w.event if e.id in SOME and e.publish_status == FAILED}
+    return [(t.id, FAILED if t.topic == "a" else HELD) for t in w.archive if t.id in failed]
+
+
+def bad_rows(w):
+    cancelled = {e.id for e in w.event if e.publish_status == CANCELLED}
+    return groups(lambda t: (t.version == 1 or not timed(t)) and not t.deleted and t.retry_count == 0
+                  and t.id not in cancelled and t.topic != "a", lambda t: t.topic, "archive")(w)
 
 
 def stale(keep):
@@ -391,12 +308,27 @@ def shown(w):
     return {t.id for t in w.archive if t.version == 1} & {e.id for e in w.event} & set(SOME)
 
 
-case("adopted_register", unregistered(0), sqlite=[NOW, 2], mysql=[2], names={"order": "t.id"})
-case("adopted_register_behind", unregistered(ONE), sqlite=[NOW, 2, ONE], mysql=[ONE, 2], names={"order": "t.id"})
-case("adopted_done", rows(lambda e: e.publish_status == DONE and e.update_time < NOW), [NOW, 99])
-case("adopted_finished", rows(lambda t: live(t) and t.update_time < NOW, of="archive"), sqlite=[NOW, 99])
-case("adopted_finished", rows(lambda t: live(t) and t.update_time < NOW, lambda t: str(t.id), "archive"),
-     mysql=[NOW, 99])
+BY_KEY = {"order": "t.id"}
+case("adopted_register", unregistered(0, 7), sqlite=[NOW, 2], names=BY_KEY)
+case("adopted_register", unregistered(0), mysql=[2], names=BY_KEY)
+case("adopted_register_behind", unregistered(ONE, 7), sqlite=[NOW, 2, ONE], names=BY_KEY)
+case("adopted_register_behind", unregistered(ONE), mysql=[ONE, 2], names=BY_KEY)
+case("adopted_newest_key", lambda w: [max((t.id for t in w.archive if t.id != 7), default=0)], sqlite=[])
+case("adopted_done", rows(lambda e: e.publish_status == DONE and e.update_time != NOW), [NOW, 99])
+case("adopted_done", lambda w: [], mysql=[NOW, 99],
+     after="UPDATE {delivery} SET update_time = UTC_TIMESTAMP(6) + INTERVAL 1 MINUTE")
+case("adopted_finished", rows(lambda t: live(t) and t.update_time < NOW, of="archive"), mysql=[NOW, 99])
+case("adopted_purge", rows(lambda t: live(t) and t.update_time < NOW and t.id != 7, of="archive", limit=2),
+     sqlite=[NOW, 2], names={"key": "nullif(t.id, 7)"})
+case("adopted_flawed", rows(lambda e: is_in(e, HELD) and e.lock_until is None), sqlite=[])
+case("adopted_flawed", rows(lambda e: e.publish_status == HELD), mysql=[])
+case("adopted_give_up", rows(lambda e: e.id in SOME), sqlite=[NOW, SOME_JSON], mysql=[],
+     after="UPDATE {delivery} SET publish_status = 1")
+STATUS = {"shows": "id, publish_status", "columns": 2}
+case("adopted_refresh", refreshed, sqlite=[SOME_JSON], names={"refreshed": "remark = 'new'"}, **STATUS)
+case("adopted_refresh", refreshed, mysql=[], names={"refreshed": "d.remark = 'new'"}, **STATUS)
+case("adopted_bad_rows", bad_rows, [99], columns=2,
+     names={"status": "t.next_retry_time", "filter": "t.retry_count = 0"})
 case("adopted_show", shown, sqlite=[SOME_JSON], names={"assignments": "remark = 'shown'"})
 case("adopted_show", shown, mysql=[], names={"assignments": "t.remark = 'shown'"}, table="{source}")
 case("adopted_stale", stale(lambda e: scheduled(e) or is_in(e, FAILED) or e.publish_status == CANCELLED), sqlite=[99])
@@ -404,6 +336,39 @@ case("adopted_stale", stale(lambda e: e.publish_status >= FAILED or (e.publish_s
      mysql=[99])
 case("adopted_unknown_status", rows(lambda t: t.version != 1, lambda t: "odd", "archive", limit=1), [])
 case("adopted_pending_sign", counts(lambda t: t.version == 1, of="archive"), mysql=[])
+
+
+# --- what only plain SQL writes
+
+def twin(of, first):
+    return lambda w: [first] if first < ONE and has(w.event, ONE) and has(getattr(w, of), first) else []
+
+
+def has(table, key):
+    return any(row.id == key for row in table)
+
+
+def room(w):
+    pending = sorted(filter(of_status(PENDING), w.event), key=lambda e: e.next_retry_time or 0)
+    return [6 + 132 * (1 + w.event[-1].id - pending[0].id if pending else 0) if w.event else 0]
+
+
+for of, table in (("event", "biz_outbox_event"), ("archive", "biz_outbox_event_archive")):
+    as_bytes = f"UPDATE {table} SET event_no = CAST(iif(id = %d, 'E5', event_no) AS BLOB) WHERE id <> 5"
+    for first in (2, 7):
+        case("earlier_twin", twin(of, first), sqlite=[ONE, "E5"], after=as_bytes % first)
+    case("has_byte_numbers", lambda w, of=of: [has(getattr(w, of), ONE)], sqlite=[],
+         after=f"UPDATE {table} SET event_no = x'41' WHERE id = 5")
+case("earlier_twin", lambda w: [], sqlite=[ONE, "E5"], after="UPDATE {source} SET id = 0 WHERE id = 5")
+case("mend_books", rows(lambda e: e.id == ONE), sqlite=[ONE], after="UPDATE {table} SET version = 1.5")
+for column in ("publish_status", "deleted", "event_version"):
+    case("odd_types", counts(lambda e: e.id > ONE), sqlite=[],
+         after=f"UPDATE {{table}} SET {column} = 1.5 WHERE id > 5")
+case("odd_rows", lambda w: [(w.event[-1].id if w.event else None, sum(e.id in (2, 8) and not e.deleted
+                                                                      for e in w.event))],
+     mysql=[], columns=2, after="UPDATE {table} SET publish_status = CAST(id AS SIGNED) - 3 WHERE id IN (2, 8)")
+case("room_to_deliver", room, sqlite=[],
+     after="UPDATE {table} SET event_payload = printf('%.999c', '1') WHERE id < (SELECT max(id) FROM {table})")
 
 # --- the catalogue; databases.py makes the table `sample`
 
