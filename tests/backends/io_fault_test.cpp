@@ -13,6 +13,8 @@
 namespace waybill::test {
 namespace {
 
+using Call = FaultVfs::Call;
+
 /// Two stores that get the same calls. Only the first one's disk fails.
 class Pair {
  public:
@@ -56,7 +58,6 @@ class Pair {
 
  private:
   std::string break_disk() {
-    using Call = FaultVfs::Call;
     struct Fault {
       const char* name;
       Call call;

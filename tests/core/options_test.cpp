@@ -25,7 +25,7 @@ constexpr std::array<OptionSpec, 8> kSpecs{{
 
 Options read(std::string_view query) { return Options{Url::parse("test:x?" + std::string{query}), kSpecs}; }
 
-std::string error_of(std::string_view query) {
+std::string option_error(std::string_view query) {
   try {
     (void)read(query);
   } catch (const ConfigError& error) {
@@ -75,7 +75,7 @@ TEST_CASE("values that do not fit are refused with what would") {
   };
   for (const auto& [query, part] : wrong) {
     CAPTURE(query);
-    const std::string message = error_of(query);
+    const std::string message = option_error(query);
     CHECK(contains(message, part));
     CHECK(contains(message, query.substr(0, query.find('='))));
     CHECK(contains(message, "test:x"));
@@ -83,16 +83,16 @@ TEST_CASE("values that do not fit are refused with what would") {
 }
 
 TEST_CASE("an unknown option names the nearest one") {
-  CHECK(contains(error_of("cuont=3"), "did you mean 'count'?"));
-  CHECK(contains(error_of("nmae=3"), "did you mean 'name'?"));
-  CHECK(contains(error_of("completely_different=3"), "known are: name count"));
-  CHECK(contains(error_of("Count=3"), "did you mean 'count'?"));
+  CHECK(contains(option_error("cuont=3"), "did you mean 'count'?"));
+  CHECK(contains(option_error("nmae=3"), "did you mean 'name'?"));
+  CHECK(contains(option_error("completely_different=3"), "known are: name count"));
+  CHECK(contains(option_error("Count=3"), "did you mean 'count'?"));
   CHECK_THROWS_WITH((Options{Url::parse("test:x?a=1"), std::span<const OptionSpec>{}}),
                     Catch::Contains("test: takes none"));
 }
 
 TEST_CASE("messages about options hold no secret") {
-  const std::string message = error_of("api_key=QZ");
+  const std::string message = option_error("api_key=QZ");
   CHECK(contains(message, "api_key"));
   CHECK_FALSE(contains(message, "QZ"));
   for (const char* mistyped : {"test://user:1?QZ@host", "test://user:1?count=QZ@host"}) {
@@ -131,7 +131,7 @@ TEST_CASE("numbers in a range are taken, others are not") {
   check_property("count=N is taken exactly when -2 <= N <= 10", [] {
     const auto number = *rc::gen::oneOf(rc::gen::inRange<std::int64_t>(-5, 15), rc::gen::arbitrary<std::int64_t>());
     const bool fits = number >= -2 && number <= 10;
-    RC_ASSERT(error_of("count=" + std::to_string(number)).empty() == fits);
+    RC_ASSERT(option_error("count=" + std::to_string(number)).empty() == fits);
     if (fits) RC_ASSERT(read("count=" + std::to_string(number)).integer("count") == number);
   });
 }

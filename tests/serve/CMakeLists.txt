@@ -13,5 +13,5 @@ foreach(test IN LISTS tests)
   string(REGEX REPLACE "_test$" "" name "${name}")
   add_test(NAME serve.${name} COMMAND Python3::Interpreter -B ${test})
   set_tests_properties(serve.${name} PROPERTIES
-    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 300)
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 300 SKIP_REGULAR_EXPRESSION "TEST SKIPPED")
 endforeach()

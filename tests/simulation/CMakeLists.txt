@@ -68,4 +68,5 @@ waybill_test(mutants COST 100 LIBS waybill_simulation SQLiteCpp SOURCES
 target_include_directories(waybill_mutants_tests PRIVATE
   "${mutated}" "${PROJECT_SOURCE_DIR}/core/src" "${PROJECT_SOURCE_DIR}/backends/src"
   "${PROJECT_SOURCE_DIR}/backends/src/memory" $<TARGET_PROPERTY:waybill_sql,INTERFACE_INCLUDE_DIRECTORIES>)
+target_compile_options(waybill_mutants_tests PRIVATE -Wno-misleading-indentation)
 add_dependencies(waybill_mutants_tests waybill_sql_sqlite)

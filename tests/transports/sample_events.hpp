@@ -10,6 +10,9 @@
 
 namespace waybill::test {
 
+inline constexpr auto kDelivered = Outcome::Kind::delivered;
+inline constexpr auto kNotAttempted = Outcome::Kind::not_attempted;
+
 /// How long a delivery may take: more than any test needs.
 constexpr Duration kBudget = std::chrono::seconds{20};
 

@@ -205,8 +205,6 @@ void for_each_bed(const std::function<void(Bed&)>& check) {
 
 using Kinds = std::vector<Outcome::Kind>;
 using Names = std::vector<std::string>;
-constexpr auto kDelivered = Outcome::Kind::delivered;
-constexpr auto kNotAttempted = Outcome::Kind::not_attempted;
 
 TEST_CASE("a transport gives one outcome per event and keeps their order") {
   for_each_bed([](Bed& bed) {

@@ -14,8 +14,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kDelivered = Outcome::Kind::delivered;
-
 std::vector<std::string> names_of(const std::vector<Event>& events) {
   std::vector<std::string> numbers;
   for (const Event& event : events) numbers.push_back(event.event_no);
@@ -111,7 +109,6 @@ TEST_CASE("an event that nobody takes costs those behind it nothing, and little 
   const auto start = std::chrono::steady_clock::now();
   const auto outcomes = bed.deliver(events, 60s);
   CHECK(std::chrono::steady_clock::now() - start < 30s);
-  constexpr auto kNotAttempted = Outcome::Kind::not_attempted;
   CHECK(kinds(outcomes) == std::vector{kDelivered, kDelivered, Outcome::Kind::retry, kNotAttempted, kNotAttempted});
   events.erase(events.begin(), events.begin() + 3);
   CHECK(kinds(bed.deliver(events)) == std::vector(2, kDelivered));

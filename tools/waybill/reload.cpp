@@ -16,7 +16,7 @@ namespace waybill::cli {
 namespace {
 
 /// Empty when it can't be read.
-std::string read_file(const std::string& path) {
+std::string text_or_nothing(const std::string& path) {
   std::ifstream stream(path, std::ios::binary);
   return {std::istreambuf_iterator<char>(stream), {}};
 }
@@ -62,13 +62,13 @@ Reload::Reload(const Session& session, const std::vector<std::string>& more) : l
   files_.push_back({session.common.config, {}});
   for (const std::string& path : more) files_.push_back({path, {}});
   std::erase_if(files_, [](const File& file) { return file.path.empty(); });
-  for (File& file : files_) file.text = read_file(file.path);
+  for (File& file : files_) file.text = text_or_nothing(file.path);
 }
 
 bool Reload::is_wanted() const {
   std::string changed;
   for (const File& file : files_)
-    if (read_file(file.path) != file.text) changed += (changed.empty() ? "" : ", ") + file.path;
+    if (text_or_nothing(file.path) != file.text) changed += (changed.empty() ? "" : ", ") + file.path;
   if (changed.empty()) {
     log_(LogLevel::info, files_.empty() ? "SIGHUP: no file to read again" : "SIGHUP: no file has changed");
     return false;

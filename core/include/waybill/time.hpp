@@ -33,7 +33,7 @@ class SystemClock final : public IClock {
 [[nodiscard]] std::string format_time(Timestamp time);
 /// `2026-11-30`.
 [[nodiscard]] std::string format_day(Day day);
-/// RFC 3339 with `Z` or an offset, 0 to 9 fractional digits (cut to microseconds); nullopt when it is anything else.
+/// RFC 3339 with `Z` or an offset, any fractional digits (cut to microseconds); nullopt when it is anything else.
 [[nodiscard]] std::optional<Timestamp> parse_time(std::string_view text);
 
 /// `250ms`, `2s`, `5m`, `12h`, `30d`; also `us`. A whole number from 0 and one unit; nullopt otherwise or on overflow.
