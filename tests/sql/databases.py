@@ -29,7 +29,7 @@ def date_of(day):
 
 
 class Refused(Exception):
-    """The statement is sound SQL, but never ends, fails on these rows or does not fit the partial index that it names."""
+    """Sound SQL that never ends, fails on these rows or does not fit the partial index that it names."""
 
 
 class Sqlite:

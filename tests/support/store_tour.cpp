@@ -17,6 +17,15 @@ RouteFilter all_but(const std::string& topic) {
 
 void append_one(IEventRepository& store, const NewEvent& event) { (void)store.append({&event, 1}); }
 
+void keep_notes(IEventRepository& store) {
+  store.set_note("routes", "all");
+  (void)store.note("routes");
+  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) {
+    shared->add_note("routes", "none");
+    (void)shared->find_all(std::vector<std::string>{"F1"});
+  }
+}
+
 }  // namespace
 
 void claim_in_every_way(IEventRepository& store, ManualClock& clock) {
@@ -117,12 +126,7 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)store.backlog_by_channel();
   (void)store.published({});
   (void)store.diagnose();
-  store.set_note("routes", "all");
-  (void)store.note("routes");
-  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) {
-    shared->add_note("routes", "none");
-    (void)shared->find_all(std::vector<std::string>{"F1"});
-  }
+  keep_notes(store);
   NewEvent old = make_event("of another day");
   old.create_time = clock.now() - 48h;
   append_one(store, old);
