@@ -116,6 +116,31 @@ TEST_CASE("a busy store lets go of the lock only when somebody else has the file
   CHECK(has_let_go() != alone);
 }
 
+TEST_CASE("upkeep leaves alone what another program has changed since the search") {
+  StatementTrace trace;
+  StoreFile file;
+  const auto store = file.create();
+  SQLite::Database program = file.other_program();
+  (void)store->append(std::vector{make_event("changed"), make_event("same")});
+  const auto change_one = [&] {
+    program.exec("UPDATE biz_outbox_event SET publish_status = 0, event_type = 'OTHER' WHERE event_no = 'changed'");
+  };
+  SECTION("cancel") {
+    EventFilter filter;
+    filter.event_type = make_event("same").event_type;
+    trace.before_next_write(change_one);
+    CHECK(store->cancel(filter, "not wanted", 10) == 1);
+  }
+  SECTION("archive and purge") {
+    const bool archive = GENERATE(true, false);
+    deliver_all(*store);
+    trace.before_next_write(change_one);
+    const Timestamp later = store->now() + 1h;
+    CHECK((archive ? store->archive(later, 10) : store->purge(later, 10)) == 1);
+  }
+  CHECK(store->backlog().pending == 1);
+}
+
 TEST_CASE("the days of a large file are counted without making an index under the lock") {
   StoreFile file;
   const auto store = file.create();

@@ -3,6 +3,8 @@
 #include <sqlite3.h>
 
 #include <mutex>
+#include <string_view>
+#include <utility>
 
 #include "support/sql_texts.hpp"
 
@@ -11,9 +13,11 @@ namespace {
 
 std::mutex mutex;
 std::set<std::string> seen;
+thread_local std::function<void()> before_write;
 
 int on_statement(unsigned, void*, void* statement, void*) {
   if (const char* sql = sqlite3_sql(static_cast<sqlite3_stmt*>(statement))) {
+    if (before_write && std::string_view(sql) == "BEGIN IMMEDIATE") std::exchange(before_write, nullptr)();
     const std::lock_guard lock(mutex);
     seen.insert(even_space(sql));
   }
@@ -41,6 +45,8 @@ std::set<std::string> StatementTrace::texts() const {
   const std::lock_guard lock(mutex);
   return seen;
 }
+
+void StatementTrace::before_next_write(std::function<void()> step) { before_write = std::move(step); }
 
 void StatementTrace::clear() {
   const std::lock_guard lock(mutex);

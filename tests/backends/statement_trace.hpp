@@ -1,6 +1,7 @@
 #pragma once
 // Which SQL the store really runs, as SQLite sees it.
 
+#include <functional>
 #include <set>
 #include <string>
 
@@ -18,6 +19,8 @@ class StatementTrace {
   /// With white space made even; each text once.
   [[nodiscard]] std::set<std::string> texts() const;
   void clear();
+  /// Calls `step` once, when this thread is about to take a write lock.
+  void before_next_write(std::function<void()> step);
 };
 
 }  // namespace waybill::test

@@ -15,7 +15,7 @@ Json created(const std::string& number, const std::string& time, const std::stri
 }
 
 /// Two days of January 2020: three paid, of which two are delivered and one is dead; one sent and still pending.
-void fill(const Cli& cli) {
+void fill_days(const Cli& cli) {
   cli.init();
   cli.put({created("dead", "2020-01-01T12:00:00Z")});
   cli.fail_all("boom");
@@ -39,7 +39,7 @@ constexpr const char* kSecondOfJanuary =
 
 TEST_CASE("rollup counts days, stats --daily shows them") {
   const Cli cli;
-  fill(cli);
+  fill_days(cli);
   const ProcessResult before = cli.on_store({"stats", "--daily"});
   CHECK(before.exit_code == 0);
   CHECK_THAT(before.err, Contains("waybill rollup"));
@@ -59,7 +59,7 @@ TEST_CASE("rollup counts days, stats --daily shows them") {
 
 TEST_CASE("stats --daily by type and days") {
   const Cli cli;
-  fill(cli);
+  fill_days(cli);
   (void)cli.ok({"rollup"});
   CHECK(days_of(cli, {"--type", "ORDER_SENT"}) == kSecondOfJanuary);
   CHECK(days_of(cli, {"--since", "2020-01-01T18:00:00Z", "--until", "2020-01-02T00:00:00Z"}) == kFirstOfJanuary);
@@ -69,7 +69,7 @@ TEST_CASE("stats --daily by type and days") {
 
 TEST_CASE("stats --daily refuses what it can't count by") {
   const Cli cli;
-  fill(cli);
+  fill_days(cli);
   for (const std::vector<std::string>& words :
        {std::vector<std::string>{"--topic", "order.paid"}, {"--to", "order.*=stdout:"}}) {
     const ProcessResult result = cli.on_store({"stats", "--daily", words[0], words[1]});

@@ -11,7 +11,7 @@ namespace {
 using Catch::Matchers::Contains;
 namespace fs = std::filesystem;
 
-ProcessResult run_with(const Cli& cli, const std::string& toml, std::vector<std::string> words) {
+ProcessResult run_routes(const Cli& cli, const std::string& toml, std::vector<std::string> words) {
   write_file(cli.path("waybill.toml"), "store = \"sqlite:a.db\"\n" + toml);
   words.insert(words.end(), {"--config", "waybill.toml"});
   return cli.run(words);
@@ -49,7 +49,7 @@ workers = 2
 [relay]
 drain = true
 )";
-  const ProcessResult relay = run_with(cli, toml, {"relay"});
+  const ProcessResult relay = run_routes(cli, toml, {"relay"});
   INFO(relay.err);
   CHECK(relay.exit_code == 0);
   CHECK(parse_lines(relay.out) == std::vector<Json>{{{"no", "E2"}}});
@@ -58,7 +58,7 @@ drain = true
   CHECK(counts.at("by_status").at("cancelled") == 1);
   CHECK(counts.at("by_status").at("succeeded") == 1);
   CHECK(counts.at("by_status").at("pending") == 1);
-  const ProcessResult flags = run_with(cli, toml, {"relay", "--to", "stdout:?format=payload"});
+  const ProcessResult flags = run_routes(cli, toml, {"relay", "--to", "stdout:?format=payload"});
   CHECK(parse_lines(flags.out) == std::vector<Json>{{{"no", "E3"}}});
 }
 
@@ -81,12 +81,12 @@ TEST_CASE("a route in the file that is wrong is refused, with file, line and wha
       {good + "[relay]\nto = \"stdout:\"\n", {"waybill.toml:2", "given twice"}},
   };
   for (const auto& [toml, named] : wrong) {
-    const ProcessResult result = run_with(cli, toml, {"relay", "--drain"});
+    const ProcessResult result = run_routes(cli, toml, {"relay", "--drain"});
     INFO(toml << result.err);
     CHECK(result.exit_code == 2);
     for (const std::string& name : named) CHECK_THAT(result.err, Contains(name));
   }
-  const ProcessResult too_long = run_with(cli, good + "deadline = \"1h\"\n", {"relay", "--drain"});
+  const ProcessResult too_long = run_routes(cli, good + "deadline = \"1h\"\n", {"relay", "--drain"});
   CHECK(too_long.exit_code == 2);
   CHECK_THAT(too_long.err, Contains("lease"));
 }
@@ -146,7 +146,7 @@ TEST_CASE("a URL without a pattern is the default, wherever it stands") {
     CHECK(parse_lines(relay.out) == std::vector<Json>{{{"no", "E2"}}});
   }
   SECTION("in the file") {
-    CHECK(parse_lines(run_with(cli, toml, {"relay", "--drain"}).out) == std::vector<Json>{{{"no", "E2"}}});
+    CHECK(parse_lines(run_routes(cli, toml, {"relay", "--drain"}).out) == std::vector<Json>{{{"no", "E2"}}});
   }
   CHECK(cli.stats().at("by_status").at("succeeded") == 2);
 }

@@ -8,7 +8,7 @@ namespace {
 using Catch::Matchers::Contains;
 
 /// Seven delivered events, one cancelled, one dead, one pending.
-void fill(const Cli& cli) {
+void fill_for_upkeep(const Cli& cli) {
   cli.init();
   cli.put({event_json("dead", "d")});
   cli.fail_all("boom");
@@ -22,7 +22,7 @@ void fill(const Cli& cli) {
 
 TEST_CASE("archive moves finished events in batches, show still finds them") {
   const Cli cli;
-  fill(cli);
+  fill_for_upkeep(cli);
   CHECK(cli.ok({"archive", "--older-than", "1h"}) == "0 events archived\n");
   CHECK(cli.ok({"archive", "--older-than", "0s", "--batch", "3", "--pause", "1ms"}) == "8 events archived\n");
   const Json stats = cli.stats();
@@ -39,7 +39,7 @@ TEST_CASE("archive moves finished events in batches, show still finds them") {
 
 TEST_CASE("purge removes finished events for good, archived or not, and never others") {
   const Cli cli;
-  fill(cli);
+  fill_for_upkeep(cli);
   (void)cli.ok({"archive", "--older-than", "0s"});
   cli.put({event_json("late")});
   REQUIRE(cli.on_store({"relay", "--to", "stdout:", "--drain"}).exit_code == 0);  // "late" and "pending"
@@ -54,7 +54,7 @@ TEST_CASE("purge removes finished events for good, archived or not, and never ot
 
 TEST_CASE("the flag --before takes a point in time") {
   const Cli cli;
-  fill(cli);
+  fill_for_upkeep(cli);
   CHECK(cli.ok({"purge", "--before", "2020-01-01T00:00:00Z"}) == "0 events purged\n");
   CHECK(cli.ok({"purge", "--before", "2090-01-01T00:00:00Z"}) == "8 events purged\n");
 }
