@@ -23,7 +23,7 @@ constexpr std::size_t kPutBatch = 4;
 constexpr std::size_t kChunkLines = 60;
 constexpr std::size_t kRelayBatch = 10;
 constexpr int kAggregates = 15;
-constexpr milliseconds kLease{1000};
+constexpr milliseconds kTurmoilLease{1000};
 
 std::uintmax_t size_of(const std::filesystem::path& path) {
   std::error_code ignored;
@@ -231,7 +231,7 @@ void Turmoil::kill(Putter& putter) {
 
 void Turmoil::freeze(Relay& relay) {
   relay.process->signal(SIGSTOP);
-  relay.frozen_until = steady_clock::now() + kLease + milliseconds{chance_.between(200, 800)};
+  relay.frozen_until = steady_clock::now() + kTurmoilLease + milliseconds{chance_.between(200, 800)};
   ++counts_.frozen;
 }
 
