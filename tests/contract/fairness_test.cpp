@@ -62,6 +62,9 @@ class Flooded {
   std::map<std::string, int> serial_;
 };
 
+/// An input is hundreds of round trips, and servers are compared with memory by the differential test as well.
+int few_on_servers(const StoreKind& store) { return store.share_percent < 100 ? store.share_percent / 3 : 100; }
+
 bool is_victim(const Event& event) { return event.event_no.front() == 'V'; }
 
 /// In how many claims so many events of a kind get their turn, whatever the others do.
@@ -101,13 +104,13 @@ TEST_CASE("no kind of event is starved by the others", "[fairness]") {
   const auto& store = store_kinds()[GENERATE(range(std::size_t{0}, store_kinds().size()))];
   check_property(
       store.name + ": new events move while failing ones flood", [&] { check_not_starved(store, Kind::fresh); }, 1,
-      store.share_percent);
+      few_on_servers(store));
   check_property(
       store.name + ": retries move while new events flood", [&] { check_not_starved(store, Kind::retry); }, 1,
-      store.share_percent);
+      few_on_servers(store));
   check_property(
       store.name + ": scheduled events move while all flood", [&] { check_not_starved(store, Kind::scheduled); }, 1,
-      store.share_percent);
+      few_on_servers(store));
 }
 
 TEST_CASE("dead events cost the others nothing", "[fairness]") {
@@ -131,7 +134,7 @@ TEST_CASE("dead events cost the others nothing", "[fairness]") {
         };
         RC_ASSERT(claimed(true) == claimed(false));
       },
-      1, store.share_percent);
+      1, few_on_servers(store));
 }
 
 }  // namespace

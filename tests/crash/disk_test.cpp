@@ -88,9 +88,10 @@ TEST_CASE("put on a full disk says from which line to go on, and from there it g
   site.check_file_is_sound();
 }
 
-TEST_CASE("a relay on a full disk waits for room, and delivers nothing twice") {
+TEST_CASE("a relay on a full disk goes on, or without a reserve waits for room, and delivers nothing twice") {
+  const bool has_reserve = GENERATE(true, false);
   const SmallDisk disk{"8m"};
-  const Site site{disk.path()};
+  const Site site{disk.path(), has_reserve ? "" : "&reserve=0"};
   constexpr std::size_t kEvents = 2000;
   site.run({"put", "--batch", "500"}, to_lines(input_events(kEvents, 50, 300)));
   disk.fill(600U << 10);  // a few batches go through before the log of changes finds no room
@@ -98,12 +99,14 @@ TEST_CASE("a relay on a full disk waits for room, and delivers nothing twice") {
   const auto complains = [&] {
     return read_file(site.errors_of("relay")).find("no room on the disk") != std::string::npos;
   };
-  REQUIRE(eventually(complains));
-  const std::size_t delivered = read_output(read_file(site.output_of("relay"))).deliveries.size();
-  CHECK(delivered > 0);
-  CHECK(delivered < kEvents);
-  REQUIRE_FALSE(relay.poll());
-  disk.make_room();
+  if (!has_reserve) {
+    REQUIRE(eventually(complains));
+    const std::size_t delivered = read_output(read_file(site.output_of("relay"))).deliveries.size();
+    CHECK(delivered > 0);
+    CHECK(delivered < kEvents);
+    REQUIRE_FALSE(relay.poll());
+    disk.make_room();
+  }
   wait_for_books(site, "all delivered", [](const Books& books) { return books.succeeded == kEvents; });
   relay.signal(SIGTERM);
   CHECK(relay.wait().exit_code == 0);

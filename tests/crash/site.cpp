@@ -16,10 +16,10 @@ constexpr const char* kUrlOptions = "?busy_timeout=30s";
 
 }  // namespace
 
-Site::Site(std::filesystem::path folder) {
+Site::Site(std::filesystem::path folder, const std::string& more_options) {
   if (folder.empty()) folder = scratch_.path();
   database_ = folder / "events.db";
-  store_.text = "sqlite:" + database_.string() + kUrlOptions;
+  store_.text = "sqlite:" + database_.string() + kUrlOptions + more_options;
   run({"init"});
 }
 

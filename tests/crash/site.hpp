@@ -42,7 +42,7 @@ struct StoreUrl {
 class Site {
  public:
   /// An SQLite store is made in `folder`, or in the site's own.
-  explicit Site(std::filesystem::path folder = {});
+  explicit Site(std::filesystem::path folder = {}, const std::string& more_options = {});
   /// The store is made on a server.
   explicit Site(StoreUrl store);
 

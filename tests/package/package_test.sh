@@ -10,7 +10,8 @@ as_root=()
 [ "$(id -u)" = 0 ] || as_root=(sudo -n)
 trap '"${as_root[@]}" rm -rf "$folder"' EXIT
 
-(cd "$folder" && cpack --config "$build/CPackConfig.cmake" -G DEB -B "$folder/packages")
+(cd "$folder" && cpack --config "$build/CPackConfig.cmake" -G DEB -D CPACK_DEBIAN_COMPRESSION_TYPE=zstd \
+  -B "$folder/packages")
 
 cat >"$folder/inside" <<'INSIDE'
 set -euo pipefail

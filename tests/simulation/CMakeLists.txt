@@ -26,6 +26,7 @@ endif()
 
 add_executable(waybill_simulate main.cpp)
 waybill_target(waybill_simulate)
+waybill_quick_to_build(waybill_simulate)
 set_target_properties(waybill_simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 

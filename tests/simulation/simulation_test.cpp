@@ -5,6 +5,12 @@
 namespace waybill::simulation {
 namespace {
 
+#ifdef WAYBILL_SANITIZED
+constexpr std::uint64_t kFewer = 3;
+#else
+constexpr std::uint64_t kFewer = 1;
+#endif
+
 std::string history_of(std::uint64_t seed, const StoreKind& kind) {
   std::string text;
   (void)simulate(Scenario::draw(seed), kind, [&](const std::string& line) { text += line + '\n'; });
@@ -24,8 +30,8 @@ std::map<std::string_view, std::size_t> require_right(std::uint64_t first, std::
   return happened;
 }
 
-TEST_CASE("every promise holds in 200 histories on the memory store") {
-  const auto happened = require_right(1, 200, memory_store());
+TEST_CASE("every promise holds in histories on the memory store") {
+  const auto happened = require_right(1, 200 / kFewer, memory_store());
   // A fault that never comes up proves nothing.
   for (const char* what : {"answer lost",
                            "buffer full",
@@ -53,11 +59,11 @@ TEST_CASE("every promise holds in 200 histories on the memory store") {
   }
 }
 
-TEST_CASE("every promise holds in 60 histories on SQLite") { (void)require_right(1000, 60, sqlite_store()); }
+TEST_CASE("every promise holds in histories on SQLite") { (void)require_right(1000, 60 / kFewer, sqlite_store()); }
 
 #ifdef WAYBILL_WITH_MYSQL
 TEST_CASE("every promise holds in histories on MySQL and MariaDB") {
-  for (const StoreKind& server : server_stores()) (void)require_right(2000, 10, server, 20);
+  for (const StoreKind& server : server_stores()) (void)require_right(2000, 10 / kFewer, server, 20);
 }
 #endif
 

@@ -19,7 +19,7 @@ trap clean_up EXIT
 # These are never killed, and the machine is not expected to lose its power: what asks for a sync need not wait for it.
 for kind in "${kinds[@]}"; do
   url=$("$mysql_server" start "$kind" "$scratch/$kind" -- \
-    --innodb-flush-log-at-trx-commit=2 --innodb-flush-method=nosync)
+    --innodb-flush-log-at-trx-commit=2 --innodb-flush-method=nosync --innodb-doublewrite=0 --performance-schema=OFF)
   export WAYBILL_TEST_MYSQL="${WAYBILL_TEST_MYSQL:-} $url"
 done
 

@@ -18,6 +18,13 @@ function(waybill_target name)
   endif()
 endfunction()
 
+# In builds for tests, a target that takes longer to optimise than tests spend in it.
+function(waybill_quick_to_build name)
+  if(CMAKE_BUILD_TYPE STREQUAL Debug OR WAYBILL_SANITIZE MATCHES "^(address|thread)")
+    target_compile_options(${name} PRIVATE -O0)
+  endif()
+endfunction()
+
 # A module's library: waybill_<name>, alias waybill::<name>, public headers in include/.
 function(waybill_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES" ${ARGN})

@@ -38,6 +38,7 @@ add_executable(waybill_command
   upkeep.cpp
   urls.cpp)
 waybill_target(waybill_command)
+waybill_quick_to_build(waybill_command)
 waybill_embed(waybill_command api_description.hpp api/openapi.json)
 set_target_properties(waybill_command PROPERTIES OUTPUT_NAME waybill)
 target_compile_definitions(waybill_command PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
