@@ -2,7 +2,5 @@ find_package(CLI11 REQUIRED)
 find_package(tomlplusplus REQUIRED)
 find_package(spdlog REQUIRED)
 
-add_subdirectory(bench)
-add_subdirectory(server)
 add_subdirectory(waybill)
-add_subdirectory(example)
+add_subdirectory(examples)

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from world import WAYBILL, Application, World, event, eventually, free_port, stop
 
-MONITORING = Path(__file__).parents[2] / "tools" / "monitoring"
+MONITORING = Path(__file__).parents[2] / "tools" / "packaging" / "monitoring"
 # What Prometheus and Grafana add themselves.
 ADDED_LABELS = {"job", "instance", "le"}
 
@@ -184,7 +184,7 @@ class Books(Watched):
 
 
 class Monitoring(Watched):
-    """The alerts and the board in tools/monitoring ask for what there is."""
+    """The alerts and the board in tools/packaging/monitoring ask for what there is."""
 
     def expressions(self):
         """Each with the labels that the text beside it names."""

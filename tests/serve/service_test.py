@@ -13,7 +13,7 @@ from pathlib import Path
 
 from server import PATH, WAYBILL, Server, World, event, eventually, free_port
 
-UNITS = Path(__file__).resolve().parents[2] / "tools" / "systemd"
+UNITS = Path(__file__).resolve().parents[2] / "tools" / "packaging" / "systemd"
 
 
 class Manager:

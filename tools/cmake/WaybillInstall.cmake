@@ -18,9 +18,9 @@ install(FILES "${CMAKE_BINARY_DIR}/waybill-config.cmake" "${CMAKE_BINARY_DIR}/wa
   DESTINATION ${waybill_cmake_dir})
 if(TARGET waybill_command)
   install(TARGETS waybill_command RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT command)
-  install(FILES tools/systemd/waybill-relay@.service tools/systemd/waybill-serve@.service
+  install(FILES tools/packaging/systemd/waybill-relay@.service tools/packaging/systemd/waybill-serve@.service
     DESTINATION lib/systemd/system COMPONENT command)
-  install(FILES tools/systemd/waybill.conf DESTINATION lib/sysusers.d COMPONENT command)
+  install(FILES tools/packaging/systemd/waybill.conf DESTINATION lib/sysusers.d COMPONENT command)
 endif()
 if(TARGET waybill_manual)
   install(FILES "${CMAKE_BINARY_DIR}/manual/waybill.1" DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT command)

@@ -1,3 +1,6 @@
+add_subdirectory(bench)
+add_subdirectory(server)
+
 add_executable(waybill_command
   api/audit.cpp
   api/content_coding.cpp
@@ -8,35 +11,35 @@ add_executable(waybill_command
   api/read.cpp
   api/service.cpp
   arguments.cpp
-  bench.cpp
-  check.cpp
   config_file.cpp
   daily.cpp
-  doctor.cpp
   filter.cpp
-  init.cpp
   line_reader.cpp
-  list.cpp
   main.cpp
-  manual.cpp
   manual_change.cpp
-  put.cpp
-  relay.cpp
   relay_monitor.cpp
   reload.cpp
-  retry.cpp
-  rollup.cpp
   route_board.cpp
   routes.cpp
-  serve.cpp
   session.cpp
-  show.cpp
-  stats.cpp
   store_counts.cpp
   store_file.cpp
   text.cpp
-  upkeep.cpp
-  urls.cpp)
+  verbs/bench.cpp
+  verbs/check.cpp
+  verbs/doctor.cpp
+  verbs/init.cpp
+  verbs/list.cpp
+  verbs/manual.cpp
+  verbs/put.cpp
+  verbs/relay.cpp
+  verbs/retry.cpp
+  verbs/rollup.cpp
+  verbs/serve.cpp
+  verbs/show.cpp
+  verbs/stats.cpp
+  verbs/upkeep.cpp
+  verbs/urls.cpp)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
 waybill_embed(waybill_command api_description.hpp api/openapi.json)
@@ -47,7 +50,7 @@ find_file(WAYBILL_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQ
 file(GLOB dashboard CONFIGURE_DEPENDS dashboard/*)
 waybill_embed(waybill_command dashboard.hpp ${dashboard} "${WAYBILL_CHART_JS}")
 if(WAYBILL_WITH_ZMQ)
-  target_sources(waybill_command PRIVATE keygen.cpp subscribe.cpp)
+  target_sources(waybill_command PRIVATE verbs/keygen.cpp verbs/subscribe.cpp)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_ZMQ=1)
   target_link_libraries(waybill_command PRIVATE waybill::subscriber)
 endif()

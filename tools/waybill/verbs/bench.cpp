@@ -1,4 +1,4 @@
-// `waybill bench`: tools/bench measures, this reads the flags.
+// `waybill bench`: tools/waybill/bench measures, this reads the flags.
 
 #include "bench/bench.hpp"
 
