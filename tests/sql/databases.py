@@ -20,8 +20,9 @@ MICROSECOND = datetime.timedelta(microseconds=1)
 
 
 def statements(dialect):
-    return {path.stem: " ".join(re.sub("(?m)^--.*", "", path.read_text()).split())
-            for path in sorted((SQL / dialect / "queries").glob("*.sql"))}
+    return {name: " ".join(re.sub("(?m)^--.*", "", text).split())
+            for path in sorted((SQL / dialect / "queries").glob("*.sql"))
+            for name, text in (part.split("\n", 1) for part in path.read_text().split("\n-- name: ")[1:])}
 
 
 def date_of(day):

@@ -17,7 +17,7 @@ namespace waybill::test {
 /// The statements of a script. No text of ours has a semicolon in a literal.
 [[nodiscard]] std::vector<std::string> statements_of(std::string_view script);
 
-/// True when all statements of sql/…/queries/NAME.sql are among the texts, or parts of them unless they are `whole`.
+/// True when all statements of the named query are among the texts, or parts of them unless they are `whole`.
 [[nodiscard]] bool was_run(const std::set<std::string>& texts, std::string_view name, std::string_view query,
                            bool whole = true);
 

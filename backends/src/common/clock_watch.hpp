@@ -26,7 +26,7 @@ struct StoredWait {
   Wait wait;
 };
 
-/// Of a row of `waits.sql`.
+/// Of a row of the statement `waits`.
 template <class Row>
 [[nodiscard]] StoredWait read_wait(const Row& row, Status status) {
   return {{row.time(0), row.integer(1), row.integer(2)},

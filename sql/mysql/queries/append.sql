@@ -1,5 +1,31 @@
+-- Appends: new events, their duplicates, and room for them.
+
+-- name: append
 -- The server gives the ids, rising in the order of the rows.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
     next_retry_time, create_time, update_time)
 VALUES {rows}
+
+-- name: insert_facts
+-- No session can change it.
+SELECT @@max_allowed_packet
+
+-- name: inserted_ids
+-- ? the first id of an INSERT, ? how many rows it had. And in the same round trip whether anything is archived.
+SELECT event_no, id, EXISTS (SELECT 1 FROM biz_outbox_event_archive) FROM biz_outbox_event FORCE INDEX (PRIMARY)
+WHERE id >= ? ORDER BY id LIMIT ?
+
+-- name: find_many
+-- A row if more than ? events match the conditions, which {index} answers alone.
+SELECT id FROM biz_outbox_event FORCE INDEX ({index}) WHERE {conditions} LIMIT 1 OFFSET ?
+
+-- name: find_numbers
+SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list})
+
+-- name: find_numbers_now
+-- As find_numbers, whatever the caller's snapshot of an earlier moment shows.
+SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list}) /*!80017 FOR SHARE *//*M! LOCK IN SHARE MODE */
+
+-- name: find_archived_numbers
+SELECT {columns} FROM biz_outbox_event_archive WHERE event_no IN ({list})

@@ -1,6 +1,53 @@
+-- Appends: new events, their duplicates, and room for them.
+
+-- name: append
 -- DO NOTHING only on the event number: other broken rules still raise an error.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
     next_retry_time, create_time, update_time)
 VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)
 ON CONFLICT (event_no) DO NOTHING
+
+-- name: find_numbers
+-- ?1 event numbers as JSON.
+SELECT {columns} FROM (SELECT value AS wanted FROM json_each(?1))
+CROSS JOIN biz_outbox_event ON event_no = wanted
+
+-- name: find_archived_numbers
+-- ?1 event numbers as JSON.
+SELECT {columns} FROM (SELECT value AS wanted FROM json_each(?1))
+CROSS JOIN biz_outbox_event_archive ON event_no = wanted
+
+-- name: archive_in_use
+SELECT EXISTS (SELECT 1 FROM biz_outbox_event_archive)
+
+-- name: last_event_id
+-- The highest id an event has ever had; the bound name keeps it about the outbox, whatever table is delivered from.
+SELECT coalesce(max(seq), 0) FROM sqlite_sequence WHERE name = ?1
+
+-- name: drop_candidates
+-- ?1 limit. The oldest events that are not in progress. New ones are in id order already.
+SELECT id FROM (
+    SELECT * FROM (SELECT id FROM biz_outbox_event INDEXED BY idx_outbox_new
+                   WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL ORDER BY id LIMIT ?1)
+    UNION ALL
+    SELECT * FROM (SELECT id FROM biz_outbox_event INDEXED BY idx_outbox_new
+                   WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NOT NULL ORDER BY id LIMIT ?1)
+    UNION ALL
+    SELECT * FROM (SELECT id FROM biz_outbox_event INDEXED BY idx_outbox_failed
+                   WHERE publish_status = 3 AND deleted = 0 ORDER BY id LIMIT ?1))
+ORDER BY id LIMIT ?1
+
+-- name: count_unsettled
+SELECT
+    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_new WHERE publish_status = 0 AND deleted = 0) +
+    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0) +
+    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0)
+
+-- name: room_to_deliver
+-- An estimate of the bytes that delivering the pending events takes, were they all like the newest: rows grow by their
+-- times and reasons; the order index is written twice, to the WAL and to the file; a changed payload is copied.
+SELECT coalesce(max(3 * length(event_payload) + (128 + 2 * length(aggregate_type || aggregate_id)) * coalesce(1 + id -
+    (SELECT id FROM biz_outbox_event INDEXED BY idx_outbox_new
+     WHERE publish_status = 0 AND deleted = 0 LIMIT 1), 0)), 0)
+FROM biz_outbox_event WHERE id = (SELECT max(id) FROM biz_outbox_event)

@@ -1,3 +1,0 @@
--- ? event table, ? outcome, ? route, ? microseconds, ? reason, ids…
-INSERT INTO waybill_attempt (event_id, event_table, attempt_time, outcome, route, took, reason)
-SELECT id, ?, UTC_TIMESTAMP(6), ?, ?, ?, ? FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})

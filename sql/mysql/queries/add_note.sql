@@ -1,2 +1,0 @@
-INSERT INTO waybill_note (name, value) VALUES (?, ?)
-ON DUPLICATE KEY UPDATE value = waybill_note.value

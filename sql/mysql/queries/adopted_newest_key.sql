@@ -1,1 +1,0 @@
-SELECT MAX({key}) FROM {source} AS t

@@ -1,8 +1,0 @@
--- ? limit. Rows of an adopted table that wait for delivery and were not seen yet. Another relay may see them, too.
--- IGNORE: to try whether bytes are text gives a warning, which must not end the statement; {flaw} judges.
-INSERT IGNORE INTO {delivery} ({key_column}, {registered_columns})
-SELECT {kept_key}, {registered_values}
-FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}
-WHERE {open} AND {visible} AND d.id IS NULL
-ORDER BY {order} LIMIT ?
-ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version

@@ -1,0 +1,98 @@
+-- Claims: finding the events that are due, in order where asked, and leasing them.
+
+-- name: look_new
+-- Candidates, not locked; without {kept} out of the index alone. ? from this id, ? not beyond that id, ? limit.
+SELECT {lean} FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} {kept} AND id >= ? AND id <= ?
+ORDER BY id LIMIT ?
+
+-- name: look_scheduled
+-- {order} next_retry_time, id (or without id, in whole). {since} ? ? go on after this time and id; ? limit.
+SELECT {lean} FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 0 AND next_retry_time <= UTC_TIMESTAMP(6) AND deleted = 0
+  AND {since}(next_retry_time > ? OR id > ?)
+ORDER BY {order} LIMIT ?
+
+-- name: look_retries
+-- {order} next_retry_time, id (or without id, in whole). {since} ? ? go on after this time and id; ? limit.
+SELECT {lean} FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 3 AND next_retry_time <= UTC_TIMESTAMP(6) AND retry_count < max_retry_count AND deleted = 0
+  AND {since}(next_retry_time > ? OR id > ?)
+ORDER BY {order} LIMIT ?
+
+-- name: look_released
+-- With the seed's index: look_new for events that were tried {tries}. ? from this id, ? not beyond that id, ? limit.
+SELECT {lean} FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 0 AND next_retry_time IS NULL AND retry_count {tries} AND deleted = 0 AND id >= ? AND id <= ?
+ORDER BY id LIMIT ?
+
+-- name: unsettled
+-- ? type, ids…, ? not beyond this id: what stands in front, by aggregate in order.
+SELECT aggregate_id, id, {dead} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+WHERE aggregate_type = ? AND aggregate_id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND id <= ?
+
+-- name: unsettled_rows
+-- ids…: those that are unsettled, and whether they are dead. By the primary key: the other indexes hold what was
+-- settled.
+SELECT id, {dead} FROM biz_outbox_event FORCE INDEX (PRIMARY)
+WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0
+
+-- name: aggregate_run
+-- ? id of an event, ? not beyond this id, ? limit. New and due scheduled events of its aggregate, in order.
+SELECT {lean} FROM biz_outbox_event AS follower FORCE INDEX (idx_aggregate)
+JOIN (SELECT aggregate_type AS head_type, aggregate_id AS head_id FROM biz_outbox_event WHERE id = ?) AS head
+  ON follower.aggregate_type = head.head_type AND follower.aggregate_id = head.head_id
+WHERE publish_status = 0 AND deleted = 0 AND (next_retry_time IS NULL OR next_retry_time <= UTC_TIMESTAMP(6))
+  AND id <= ?
+ORDER BY id LIMIT ?
+
+-- name: lock_rows
+-- ids…, ? limit: those that are still claimable and that nobody else has locked.
+SELECT {columns}, UTC_TIMESTAMP(6) FROM biz_outbox_event FORCE INDEX (PRIMARY)
+WHERE id IN ({list}) AND {from:claim} AND deleted = 0 AND NOT {dead}
+  AND (next_retry_time IS NULL OR next_retry_time <= UTC_TIMESTAMP(6))
+ORDER BY id LIMIT ? FOR UPDATE SKIP LOCKED
+
+-- name: claim_rows
+-- ? owner, ? lock_until, ? now, ? now, ids… By the primary key: the other index is where deadlocks come from.
+-- No counter may leave INT, now or when the event is settled: the statement would fail for all its rows.
+UPDATE biz_outbox_event FORCE INDEX (PRIMARY)
+SET publish_status = {to:claim}, locked_by = ?, lock_until = ?, last_publish_time = ?, update_time = ?,
+    version = version % 2147483647 + 1, retry_count = LEAST(retry_count, 2147483646)
+WHERE id IN ({list}) AND {from:claim}
+
+-- name: claimable_signs
+-- ? ? when the last claim was. What changes when there may be new work: the newest event, how many are new, how many
+-- waiting ones became due, how many are dead (one less, and an ordered aggregate moves). Counted up to 200 only.
+SELECT
+    (SELECT id FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} ORDER BY id DESC LIMIT 1),
+    (SELECT COUNT(*) FROM (SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 0 AND next_retry_time IS NULL LIMIT 200) AS new_ones),
+    (SELECT COUNT(*) FROM (SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 0 AND next_retry_time >= ? AND next_retry_time <= UTC_TIMESTAMP(6) LIMIT 200) AS scheduled),
+    (SELECT COUNT(*) FROM (SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 3 AND next_retry_time >= ? AND next_retry_time <= UTC_TIMESTAMP(6) LIMIT 200) AS retries),
+    (SELECT COUNT(*) FROM (SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 3 AND next_retry_time IS NULL LIMIT 200) AS dead)
+
+-- name: next_due
+-- The earliest event that is not due yet.
+SELECT MIN(due) FROM (
+    (SELECT next_retry_time AS due FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 0 AND next_retry_time > UTC_TIMESTAMP(6) AND deleted = 0
+     ORDER BY next_retry_time LIMIT 1)
+    UNION ALL
+    (SELECT next_retry_time FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 3 AND next_retry_time > UTC_TIMESTAMP(6) AND retry_count < max_retry_count AND deleted = 0
+     ORDER BY next_retry_time LIMIT 1)) AS coming
+
+-- name: next_released
+-- With the seed's index, ? tries: how often the next new events were tried of those tried more often. Reads no rows.
+SELECT retry_count FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 0 AND next_retry_time IS NULL AND retry_count > ? AND retry_count <> 0
+ORDER BY retry_count LIMIT 1
+
+-- name: end_of_ids
+-- {end}: MIN or MAX.
+SELECT {end}(id) FROM biz_outbox_event

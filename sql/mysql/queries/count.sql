@@ -1,0 +1,34 @@
+-- Counts by status, and the backlog.
+
+-- name: count_all
+-- All events by status, as of one moment. The finished, which may be very many, are counted out of an index alone, and
+-- less those that are deleted.
+SELECT publish_status, COUNT(*), CAST(SUM({dead}) AS SIGNED), MIN(CASE WHEN publish_status = 0 THEN id END)
+FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (0, 1, 3) AND deleted = 0 GROUP BY publish_status
+UNION ALL
+SELECT publish_status, COUNT(*), 0, NULL FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (2, 4) GROUP BY publish_status
+UNION ALL
+SELECT publish_status, -COUNT(*), 0, NULL FROM biz_outbox_event FORCE INDEX (idx_deleted_create_time)
+WHERE deleted <> 0 AND publish_status IN (2, 4) GROUP BY publish_status
+
+-- name: count_archived
+SELECT COUNT(*) FROM biz_outbox_event_archive
+
+-- name: count_backlog
+SELECT publish_status, COUNT(*), CAST(SUM({dead}) AS SIGNED), MIN(CASE WHEN NOT {dead} THEN id END)
+FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (0, 1, 3) AND deleted = 0
+GROUP BY publish_status
+
+-- name: count_by_status
+SELECT publish_status, COUNT(*), CAST(SUM({dead}) AS SIGNED), MIN(CASE WHEN publish_status = 0 THEN id END)
+FROM biz_outbox_event WHERE {conditions}
+GROUP BY publish_status
+
+-- name: backlog_by_channel
+SELECT publish_channel, topic, COUNT(*)
+FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (0, 1, 3) AND deleted = 0 AND NOT {dead}
+GROUP BY publish_channel, topic ORDER BY publish_channel, topic

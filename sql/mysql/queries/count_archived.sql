@@ -1,1 +1,0 @@
-SELECT COUNT(*) FROM biz_outbox_event_archive

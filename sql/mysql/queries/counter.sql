@@ -1,1 +1,0 @@
-SELECT COALESCE((SELECT value FROM waybill_counter WHERE name = ?), 0)

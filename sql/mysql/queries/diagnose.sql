@@ -1,0 +1,26 @@
+-- What `doctor` looks for, and rows of odd types.
+
+-- name: count_expired
+-- In progress, and the lease ran out long ago.
+SELECT COUNT(*) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 1 AND deleted = 0 AND lock_until <= UTC_TIMESTAMP(6) - INTERVAL 5 MINUTE
+
+-- name: count_leaseless
+-- In progress without a lease: only a foreign writer does that, and nobody takes such a row back by itself.
+SELECT COUNT(*) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 1 AND deleted = 0 AND lock_until IS NULL
+
+-- name: odd_rows
+-- The highest id, and how many rows have a status that is none.
+SELECT MAX(id), (SELECT COUNT(*) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+                 WHERE (publish_status < 0 OR publish_status > 4) AND deleted = 0)
+FROM biz_outbox_event
+
+-- name: old_transactions
+-- Transactions of anybody that are older than a minute: how many, and the oldest one's age and connection. trx_started
+-- is in the time zone of the server's machine, whatever time_zone says.
+SELECT COUNT(*) OVER (), TIMESTAMPDIFF(SECOND, trx_started, there.moment), trx_mysql_thread_id
+FROM information_schema.innodb_trx
+CROSS JOIN (SELECT CONVERT_TZ(UTC_TIMESTAMP(), '+00:00', 'SYSTEM') AS moment) AS there
+WHERE trx_started < there.moment - INTERVAL 1 MINUTE
+ORDER BY trx_started LIMIT 1

@@ -1,1 +1,0 @@
-SELECT {columns} FROM biz_outbox_event_archive WHERE event_no = ?

@@ -1,2 +1,0 @@
--- No session can change it.
-SELECT @@max_allowed_packet

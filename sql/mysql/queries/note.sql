@@ -1,1 +1,0 @@
-SELECT value FROM waybill_note WHERE name = ?

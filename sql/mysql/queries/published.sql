@@ -1,4 +1,0 @@
--- ? time, ? time, ? id: go on after them; ? limit.
-SELECT {what} FROM biz_outbox_event FORCE INDEX ({index})
-WHERE publish_status = 2 AND deleted = 0 AND last_publish_time >= ? AND (last_publish_time > ? OR id > ?)
-ORDER BY last_publish_time, id LIMIT ?

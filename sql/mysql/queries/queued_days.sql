@@ -1,1 +1,0 @@
-SELECT {stat_day} FROM waybill_stat_day

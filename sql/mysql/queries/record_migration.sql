@@ -1,1 +1,0 @@
-INSERT IGNORE INTO waybill_schema (version, name) VALUES (?, ?)

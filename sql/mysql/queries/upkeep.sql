@@ -1,0 +1,58 @@
+-- Upkeep: retry, cancel, archive and purge.
+
+-- name: requeue_rows
+-- ids…
+UPDATE biz_outbox_event FORCE INDEX (PRIMARY)
+SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = UTC_TIMESTAMP(6),
+    update_time = UTC_TIMESTAMP(6)
+WHERE id IN ({list}) AND {from:requeue} AND deleted = 0
+
+-- name: cancel_dead
+-- ids… Policy: a dead event is cancelled; its reason stays.
+UPDATE biz_outbox_event FORCE INDEX (PRIMARY) SET publish_status = {to:cancel}, update_time = UTC_TIMESTAMP(6)
+WHERE id IN ({list}) AND {dead}
+
+-- name: cancel_rows
+-- ? reason, ids…
+UPDATE biz_outbox_event FORCE INDEX (PRIMARY)
+SET publish_status = {to:cancel}, fail_reason = ?, update_time = UTC_TIMESTAMP(6), locked_by = NULL, lock_until = NULL
+WHERE id IN ({list}) AND {from:cancel} AND deleted = 0
+
+-- name: finished
+-- ? before, ? limit.
+SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY)
+WHERE publish_status IN (2, 4) AND update_time < ?
+ORDER BY id LIMIT ? FOR UPDATE SKIP LOCKED
+
+-- name: archive_copy
+-- ids… REPLACE: a foreign writer may have used an archived number again; the newer event stays.
+REPLACE INTO biz_outbox_event_archive ({columns}, archive_time)
+SELECT {columns}, UTC_TIMESTAMP(6) FROM biz_outbox_event WHERE id IN ({list})
+
+-- name: delete_rows
+-- ids…, ? how many. ORDER BY and LIMIT keep the server on the primary key.
+DELETE FROM biz_outbox_event WHERE id IN ({list}) ORDER BY id LIMIT ?
+
+-- name: old_archived
+-- ? before, ? limit.
+SELECT id FROM biz_outbox_event_archive FORCE INDEX (idx_archive_update_time)
+WHERE update_time < ? ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
+
+-- name: purge_archived
+-- ids…, ? how many. ORDER BY and LIMIT keep the server on the primary key.
+DELETE FROM biz_outbox_event_archive WHERE id IN ({list}) ORDER BY id LIMIT ?
+
+-- name: purge_counts
+-- ids…: what they are in biz_event_stat, and the highest.
+SELECT TO_DAYS(create_time) - 719528, event_type, publish_status, COUNT(*), MAX(id) FROM {table} FORCE INDEX (PRIMARY)
+WHERE id IN ({list}) AND deleted = 0 GROUP BY 1, event_type, publish_status
+
+-- name: book_purged
+-- ? day, ? type, ? status, ? count. A row made here counts nothing until its day is rolled up.
+INSERT INTO biz_event_stat (stat_date, event_type, publish_status, event_count, purged_count, update_time)
+VALUES ({date}, ?, ?, 0, ?, UTC_TIMESTAMP(6))
+ON DUPLICATE KEY UPDATE purged_count = purged_count + VALUES(purged_count)
+
+-- name: forget_attempts
+-- ? before, ? event table. The table is short.
+DELETE FROM waybill_attempt WHERE attempt_time < ? AND event_table = ?

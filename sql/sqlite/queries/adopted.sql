@@ -1,0 +1,127 @@
+-- A table of the user's, and the table beside it that holds the state of its deliveries.
+
+-- name: create_delivery_table
+-- The delivery of an adopted table's events: what biz_outbox_event says of one, but for what the table itself holds.
+CREATE TABLE IF NOT EXISTS {delivery} (
+    id                INTEGER PRIMARY KEY AUTOINCREMENT,
+    {key_definition}event_no          TEXT    NOT NULL,
+    aggregate_type    TEXT    NOT NULL,
+    aggregate_id      TEXT    NOT NULL,
+    event_type        TEXT    NOT NULL,
+    event_version     INTEGER NOT NULL,
+    event_source      TEXT    NOT NULL,
+    publish_channel   TEXT    NOT NULL,
+    topic             TEXT,
+    routing_key       TEXT,
+    publish_status    INTEGER NOT NULL,
+    retry_count       INTEGER NOT NULL,
+    max_retry_count   INTEGER NOT NULL,
+    next_retry_time   INTEGER,
+    locked_by         TEXT,
+    lock_until        INTEGER,
+    last_publish_time INTEGER,
+    published_time    INTEGER,
+    fail_reason       TEXT,
+    trace_id          TEXT,
+    remark            TEXT,
+    version           INTEGER NOT NULL,
+    deleted           INTEGER NOT NULL DEFAULT 0,
+    create_time       INTEGER NOT NULL,
+    update_time       INTEGER NOT NULL
+);
+
+CREATE INDEX IF NOT EXISTS {index}_new ON {delivery} (publish_status, deleted, next_retry_time)
+    WHERE publish_status = 0 AND deleted = 0;
+CREATE INDEX IF NOT EXISTS {index}_lease ON {delivery} (publish_status, deleted, lock_until)
+    WHERE publish_status = 1 AND deleted = 0;
+CREATE INDEX IF NOT EXISTS {index}_failed ON {delivery} (publish_status, deleted, next_retry_time)
+    WHERE publish_status = 3 AND deleted = 0;
+CREATE INDEX IF NOT EXISTS {index}_aside ON {delivery} (publish_status, deleted)
+    WHERE publish_status = 4 OR deleted <> 0;
+CREATE INDEX IF NOT EXISTS {done_index} ON {delivery} (publish_status)
+    WHERE publish_status = 2;
+
+-- name: adopted_bad_rows
+-- ? how many unfinished rows are looked at. What is wrong with them, with how many, and one's key.
+SELECT reason, COUNT(*), MIN(shown_key) FROM (
+    SELECT COALESCE({never_found}, {flaw}) AS reason, {shown_key} AS shown_key
+    FROM {source} AS t LEFT JOIN {delivery} AS d ON {link}
+    WHERE ({open} OR {status} IS NULL) AND {not_deleted} AND {filter} AND (d.id IS NULL OR d.publish_status <> 4)
+    LIMIT ?) AS unfinished
+WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
+
+-- name: adopted_delete
+DELETE FROM {source} WHERE {key_name} = ?1
+
+-- name: adopted_done
+-- ?1 before, ?2 limit. Delivered, and their rows say so. Also under a clock that was ahead.
+SELECT id FROM {delivery} INDEXED BY {done_index}
+WHERE publish_status = 2 AND update_time NOT BETWEEN ?1 AND ?1 + 60000000 ORDER BY id LIMIT ?2
+
+-- name: adopted_find
+SELECT {columns} FROM biz_outbox_event
+
+-- name: adopted_flawed
+-- Rows that this transaction has found unfit to be events.
+SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {delivery}
+WHERE publish_status = {flawed} AND deleted = 0 AND lock_until IS NULL
+
+-- name: adopted_give_up
+-- ?1 now, ?2 ids as JSON. Dead without an attempt.
+UPDATE {delivery} SET publish_status = {to:reject}, next_retry_time = NULL, update_time = ?1
+WHERE id IN (SELECT value FROM json_each(?2))
+
+-- name: adopted_newest_key
+SELECT coalesce(max({key}), 0) FROM {source} AS t WHERE {has_key}
+
+-- name: adopted_purge
+-- ?1 before, ?2 limit. The oldest first: those that stay are not walked each time.
+DELETE FROM {source} WHERE {key_name} IN (
+    SELECT {key} FROM {source} AS t{by_key}
+    WHERE {finished_by_key} AND {visible} AND {finished_time} < ?1 AND {key} IS NOT NULL ORDER BY {key} LIMIT ?2)
+
+-- name: adopted_refresh
+-- ?1 ids as JSON. Failed events say what their rows say now.
+UPDATE {delivery} AS d
+SET {refreshed}, fail_reason = COALESCE({flaw}, d.fail_reason),
+    publish_status = CASE WHEN {flaw} IS NULL THEN 3 ELSE {flawed} END
+FROM {source} AS t
+WHERE {link} AND d.id IN (SELECT value FROM json_each(?1)) AND d.publish_status = 3
+
+-- name: adopted_register
+-- ?1 now, ?2 limit. Rows of an adopted table that wait for delivery and were not seen yet.
+INSERT INTO {delivery} ({key_column}, {registered_columns})
+SELECT {key}, {registered_values}
+FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}
+WHERE {open} AND {visible} AND d.id IS NULL AND {has_key}
+ORDER BY {order} LIMIT ?2
+
+-- name: adopted_register_behind
+-- ?1 now, ?2 limit, ?3 behind this key.
+INSERT INTO {delivery} ({key_column}, {registered_columns})
+SELECT {key}, {registered_values}
+FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link}
+WHERE {key} > ?3 AND {open_by_key} AND {visible} AND d.id IS NULL AND {has_key}
+ORDER BY {order} LIMIT ?2
+
+-- name: adopted_show
+-- ?1 ids as JSON. The table's rows say what became of their events, unless somebody has finished them by hand.
+UPDATE {source} AS t SET {assignments}
+FROM {delivery} AS d
+WHERE {link} AND d.id IN (SELECT value FROM json_each(?1)) AND {live}
+
+-- name: adopted_stale
+-- ?1 limit. Waiting or given up, and their rows are gone, withdrawn or finished by hand; or given up, and set to
+-- pending again. New events are not among them: the next claim looks at their rows. One index a branch.
+SELECT d.id FROM {delivery} AS d LEFT JOIN {source} AS t ON {link}
+WHERE ((d.publish_status = 0 AND d.deleted = 0 AND d.next_retry_time > 0)
+       OR (d.publish_status = 3 AND d.deleted = 0)
+       OR d.publish_status = 4)
+  AND ({key} IS NULL OR NOT ({live}) OR ({visible}) IS NOT TRUE
+       OR (({again}) AND (d.publish_status = 4
+                          OR (d.publish_status = 3
+                              AND (d.retry_count >= d.max_retry_count OR d.next_retry_time IS NULL)))))
+LIMIT ?1
+
+-- name: adopted_unknown_status
+SELECT {status} FROM {source} AS t WHERE NOT ({known}) LIMIT 1

@@ -1,1 +1,0 @@
-DELETE FROM {source} WHERE {key_name} = ?1

@@ -1,1 +1,0 @@
-SELECT {columns} FROM biz_outbox_event

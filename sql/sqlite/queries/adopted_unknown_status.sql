@@ -1,1 +1,0 @@
-SELECT {status} FROM {source} AS t WHERE NOT ({known}) LIMIT 1

@@ -1,0 +1,69 @@
+-- Claims: finding the events that are due, in order where asked, and leasing them.
+
+-- name: claim_new
+-- ?1: go on after this id; ?2: not beyond that id.
+SELECT {what} FROM biz_outbox_event INDEXED BY idx_outbox_new
+WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL AND id > ?1 AND id <= ?2
+ORDER BY id
+
+-- name: claim_scheduled
+-- ?1 now; ?2, ?3: go on after this time and id.
+SELECT {what} FROM biz_outbox_event INDEXED BY idx_outbox_new
+WHERE publish_status = 0 AND deleted = 0 AND next_retry_time <= ?1 AND (next_retry_time, id) > (?2, ?3)
+ORDER BY next_retry_time, id
+
+-- name: claim_retries
+-- ?1 now; ?2, ?3: go on after this time and id.
+SELECT {what} FROM biz_outbox_event INDEXED BY idx_outbox_failed
+WHERE publish_status = 3 AND deleted = 0 AND next_retry_time <= ?1 AND (next_retry_time, id) > (?2, ?3)
+  AND retry_count < max_retry_count
+ORDER BY next_retry_time, id
+
+-- name: aggregate_run
+-- ?1: id of an event; ?2: not beyond this id; ?3 now. New and due scheduled events of its aggregate, in order.
+SELECT {what} FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?1)
+  AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?1)
+  AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND publish_status = 0 AND (next_retry_time IS NULL OR next_retry_time <= ?3) AND id <= ?2
+ORDER BY id
+
+-- name: earlier_unsettled
+-- Is there an unsettled event of this aggregate with ?3 < id < ?4 ?
+SELECT 1 FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type = ?1 AND aggregate_id = ?2 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND id > ?3 AND id < ?4
+LIMIT 1
+
+-- name: earlier_undead
+-- The same, where dead events are passed.
+SELECT 1 FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type = ?1 AND aggregate_id = ?2 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND id > ?3 AND id < ?4 AND NOT {dead}
+LIMIT 1
+
+-- name: claim_rows
+-- ?1 owner, ?2 lock_until, ?3 now, ?4 ids as JSON.
+UPDATE biz_outbox_event
+SET publish_status = {to:claim}, locked_by = ?1, lock_until = ?2, last_publish_time = ?3, update_time = ?3,
+    version = version + 1
+WHERE id IN (SELECT value FROM json_each(?4)) AND {from:claim}
+
+-- name: next_due
+-- ?1 now. The earliest event that is not due yet.
+SELECT min(due) FROM (
+    SELECT * FROM (SELECT next_retry_time AS due FROM biz_outbox_event INDEXED BY idx_outbox_new
+                   WHERE publish_status = 0 AND deleted = 0 AND next_retry_time > ?1 ORDER BY next_retry_time LIMIT 1)
+    UNION ALL
+    SELECT * FROM (SELECT next_retry_time AS due FROM biz_outbox_event INDEXED BY idx_outbox_failed
+                   WHERE publish_status = 3 AND deleted = 0 AND next_retry_time > ?1
+                     AND retry_count < max_retry_count ORDER BY next_retry_time LIMIT 1))
+
+-- name: end_of_ids
+-- {end}: MIN or MAX.
+SELECT {end}(id) FROM biz_outbox_event
+
+-- name: order_index
+-- Heads and followers of each aggregate; made when ordering is first asked for.
+CREATE INDEX IF NOT EXISTS idx_outbox_order ON biz_outbox_event (aggregate_type, aggregate_id)
+    WHERE publish_status <> 2 AND publish_status <> 4 AND deleted = 0

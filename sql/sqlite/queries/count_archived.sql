@@ -1,1 +1,0 @@
-SELECT count(*) FROM biz_outbox_event_archive

@@ -1,1 +1,0 @@
-SELECT coalesce((SELECT value FROM waybill_counter WHERE name = ?1), 0)

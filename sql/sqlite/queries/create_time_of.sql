@@ -1,1 +1,0 @@
-SELECT create_time FROM biz_outbox_event WHERE id = ?1

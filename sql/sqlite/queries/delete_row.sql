@@ -1,1 +1,0 @@
-DELETE FROM biz_outbox_event WHERE id = ?1

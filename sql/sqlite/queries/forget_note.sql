@@ -1,1 +1,0 @@
-DELETE FROM waybill_note WHERE name = ?1 AND value = ?2

@@ -1,5 +1,0 @@
--- A time that has few events.
-SELECT {columns} FROM biz_outbox_event INDEXED BY idx_create_time
-WHERE create_time >= coalesce(?13, -9223372036854775807) AND create_time < coalesce(?14, 9223372036854775807)
-  AND {page} AND {filter}
-ORDER BY id {direction} LIMIT ?16

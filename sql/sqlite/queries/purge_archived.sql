@@ -1,2 +1,0 @@
--- ?1 id.
-DELETE FROM biz_outbox_event_archive WHERE id = ?1

@@ -1,1 +1,0 @@
-INSERT INTO waybill_schema (version, name, applied) VALUES (?1, ?2, ?3)

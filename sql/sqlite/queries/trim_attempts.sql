@@ -1,2 +1,0 @@
--- ?1 the last id that goes.
-DELETE FROM waybill_attempt WHERE id <= ?1

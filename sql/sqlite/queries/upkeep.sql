@@ -1,0 +1,61 @@
+-- Upkeep: retry, cancel, archive and purge.
+
+-- name: requeue_row
+-- ?1 id, ?2 now.
+UPDATE biz_outbox_event
+SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = ?2, update_time = ?2
+WHERE id = ?1 AND {from:requeue} AND deleted = 0
+
+-- name: cancel_dead
+-- ?1 id, ?2 now. Policy: a dead event is cancelled; its reason stays.
+UPDATE biz_outbox_event SET publish_status = {to:cancel}, update_time = ?2 WHERE id = ?1 AND {dead}
+
+-- name: cancel_row
+-- ?1 id, ?2 now, ?3 reason.
+UPDATE biz_outbox_event
+SET publish_status = {to:cancel}, fail_reason = ?3, update_time = ?2, locked_by = NULL, lock_until = NULL
+WHERE id = ?1 AND {from:cancel} AND deleted = 0
+
+-- name: finished
+-- ?1 before, ?2 limit. +: by id, not by an index of the status, which would read all finished events for each batch.
+SELECT id, length(event_payload) FROM biz_outbox_event
+WHERE (+publish_status = 2 OR +publish_status = 4) AND update_time < ?1
+ORDER BY id LIMIT ?2
+
+-- name: still_finished
+-- ?1 before, ?2 ids as JSON: those of them that are in this table and may go.
+SELECT id FROM {table} NOT INDEXED
+WHERE id IN (SELECT value FROM json_each(?2)) AND (+publish_status = 2 OR +publish_status = 4) AND update_time < ?1
+
+-- name: archive_copy
+-- ?1 id, ?2 now. REPLACE: a foreign writer may have used an archived number again; the newer event stays.
+INSERT OR REPLACE INTO biz_outbox_event_archive ({columns}, archive_time)
+SELECT {columns}, ?2 FROM biz_outbox_event WHERE id = ?1
+
+-- name: delete_row
+DELETE FROM biz_outbox_event WHERE id = ?1
+
+-- name: old_archived
+-- ?1 before, ?2 limit.
+SELECT id, length(event_payload) FROM biz_outbox_event_archive INDEXED BY idx_archive_update_time
+WHERE update_time < ?1 ORDER BY update_time, id LIMIT ?2
+
+-- name: purge_archived
+-- ?1 id.
+DELETE FROM biz_outbox_event_archive WHERE id = ?1
+
+-- name: purge_counts
+-- ?1 ids as JSON: what they are in biz_event_stat, and the highest.
+SELECT {day}, event_type, publish_status, count(*), max(id) FROM {table}
+WHERE id IN (SELECT value FROM json_each(?1)) AND deleted = 0 GROUP BY 1, 2, 3
+
+-- name: book_purged
+-- ?1 day, ?2 type, ?3 status, ?4 count, ?5 now. A row made here counts nothing until its day is rolled up.
+INSERT INTO biz_event_stat (stat_date, event_type, publish_status, event_count, purged_count, update_time)
+VALUES ({date}, ?2, ?3, 0, ?4, ?5)
+ON CONFLICT DO UPDATE SET purged_count = purged_count + excluded.purged_count
+
+-- name: forget_attempts
+-- ?1 before, ?2 event table, ?3 limit. The table is short.
+DELETE FROM waybill_attempt WHERE id IN (
+    SELECT id FROM waybill_attempt WHERE attempt_time < ?1 AND event_table = ?2 LIMIT ?3)
