@@ -18,6 +18,7 @@
 #include "waybill/daily_stats.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event.hpp"
+#include "waybill/finding.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/published.hpp"
 #include "waybill/routing.hpp"
@@ -156,6 +157,7 @@ struct Page {
   std::size_t limit{100};
   bool newest_first{false};
   std::optional<std::int64_t> after_id;  ///< the last id of the page before
+  bool payloads{true};                   ///< false: payloads and headers are not needed, and may come back empty
 };
 
 struct StatsRequest {
@@ -191,15 +193,6 @@ struct ChannelBacklog {
   std::string publish_channel;
   std::optional<std::string> topic;
   std::uint64_t depth{0};  ///< pending, in progress, failed and retryable: as Backlog::depth()
-};
-
-/// One line of `waybill doctor`.
-struct Finding {
-  enum class Level { ok, warning, error };  ///< in this order: the exit status of `doctor`
-  Level level{Level::ok};
-  std::string name;    ///< short and stable: `schema`, `claim-plan`
-  std::string detail;  ///< what was seen
-  std::string advice;  ///< what to do; empty when ok
 };
 
 /// What a person asks. None of these writes, but set_note (and published(), an index).
