@@ -33,6 +33,9 @@ class SmallDisk {
   [[nodiscard]] bool make_read_only() const {
     return ::mount("waybill-test", path().c_str(), "tmpfs", MS_REMOUNT | MS_RDONLY, nullptr) == 0;
   }
+  [[nodiscard]] bool resize(const std::string& size) const {
+    return ::mount("waybill-test", path().c_str(), "tmpfs", MS_REMOUNT, ("size=" + size).c_str()) == 0;
+  }
 
  private:
   SmallDisk() = default;
