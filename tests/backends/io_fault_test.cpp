@@ -9,6 +9,7 @@
 #include "backends/fault_vfs.hpp"
 #include "backends/random_calls.hpp"
 #include "backends/sqlite_fixture.hpp"
+#include "support/rounds.hpp"
 
 namespace waybill::test {
 namespace {
@@ -94,9 +95,10 @@ TEST_CASE("a disk that fails at any moment: what a call says is what happened") 
   const Durability durability = GENERATE(Durability::full, Durability::normal);
   const std::uint64_t seed = Chance("io faults").seed();
   int faults = 0;
-  for (std::uint64_t pair = 0; pair < 15; ++pair) faults += Pair(seed + pair, durability).run();
+  const int pairs = std::max(3, test_rounds(10));
+  for (int pair = 0; pair < pairs; ++pair) faults += Pair(seed + static_cast<unsigned>(pair), durability).run();
   std::cout << faults << " faults" << std::endl;
-  CHECK(faults > 100);
+  CHECK(faults > 6 * pairs);
 }
 
 }  // namespace

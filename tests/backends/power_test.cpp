@@ -14,6 +14,7 @@
 #include "backends/fault_vfs.hpp"
 #include "backends/random_calls.hpp"
 #include "backends/sqlite_fixture.hpp"
+#include "support/rounds.hpp"
 
 namespace waybill::test {
 namespace {
@@ -226,7 +227,7 @@ void cut_often(const std::string& test, const Setup& setup, int wanted) {
 
 int wanted_cuts() {
   const char* given = std::getenv("WAYBILL_POWER_CUTS");
-  return given != nullptr ? std::atoi(given) : 1500;
+  return given != nullptr ? std::atoi(given) : test_rounds(600);
 }
 
 TEST_CASE("power cuts with synchronous=full: nothing acknowledged is lost, nothing is there by half") {

@@ -15,10 +15,6 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE)
     transaction_test.cpp
     transport_kill_test.cpp
     turmoil.cpp)
-  if(WAYBILL_SANITIZE)
-    # Else reading what was delivered takes three times as long as delivering it.
-    set_property(TARGET waybill_crash_tests APPEND PROPERTY COMPILE_OPTIONS -O1)
-  endif()
 
   # Programs of users, made to be killed.
   foreach(victim IN ITEMS orders handlers)

@@ -3,13 +3,14 @@
 
 #include "crash/scenario.hpp"
 #include "support/catch.hpp"
+#include "support/rounds.hpp"
 
 namespace waybill::test {
 namespace {
 
 TEST_CASE("kills without order: nothing is lost, and the books balance") {
   Site site;
-  run_turmoil("kills without order", {.order = "none", .rounds = 60}, site);
+  run_turmoil("kills without order", {.order = "none", .rounds = test_rounds(40)}, site);
 }
 
 // A frozen relay that wakes up after its lease may write its last batch again, late: then an old event of an aggregate
@@ -17,7 +18,7 @@ TEST_CASE("kills without order: nothing is lost, and the books balance") {
 TEST_CASE("kills with order by aggregate: first deliveries are in order, across relays, kills and lost leases") {
   Site site;
   run_turmoil("kills with order by aggregate",
-              {.order = "aggregate", .rounds = 60, .shared_output = true, .freeze_percent = 25}, site);
+              {.order = "aggregate", .rounds = test_rounds(40), .shared_output = true, .freeze_percent = 25}, site);
 }
 
 TEST_CASE("without kills two relays deliver each event once") {

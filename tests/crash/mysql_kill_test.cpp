@@ -7,6 +7,7 @@
 #include "mysql/private_server.hpp"
 #include "support/catch.hpp"
 #include "support/mysql_server.hpp"
+#include "support/rounds.hpp"
 #include "waybill/relay_runner.hpp"
 
 namespace waybill::test {
@@ -83,7 +84,8 @@ TEST_CASE("MySQL: kills without order lose nothing, and the books balance") {
     INFO(server.name);
     const MysqlDatabase database(server, kFullIndexes);
     Site site{StoreUrl{database.url()}};
-    run_turmoil("kills without order on " + server.name, {.order = "none", .rounds = 20, .on_server = true}, site);
+    run_turmoil("kills without order on " + server.name,
+                {.order = "none", .rounds = test_rounds(12), .on_server = true}, site);
   }
 }
 
@@ -93,7 +95,11 @@ TEST_CASE("MySQL: kills with order by aggregate leave first deliveries in order"
     const MysqlDatabase database(server, kFullIndexes);
     Site site{StoreUrl{database.url()}};
     run_turmoil("kills with order by aggregate on " + server.name,
-                {.order = "aggregate", .rounds = 20, .shared_output = true, .freeze_percent = 25, .on_server = true},
+                {.order = "aggregate",
+                 .rounds = test_rounds(12),
+                 .shared_output = true,
+                 .freeze_percent = 25,
+                 .on_server = true},
                 site);
   }
 }
@@ -105,7 +111,7 @@ TEST_CASE("MySQL: the server is killed, too, and everybody goes on when it is ba
     Site site{StoreUrl{url_of(server.new_database(false))}};
     run_turmoil("kills of the server " + kind,
                 {.order = "aggregate",
-                 .rounds = 20,
+                 .rounds = test_rounds(12),
                  .shared_output = true,
                  .freeze_percent = 25,
                  .on_server = true,

@@ -19,10 +19,14 @@ NODE_FOLDER = os.environ.get("WAYBILL_INTEROP_NODE")
 
 def eventually(condition, seconds=60):
     end = time.monotonic() + seconds
-    while not condition():
+    while True:
+        before = time.monotonic()
+        if condition():
+            return
         if time.monotonic() > end:
             raise AssertionError("it did not happen in time")
-        time.sleep(0.02)
+        # A look that starts a program must not take the processor from what it waits for.
+        time.sleep(min(0.3, 0.02 + 3 * (time.monotonic() - before)))
 
 
 def free_port():

@@ -113,6 +113,9 @@ void PrivateServer::must(std::vector<std::string> words) {
 void PrivateServer::start() {
   // It is killed here, but the machine is not: what asks for a sync need not wait for the disk.
   std::vector<std::string> words{"start", kind_, directory().string(), "--", "--innodb-flush-method=nosync"};
+  // Quick to start, and to make tables on.
+  words.insert(words.end(), {"--innodb-file-per-table=0", "--innodb-doublewrite=0", "--performance-schema=OFF",
+                             kind_ == "mariadb" ? "--innodb-log-file-size=32M" : "--innodb-redo-log-capacity=64M"});
   words.insert(words.end(), server_options_.begin(), server_options_.end());
   const ProcessResult result = script(std::move(words));
   if (result.exit_code != 0) throw std::runtime_error("tools/mysql-server start: " + result.err);

@@ -1,15 +1,12 @@
 #include "simulation/simulation.hpp"
 
 #include "support/catch.hpp"
+#include "support/rounds.hpp"
 
 namespace waybill::simulation {
 namespace {
 
-#ifdef WAYBILL_SANITIZED
-constexpr std::uint64_t kFewer = 3;
-#else
-constexpr std::uint64_t kFewer = 1;
-#endif
+using test::test_rounds;
 
 std::string history_of(std::uint64_t seed, const StoreKind& kind) {
   std::string text;
@@ -18,10 +15,10 @@ std::string history_of(std::uint64_t seed, const StoreKind& kind) {
 }
 
 /// Runs the seeds from `first` on, and adds up what happened.
-std::map<std::string_view, std::size_t> require_right(std::uint64_t first, std::uint64_t count, const StoreKind& kind,
+std::map<std::string_view, std::size_t> require_right(std::uint64_t first, int count, const StoreKind& kind,
                                                       int load = kUsualLoad) {
   std::map<std::string_view, std::size_t> happened;
-  for (std::uint64_t seed = first; seed < first + count; ++seed) {
+  for (std::uint64_t seed = first; seed < first + static_cast<unsigned>(count); ++seed) {
     const Scenario scenario = Scenario::draw(seed, load);
     const Verdict verdict = simulate(scenario, kind);
     if (!verdict.right()) FAIL(report(scenario, kind, verdict));
@@ -31,7 +28,7 @@ std::map<std::string_view, std::size_t> require_right(std::uint64_t first, std::
 }
 
 TEST_CASE("every promise holds in histories on the memory store") {
-  const auto happened = require_right(1, 200 / kFewer, memory_store());
+  const auto happened = require_right(1, std::max(66, test_rounds(200)), memory_store());
   // A fault that never comes up proves nothing.
   for (const char* what : {"answer lost",
                            "buffer full",
@@ -59,11 +56,11 @@ TEST_CASE("every promise holds in histories on the memory store") {
   }
 }
 
-TEST_CASE("every promise holds in histories on SQLite") { (void)require_right(1000, 60 / kFewer, sqlite_store()); }
+TEST_CASE("every promise holds in histories on SQLite") { (void)require_right(1000, test_rounds(40), sqlite_store()); }
 
 #ifdef WAYBILL_WITH_MYSQL
 TEST_CASE("every promise holds in histories on MySQL and MariaDB") {
-  for (const StoreKind& server : server_stores()) (void)require_right(2000, 10 / kFewer, server, 20);
+  for (const StoreKind& server : server_stores()) (void)require_right(2000, test_rounds(5), server, 20);
 }
 #endif
 

@@ -14,6 +14,23 @@ else()
   target_link_libraries(waybill_test_main INTERFACE Catch2::Catch2WithMain)
 endif()
 
+add_library(waybill_hot_templates OBJECT ${CMAKE_CURRENT_LIST_DIR}/hot_templates.cpp)
+waybill_target(waybill_hot_templates)
+target_compile_options(waybill_hot_templates PRIVATE -O2)
+target_link_libraries(waybill_hot_templates PRIVATE nlohmann_json::nlohmann_json)
+
+# For a program that is built with -O0. As an option, since options stand before the program's own objects.
+function(waybill_link_hot_templates target)
+  target_link_options(${target} PRIVATE $<TARGET_OBJECTS:waybill_hot_templates>)
+  add_dependencies(${target} waybill_hot_templates)
+endfunction()
+if(TARGET waybill_command)
+  get_target_property(command_options waybill_command COMPILE_OPTIONS)
+  if(-O0 IN_LIST command_options)
+    waybill_link_hot_templates(waybill_command)
+  endif()
+endif()
+
 # All that tests need from the network is fetched by this target, before they run.
 add_custom_target(test_packages)
 
@@ -39,9 +56,10 @@ function(waybill_test name)
   endif()
   # rapidcheck's templates take minutes to optimise and gain nothing: what is tested is optimised in its own library.
   target_compile_options(${target} PRIVATE -O0)
+  waybill_link_hot_templates(${target})
   # No try block for each assertion, and Catch2's and rapidcheck's templates once for many sources.
   target_compile_definitions(${target} PRIVATE CATCH_CONFIG_FAST_COMPILE)
-  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 24)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 48)
   set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
   target_include_directories(${target} PRIVATE "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/..")
   target_link_libraries(${target} PRIVATE ${ARG_LIBS} waybill_test_main rapidcheck)

@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 #include <functional>
+#include <set>
 #include <sstream>
 #include <stdexcept>
 
@@ -70,8 +71,7 @@ struct MysqlDatabase::Impl {
       client.value("CREATE DATABASE IF NOT EXISTS " + name + " CHARACTER SET utf8mb4");
       client.value("USE " + name);
       url.path = "/" + name;
-      // For TLS the client reads all authorities of this system, which took two thirds of these tests' time; the tests
-      // of private servers use it.
+      // A handshake takes longer than many a test; the tests of private servers use TLS.
       if (url.option("tls") == nullptr) url.query.emplace_back("tls", "off");
       return;
     }
@@ -96,7 +96,9 @@ MysqlDatabase::MysqlDatabase(const MysqlServer& server, bool full_indexes) : imp
   impl_->options.full_indexes = full_indexes;
   MysqlOptions creating = impl_->options;
   creating.mode = OpenMode::create;
-  (void)open_mysql(creating);
+  // Once for each database: a property comes here with every input.
+  static std::set<std::string> made;
+  if (made.insert(url()).second) (void)open_mysql(creating);
   impl_->empty_tables();
 }
 

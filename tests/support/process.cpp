@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
@@ -160,6 +161,9 @@ void write_file(const std::filesystem::path& path, const std::string& text) {
   if (!file.flush()) throw std::runtime_error("can't write " + path.string());
 }
 
-void short_rest() { std::this_thread::sleep_for(std::chrono::milliseconds{1}); }
+void short_rest(std::chrono::nanoseconds look) {
+  using std::chrono::milliseconds;
+  std::this_thread::sleep_for(std::clamp<std::chrono::nanoseconds>(3 * look, milliseconds{1}, milliseconds{300}));
+}
 
 }  // namespace waybill::test

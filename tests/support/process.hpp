@@ -73,18 +73,21 @@ struct ProcessResult : ProcessEnd {
 [[nodiscard]] std::string read_file(const std::filesystem::path& path);
 void write_file(const std::filesystem::path& path, const std::string& text);
 
-/// The rest between two looks of eventually() and Process::wait().
-void short_rest();
+/// The rest between two looks of eventually() and Process::wait(). It grows with what a look takes: one that starts a
+/// program or reads a big file would else take the processor from what it waits for.
+void short_rest(std::chrono::nanoseconds look = {});
 
 /// Looks until it holds, or the deadline has passed; says whether it held.
 template <class Condition>
 [[nodiscard]] bool eventually(Condition&& condition, std::chrono::seconds deadline = std::chrono::seconds{30}) {
   const auto end = std::chrono::steady_clock::now() + deadline;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() >= end) return false;
-    short_rest();
+  for (;;) {
+    const auto before = std::chrono::steady_clock::now();
+    if (condition()) return true;
+    const auto after = std::chrono::steady_clock::now();
+    if (after >= end) return false;
+    short_rest(after - before);
   }
-  return true;
 }
 
 }  // namespace waybill::test

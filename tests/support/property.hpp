@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "support/catch.hpp"
+#include "support/rounds.hpp"
 
 namespace waybill::test {
 
@@ -18,7 +19,7 @@ namespace waybill::test {
 template <class Testable>
 void check_property(const std::string& name, Testable&& testable, int factor = 1, int percent = 100) {
   rc::detail::TestParams params = rc::detail::configuration().testParams;
-  params.maxSuccess = std::max(1, params.maxSuccess * factor * percent / 100);
+  params.maxSuccess = std::max(1, test_rounds(params.maxSuccess * factor * percent) / 100);
   rc::detail::TestMetadata metadata;
   metadata.id = name;
   metadata.description = name;

@@ -19,9 +19,13 @@ trap clean_up EXIT
 # These are never killed, and the machine is not expected to lose its power: what asks for a sync need not wait for it.
 for kind in "${kinds[@]}"; do
   url=$("$mysql_server" start "$kind" "$scratch/$kind" -- \
-    --innodb-flush-log-at-trx-commit=2 --innodb-flush-method=nosync --innodb-doublewrite=0 --performance-schema=OFF)
+    --innodb-flush-log-at-trx-commit=2 --innodb-flush-method=nosync --innodb-doublewrite=0 --performance-schema=OFF \
+    --innodb-file-per-table=0)
   export WAYBILL_TEST_MYSQL="${WAYBILL_TEST_MYSQL:-} $url"
 done
+
+# No test meets a public authority, and reading them all takes a client of MySQL longer than the rest of its work.
+export SSL_CERT_FILE=/dev/null
 
 # Some tests run a program as another user.
 chmod 711 "$scratch"
