@@ -17,6 +17,7 @@ waybill_library(core SOURCES
   src/limits.cpp
   src/options.cpp
   src/origin.cpp
+  src/owner.cpp
   src/published.cpp
   src/quick_json.cpp
   src/rate_limit.cpp
