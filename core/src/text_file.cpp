@@ -1,0 +1,87 @@
+#include "waybill/text_file.hpp"
+
+#include <iconv.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdint>
+#include <cstdio>
+#include <memory>
+#include <system_error>
+
+#include "waybill/error.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::size_t kLargestTextFile = 16U << 20U;
+
+struct WideEncoding {
+  std::string_view mark;
+  const char* name;
+};
+
+// The mark of UTF-32LE begins with that of UTF-16LE.
+constexpr std::array<WideEncoding, 4> kWideEncodings{{{{"\xFF\xFE\0\0", 4}, "UTF-32LE"},
+                                                      {{"\0\0\xFE\xFF", 4}, "UTF-32BE"},
+                                                      {"\xFF\xFE", "UTF-16LE"},
+                                                      {"\xFE\xFF", "UTF-16BE"}}};
+
+std::string bytes_of_file(const std::string& path) {
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file{std::fopen(path.c_str(), "re"), std::fclose};
+  if (!file) throw ConfigError(std::generic_category().message(errno));
+  std::string bytes;
+  std::array<char, 4096> block{};
+  while (const std::size_t count = std::fread(block.data(), 1, block.size(), file.get())) {
+    bytes.append(block.data(), count);
+    if (bytes.size() > kLargestTextFile) throw ConfigError("it has more than 16 MiB");
+  }
+  if (std::ferror(file.get()) != 0) throw ConfigError(std::generic_category().message(errno));
+  return bytes;
+}
+
+std::string wide_to_utf8(std::string bytes, const std::string& encoding) {
+  std::string text(2 * bytes.size(), '\0');
+  iconv_t converter = ::iconv_open("UTF-8", encoding.c_str());
+  if (reinterpret_cast<std::intptr_t>(converter) == -1)
+    throw ConfigError("this system can't convert " + encoding + "; save it as UTF-8");
+  char* from = bytes.data();
+  char* to = text.data();
+  std::size_t left = bytes.size();
+  std::size_t room = text.size();
+  ::iconv(converter, &from, &left, &to, &room);
+  ::iconv_close(converter);
+  if (left != 0) throw ConfigError("only its beginning is " + encoding + "; save it as UTF-8");
+  text.resize(text.size() - room);
+  return text;
+}
+
+std::string with_line_feeds(std::string_view text) {
+  const std::string_view line_end = text.find('\n') == std::string_view::npos ? "\r" : "\r\n";
+  std::string lines;
+  for (auto end = text.find(line_end); end != std::string_view::npos; end = text.find(line_end)) {
+    lines.append(text.substr(0, end)) += '\n';
+    text.remove_prefix(end + line_end.size());
+  }
+  lines += text;
+  return lines;
+}
+
+}  // namespace
+
+std::string read_text_file(const std::string& path, std::string_view what) {
+  constexpr std::string_view kUtf8Mark = "\xEF\xBB\xBF";
+  try {
+    std::string text = bytes_of_file(path);
+    for (const WideEncoding& encoding : kWideEncodings)
+      if (text.starts_with(encoding.mark)) text = wide_to_utf8(text, encoding.name);
+    if (text.starts_with(kUtf8Mark)) text.erase(0, kUtf8Mark.size());
+    if (text.find('\0') != std::string::npos)
+      throw ConfigError("it holds NUL bytes, as UTF-16 without a byte-order mark does; save it as UTF-8");
+    return with_line_feeds(text);
+  } catch (const ConfigError& error) {
+    throw ConfigError(std::string{what} + ": can't read '" + path + "': " + error.what());
+  }
+}
+
+}  // namespace waybill
