@@ -1,0 +1,12 @@
+# What makes a service of the command: units, their user, a configuration to begin with.
+install(FILES systemd/waybill-relay@.service systemd/waybill-serve@.service
+  DESTINATION lib/systemd/system COMPONENT command)
+install(FILES systemd/waybill.conf DESTINATION lib/sysusers.d COMPONENT command)
+
+# Decided when installing, since `cmake --install --prefix` and cpack have prefixes of their own: /etc belongs to /usr
+# alone, and a file that is there may have been edited.
+install(CODE "set(waybill_default \"${CMAKE_CURRENT_SOURCE_DIR}/etc/default.toml\")" CODE [[
+  string(REGEX REPLACE "^/usr/?$" "" waybill_root "${CMAKE_INSTALL_PREFIX}")
+  if(NOT EXISTS "$ENV{DESTDIR}${waybill_root}/etc/waybill/default.toml")
+    file(INSTALL "${waybill_default}" DESTINATION "${waybill_root}/etc/waybill")
+  endif()]] COMPONENT command)
