@@ -9,6 +9,7 @@
 #include <array>
 #include <cstdio>
 
+#include "command_line.hpp"
 #include "config_file.hpp"
 #include "session.hpp"
 #include "text.hpp"
@@ -236,7 +237,9 @@ std::vector<VerbApp> all_verbs() {
 int main(int argc, char** argv) {
   try {
     waybill::cli::keep_memory_between_batches();
-    return waybill::cli::run({argv + 1, argv + argc});
+    waybill::cli::take_arguments({argv, argv + argc});
+    const std::vector<std::string>& arguments = waybill::cli::own_arguments();
+    return waybill::cli::run({arguments.begin() + 1, arguments.end()});
   } catch (const std::exception& error) {
     std::fprintf(stderr, "waybill: %s\n", error.what());
     return waybill::cli::kFailed;

@@ -42,20 +42,6 @@ struct UrlTemplate::Field {
   std::string_view (*value)(const Event& event);
 };
 
-void percent_encode(std::string_view text, const PlainCharacters& plain, std::string& out) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  for (const char c : text) {
-    if (plain.has(c)) {
-      out += c;
-      continue;
-    }
-    const auto byte = static_cast<unsigned char>(c);
-    out += '%';
-    out += kHex[byte >> 4U];
-    out += kHex[byte & 15U];
-  }
-}
-
 UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
   // `*` and port 0 mean "any", which only a listener can use.
   if (!target.has_authority || target.host.empty() || target.host.find('*') != std::string::npos || target.port == 0)

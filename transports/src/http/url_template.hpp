@@ -1,36 +1,16 @@
 #pragma once
 // The address of an event: a URL whose path and query may name the event's topic, type or routing key.
 
-#include <array>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "waybill/endpoint.hpp"
 #include "waybill/event.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::transports {
-
-/// Characters that are left as they are: the letters, digits and -._~ of RFC 3986, and others.
-class PlainCharacters {
- public:
-  constexpr explicit PlainCharacters(std::string_view others) {
-    for (char c = 'a'; c <= 'z'; ++c) set(c);
-    for (char c = 'A'; c <= 'Z'; ++c) set(c);
-    for (char c = '0'; c <= '9'; ++c) set(c);
-    for (const char c : std::string_view("-._~")) set(c);
-    for (const char c : others) set(c);
-  }
-  [[nodiscard]] constexpr bool has(char c) const noexcept { return plain_[static_cast<unsigned char>(c)]; }
-
- private:
-  constexpr void set(char c) { plain_[static_cast<unsigned char>(c)] = true; }
-  std::array<bool, 256> plain_{};
-};
-
-/// Appends the text, with %XX for what is not plain.
-void percent_encode(std::string_view text, const PlainCharacters& plain, std::string& out);
 
 /// Immutable, thread-safe.
 class UrlTemplate {

@@ -1,0 +1,40 @@
+#include "command_line.hpp"
+
+#include <algorithm>
+
+#include "session.hpp"
+#include "waybill/quoting.hpp"
+
+namespace waybill::cli {
+namespace {
+
+std::vector<std::string>& kept_arguments() {
+  static std::vector<std::string> arguments;
+  return arguments;
+}
+
+bool is_among_arguments(std::string_view value) {
+  return std::any_of(own_arguments().begin(), own_arguments().end(),
+                     [&](const std::string& argument) { return argument.ends_with(value); });
+}
+
+}  // namespace
+
+void take_arguments(std::span<char*> arguments) { kept_arguments().assign(arguments.begin(), arguments.end()); }
+
+const std::vector<std::string>& own_arguments() { return kept_arguments(); }
+
+std::string command_for(const Session& session, std::string_view verb) {
+  std::string command = "waybill " + std::string{verb};
+  if (!session.common.config.empty()) command += " --config " + shell_word(session.common.config);
+  if (session.common.store.empty()) return command;
+  const Url store = session.store_url();
+  if (store.password && !is_among_arguments(session.common.store)) return command;  // the file has it
+  // With *** the command could never work; without a password it takes that of the environment.
+  std::string shown = store.redacted();
+  const std::string_view stars = ":***@";
+  if (const std::size_t at = shown.find(stars); at != std::string::npos) shown.replace(at, stars.size(), "@");
+  return command + " --store " + shell_word(shown);
+}
+
+}  // namespace waybill::cli

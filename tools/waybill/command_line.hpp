@@ -1,0 +1,22 @@
+#pragma once
+// Command lines: that of this process, and those that it prints for people to copy.
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace waybill::cli {
+
+class Session;
+
+/// Keeps a copy of main()'s arguments, then overwrites the secrets of their URLs, which `ps` shows to every user.
+/// Once, before any thread starts.
+void take_arguments(std::span<char*> arguments);
+/// As they were given, the program's name first.
+[[nodiscard]] const std::vector<std::string>& own_arguments();
+
+/// `waybill VERB --store URL`, with --config where there is one: quoted for the shell, without the password.
+[[nodiscard]] std::string command_for(const Session& session, std::string_view verb);
+
+}  // namespace waybill::cli

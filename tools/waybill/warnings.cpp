@@ -1,0 +1,57 @@
+#include "warnings.hpp"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <array>
+
+#include "waybill/error.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::cli {
+namespace {
+
+bool names_secret_file(std::string_view option) {
+  constexpr std::array<std::string_view, 5> kEndings{"password_file", "token_file", "secret_file", "key_file",
+                                                     "header_file"};
+  return std::any_of(kEndings.begin(), kEndings.end(), [&](std::string_view end) { return option.ends_with(end); });
+}
+
+/// The first {name}; empty: none. ${name} is a shell's.
+std::string_view first_placeholder(std::string_view text) {
+  for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', open + 1)) {
+    const std::size_t close = text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_", open + 1);
+    if (close < text.size() && text[close] == '}' && close > open + 1 && !text.substr(0, open).ends_with('$'))
+      return text.substr(open, close - open + 1);
+  }
+  return {};
+}
+
+}  // namespace
+
+void warn_if_all_may_read(const LogSink& log, const std::string& path) {
+  struct stat file {};
+  if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode) || (file.st_mode & S_IROTH) == 0) return;
+  log(LogLevel::warning,
+      "'" + path + "' holds secrets, and every user may read it; run: chmod o-rwx " + shell_operand(path));
+}
+
+void warn_of_url(const LogSink& log, std::string_view text) {
+  Url url;
+  try {
+    url = Url::parse(text);
+  } catch (const ConfigError&) {
+    return;  // who opens it has the message
+  }
+  for (const auto& [option, value] : url.query)
+    if (names_secret_file(option)) warn_if_all_may_read(log, value);
+  if (url.scheme == "http" || url.scheme == "https") return;  // they refuse a name that they don't know
+  const std::string shown = url.redacted();
+  if (const std::string_view name = first_placeholder(shown); !name.empty())
+    log(LogLevel::warning, std::string{name} + " in '" + shown +
+                               "' is taken as text: only http: and https: fill in {topic}, {event_type} and "
+                               "{routing_key}");
+}
+
+}  // namespace waybill::cli
