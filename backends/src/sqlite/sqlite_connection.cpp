@@ -9,6 +9,7 @@
 #include <map>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "sqlite/sqlite_buffer.hpp"
 #include "sqlite/sqlite_errors.hpp"
@@ -61,7 +62,7 @@ std::unique_ptr<SQLite::Database> open_read_only(const std::string& path) {
   const int flags = SQLite::OPEN_READONLY | SQLite::OPEN_NOMUTEX;
   auto database = std::make_unique<SQLite::Database>(path, flags);
   const int code = database->tryExec("SELECT count(*) FROM sqlite_schema");
-  if ((code != SQLITE_CANTOPEN && code != SQLITE_READONLY) || file_exists(path + "-wal")) return database;
+  if ((code != SQLITE_CANTOPEN && code != SQLITE_READONLY) || file_exists(real_path_of(path) + "-wal")) return database;
   return std::make_unique<SQLite::Database>(immutable_uri(path), flags | SQLite::OPEN_URI);
 }
 
@@ -87,6 +88,13 @@ void roll_back(Statements& statements) noexcept {
 }
 
 }  // namespace
+
+std::string real_path_of(const std::string& path) {
+  sqlite3_vfs* system = sqlite3_vfs_find(nullptr);
+  std::vector<char> real(static_cast<std::size_t>(system->mxPathname) + 1);
+  const int code = system->xFullPathname(system, path.c_str(), static_cast<int>(real.size()), real.data());
+  return code == SQLITE_OK || code == SQLITE_OK_SYMLINK ? real.data() : path;  // else to open it will say why
+}
 
 ReadTransaction::ReadTransaction(Statements& statements) : statements_(statements) {
   statements_.get(kBeginRead).run();
@@ -170,7 +178,7 @@ void WriteTransaction::commit() {
 
 Connection::Connection(const SqliteOptions& options)
     : options_(options), busy_(options.busy_timeout), database_(open_database(options)) {
-  counted_.emplace_back(options_.path);
+  counted_.emplace_back(real_path());
   busy_.install(handle());
   statements_ = std::make_unique<Statements>(handle());
   set_pragmas();
@@ -294,8 +302,8 @@ bool Connection::checkpoint(Duration wait_for_lock) {
 
 bool Connection::close_gate(Duration wait_for_lock) {
   if (gate_ == nullptr) {
-    gate_ = std::make_unique<SQLite::Database>(options_.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX);
-    counted_.emplace_back(options_.path);
+    gate_ = std::make_unique<SQLite::Database>(real_path(), SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX);
+    counted_.emplace_back(real_path());
     gate_busy_.install(gate_->getHandle());
     gate_->exec("PRAGMA wal_autocheckpoint = 0");
   }

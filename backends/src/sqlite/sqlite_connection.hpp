@@ -16,6 +16,10 @@
 
 namespace waybill::sqlite {
 
+/// The file that SQLite opens for `path`, be it there or not: absolute, and without symbolic links. The WAL and all
+/// else that belongs to a store lie beside that one.
+[[nodiscard]] std::string real_path_of(const std::string& path);
+
 /// Waits for a lock in naps of half a millisecond. SQLite's own handler backs off to 100 ms and starves a relay beside
 /// a tight writer for seconds (research: 0.6-2.0 s against less than 0.1 s).
 class BusyHandler {
@@ -146,7 +150,7 @@ class Connection {
   bool try_checkpoint(Duration wait_for_lock) noexcept;
   /// Size of the WAL file on disk.
   [[nodiscard]] std::uint64_t wal_bytes() const;
-  [[nodiscard]] std::string wal_path() const { return options_.path + "-wal"; }
+  [[nodiscard]] std::string wal_path() const { return real_path() + "-wal"; }
 
  private:
   void set_pragmas();

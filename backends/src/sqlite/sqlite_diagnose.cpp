@@ -172,14 +172,14 @@ std::vector<Finding> SqliteRepository::diagnose() {
                                   checked("losses", [&] { return loss_finding(); }),
                                   checked("integrity", [&] { return integrity_finding(statements(), options_.path); }),
                                   checked("types", [&] { return types_finding(statements()); }),
-                                  disk_finding(options_.path, session_->reserve.held()),
+                                  disk_finding(session_->connection.real_path(), session_->reserve.held()),
                                   size_finding(statements(), session_->connection.wal_bytes())};
     if (table == nullptr)
       findings.push_back(replay_finding(statements()));
     else
       for (Finding& finding : adopted()->findings()) findings.push_back(std::move(finding));
     const std::optional<std::string> quarantined = note("quarantined");
-    if (quarantined && is_beside(options_.path, *quarantined))
+    if (quarantined && is_beside(session_->connection.real_path(), *quarantined))
       findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,
                           "save what is left of it, then remove it"});
     return findings;

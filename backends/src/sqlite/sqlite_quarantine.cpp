@@ -65,7 +65,7 @@ void set_aside(const std::string& path, const std::string& name) {
 }  // namespace
 
 Recovery recover_if_damaged(const SqliteOptions& options, const std::function<void()>& start_fresh) {
-  const std::string& path = options.path;
+  const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};
   const FolderLock lock(folder);

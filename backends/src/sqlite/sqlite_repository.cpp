@@ -77,7 +77,8 @@ bool holds_bytes(const std::string& path) {
 
 SqliteRepository::Session::Session(const SqliteOptions& options)
     : connection(options),
-      mark(options.path, birth_of(connection.statements(), options.path), options.mode != OpenMode::read_only),
+      mark(connection.real_path(), birth_of(connection.statements(), options.path),
+           options.mode != OpenMode::read_only),
       reserve(connection, options),
       scanner(connection.statements()) {
   Statements& statements = connection.statements();
@@ -87,24 +88,23 @@ SqliteRepository::Session::Session(const SqliteOptions& options)
 }
 
 SqliteRepository::SqliteRepository(SqliteOptions options)
-    : options_(completed(std::move(options))),
-      bounds_{options_.max_events, options_.max_bytes, options_.on_full},
-      wakeup_(options_.path + "-wal"),
-      writers_(WriterQueue::at(options_.path)) {
+    : options_(completed(std::move(options))), bounds_{options_.max_events, options_.max_bytes, options_.on_full} {
   open();
   if (adopted() && options_.mode != OpenMode::read_only) adopted()->check_at_start(options_.log);
 }
 
 void SqliteRepository::open() {
   session_.reset();
-  cut_off_ = holds_bytes(options_.path + "-wal");  // whoever closes a file last removes it
-  make_room_to_open(options_.path);
+  const std::string path = real_path_of(options_.path);  // anew: the file may have moved and left a link
+  cut_off_ = holds_bytes(path + "-wal");                 // whoever closes a file last removes it
+  make_room_to_open(path);
   Recovery recovery;
   if (options_.quarantine && options_.mode != OpenMode::read_only)
     recovery = recover_if_damaged(options_, [&] { create_tables(); });
   if (!recovery.fresh && options_.mode == OpenMode::create) create_tables();
   session_ = std::make_unique<Session>(options_);
-  wakeup_.disarm();  // the file may be another one than before
+  writers_ = WriterQueue::at(session_->connection.real_path());
+  wakeup_.follow(session_->connection.wal_path());  // the file may be another one than before
   broken_ = false;
   changed_ = true;
   if (options_.mode != OpenMode::read_only) report_losses();

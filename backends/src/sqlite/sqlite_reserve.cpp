@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <thread>
 
 #include "sqlite/sqlite_buffer.hpp"
@@ -75,10 +74,7 @@ std::int64_t most_reserved(const SqliteOptions& options) {
 
 }  // namespace
 
-void make_room_to_open(const std::string& path) {
-  std::error_code error;
-  const std::string store = std::filesystem::canonical(path, error);
-  if (error) return;
+void make_room_to_open(const std::string& store) {
   const std::int64_t index = 32 * kKiB + length_of(store + "-wal") / 500;  // 8 bytes a page, in blocks
   const std::int64_t missing = index - length_of(store + "-shm") - disk_of(store).free;
   if (missing > 0)

@@ -16,8 +16,9 @@ namespace waybill::sqlite {
 /// What a transaction is for. Each kind has to leave room for those behind it.
 enum class Purpose { append, change, settle, remove };
 
-/// Before a file is opened: a full disk gets room for the index of the WAL, which even a reader needs.
-void make_room_to_open(const std::string& path);
+/// Before a file is opened: a full disk gets room for the index of the WAL, which even a reader needs. By its real
+/// path.
+void make_room_to_open(const std::string& store);
 
 /// Thread-confined. All its state is on the disk, so any number of processes may have one. Sizes are in bytes.
 class Reserve {

@@ -24,10 +24,7 @@ constexpr Duration kWithoutInotify = std::chrono::milliseconds{10};
 
 }  // namespace
 
-WakeUp::WakeUp(std::string wal_path)
-    : wal_path_(std::move(wal_path)),
-      notify_(inotify_init1(IN_NONBLOCK | IN_CLOEXEC)),
-      event_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
+WakeUp::WakeUp() : notify_(inotify_init1(IN_NONBLOCK | IN_CLOEXEC)), event_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
 
 WakeUp::~WakeUp() {
   if (notify_ >= 0) ::close(notify_);
@@ -44,7 +41,8 @@ bool WakeUp::take_wake() {
   return ::read(event_, &count, sizeof count) == static_cast<ssize_t>(sizeof count);
 }
 
-void WakeUp::disarm() {
+void WakeUp::follow(std::string wal_path) {
+  wal_path_ = std::move(wal_path);
   if (watch_ >= 0) inotify_rm_watch(notify_, watch_);
   watch_ = -1;
 }

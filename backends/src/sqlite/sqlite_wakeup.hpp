@@ -11,7 +11,7 @@ namespace waybill::sqlite {
 /// each watch makes every write to the file a little dearer, for whoever writes.
 class WakeUp {
  public:
-  explicit WakeUp(std::string wal_path);
+  WakeUp();
   ~WakeUp();
   WakeUp(const WakeUp&) = delete;
   WakeUp& operator=(const WakeUp&) = delete;
@@ -20,8 +20,8 @@ class WakeUp {
   bool wait(Connection& connection, std::int64_t seen, Duration timeout);
   /// Thread-safe.
   void wake() noexcept;
-  /// The path leads to another WAL: the next wait watches that one.
-  void disarm();
+  /// The next wait watches this WAL, which may be another file under the same name.
+  void follow(std::string wal_path);
 
  private:
   using Deadline = std::chrono::steady_clock::time_point;
