@@ -45,6 +45,26 @@ class Querying : public Contract {
 
 const Numbers kAll{"done", "cancelled", "dead", "expired", "held", "retry-due", "retry-later", "scheduled-1", "new"};
 
+TEST_CASE_METHOD(Querying, "a page without payloads has the same events, and all else of them") {
+  NewEvent with_headers = make_event("headers");
+  with_headers.event_headers = R"({"a":"b"})";
+  append(with_headers);
+  std::vector<EventFilter> filters(3);
+  filters[1].event_no = "headers";
+  filters[2].event_type = with_headers.event_type;
+  for (const Status status : kAllStatuses) filters.emplace_back().statuses = {status};
+  for (const EventFilter& filter : filters)
+    for (const bool newest_first : {false, true}) {
+      std::vector<Event> events = store->query(filter, {5, newest_first, std::nullopt});
+      REQUIRE_FALSE(events.empty());
+      for (Event& event : events) {
+        REQUIRE_FALSE(event.event_payload.empty());
+        event.event_payload.clear();
+      }
+      CHECK(store->query(filter, {5, newest_first, std::nullopt, false}) == events);
+    }
+}
+
 TEST_CASE_METHOD(Querying, "no condition: all, in id order", "[query]") {
   CHECK(ask({}) == kAll);
   for (const Event& event : store->query({}, {})) CHECK(store->find(event.event_no) == event);

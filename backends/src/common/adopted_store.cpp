@@ -138,6 +138,7 @@ std::vector<Event> AdoptedStore::to_change(EventFilter filter, Command command, 
   }
   std::vector<Event> chosen;
   Page page;
+  page.payloads = false;
   for (bool more = true; more && chosen.size() < limit;) {
     page.limit = named ? kFewest : limit - chosen.size();
     std::vector<Event> events = ask(filter, page);

@@ -64,6 +64,10 @@ std::string without_hints(std::string text) {
 
 }  // namespace
 
+std::string TableTexts::listed_columns(bool payloads) const {
+  return payloads ? columns : with_word(columns, "event_payload", "''", true);
+}
+
 std::string TableTexts::render(std::string_view text, std::initializer_list<Substitution> extra) const {
   if (is_outbox()) return render_sql(text, extra);
   std::vector<Substitution> all(extra);

@@ -33,6 +33,8 @@ struct TableTexts {
   std::vector<std::pair<std::string, std::string>> names{};
 
   [[nodiscard]] bool is_outbox() const { return table == "biz_outbox_event"; }
+  /// `columns`; without `payloads`, the payload is not read and comes back empty.
+  [[nodiscard]] std::string listed_columns(bool payloads) const;
   /// Each table has counters of its own in the books.
   [[nodiscard]] std::string counter(std::string_view name) const {
     return std::string(name) + (is_outbox() ? "" : " " + table);

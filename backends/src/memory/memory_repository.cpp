@@ -33,6 +33,11 @@ constexpr Duration kLongestWait = std::chrono::hours{24};
          (!filter.min_retry_count || event.retry_count >= *filter.min_retry_count);
 }
 
+[[nodiscard]] Event without_payload(Event event) {
+  std::string().swap(event.event_payload);  // clear() would keep its memory
+  return event;
+}
+
 [[nodiscard]] bool is_old(const Event& event, Timestamp before) {
   return is_final(event.publish_status) && event.update_time < before;
 }
@@ -298,7 +303,8 @@ std::vector<Event> MemoryRepository::query(const EventFilter& filter, const Page
   std::vector<Event> events;
   const auto collect = [&](auto row, auto end) {
     for (; row != end && events.size() < page.limit; ++row)
-      if (matches(filter, row->second, at)) events.push_back(row->second);
+      if (matches(filter, row->second, at))
+        events.push_back(page.payloads ? row->second : without_payload(row->second));
   };
   if (page.newest_first)
     collect(page.after_id ? std::make_reverse_iterator(rows.lower_bound(*page.after_id)) : rows.rbegin(), rows.rend());

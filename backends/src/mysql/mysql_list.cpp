@@ -66,12 +66,14 @@ struct Part {
 
 /// All parts as of one moment; each in id order, up to the page's limit.
 std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& parts, const Page& page) {
+  const std::string columns = statements.texts().listed_columns(page.payloads);
   std::string text;
   for (const Part& part : parts) {
     const std::string hint = part.index.empty() ? "" : "FORCE INDEX (" + std::string(part.index) + ")";
-    const std::string one = statements.texts().render(
-        texts::list,
-        {{"index", hint}, {"conditions", part.conditions.sql()}, {"direction", page.newest_first ? "DESC" : "ASC"}});
+    const std::string one = statements.texts().render(texts::list, {{"columns", columns},
+                                                                    {"index", hint},
+                                                                    {"conditions", part.conditions.sql()},
+                                                                    {"direction", page.newest_first ? "DESC" : "ASC"}});
     if (parts.size() == 1)
       text = one;
     else

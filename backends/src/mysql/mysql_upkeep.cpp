@@ -31,7 +31,7 @@ std::size_t MysqlRepository::change_matching(const EventFilter& filter, Command 
     std::vector<std::int64_t> ids;
     const auto ask = [&](const EventFilter& which, const Page& page) { return query_within(which, page); };
     const std::vector<Event> events = adopted() ? adopted()->to_change(*allowed, command, limit, ask)
-                                                : ask(*allowed, Page{limit, false, std::nullopt});
+                                                : ask(*allowed, Page{limit, false, std::nullopt, false});
     for (const Event& event : events) ids.push_back(event.id);
     std::size_t count = 0;
     in_parts(ids, [&](std::span<const std::int64_t> part) {

@@ -83,8 +83,12 @@ void run_list(Statements& statements, std::string_view text, const EventFilter& 
   const PageText& order = text_of(page);
   const std::string_view place = is_in_order(text) ? order.by_key : order.filtered;
   const std::string statuses = status_json(filter);
-  const Query query(statements.get(text, order.direction.data(),
-                                   {{"filter", texts::filter}, {"page", place}, {"direction", order.direction}}));
+  static constexpr std::array<const char*, 4> kVariants{"forward", "backward", "whole, forward", "whole, backward"};
+  const char* variant = kVariants[(page.payloads ? 2U : 0U) + (page.newest_first ? 1U : 0U)];
+  const std::string columns = statements.texts().listed_columns(page.payloads);
+  const Query query(statements.get(
+      text, variant,
+      {{"columns", columns}, {"filter", texts::filter}, {"page", place}, {"direction", order.direction}}));
   query->bind(1, span.before).bind(16, static_cast<std::int64_t>(page.limit)).bind(17, span.last);
   bind_filter(*query, filter, statuses, now);
   while (query->step()) events.push_back(backends::read_event(*query));
@@ -220,7 +224,8 @@ std::vector<Event> SqliteRepository::query_within(const EventFilter& filter, con
 
 bool SqliteRepository::still_matches(const EventFilter& filter, std::int64_t id) {
   std::vector<Event> events;
-  run_list(statements(), texts::list_by_id, filter, Page{}, Span{id - 1, id}, now(), events);
+  run_list(statements(), texts::list_by_id, filter, Page{1, false, std::nullopt, false}, Span{id - 1, id}, now(),
+           events);
   return !events.empty();
 }
 
