@@ -1,8 +1,10 @@
-"""The fenced blocks of a Markdown file, in order."""
+"""The pages of the documentation, and their fenced blocks."""
 
 import re
 from dataclasses import dataclass
+from pathlib import Path
 
+ROOT = Path(__file__).resolve().parents[2]
 _FENCE = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
 
 
@@ -12,8 +14,35 @@ class Block:
     text: str
     line: int
 
+    @property
+    def is_program(self):
+        return self.language == "cpp" and "int main(" in self.text
+
+    @property
+    def runs(self):
+        return self.is_program or self.language in ("sh", "python", "sql", "mysql")
+
+    @property
+    def needs_mysql(self):
+        return self.language == "mysql" or (self.runs and "SHOP" in self.text)
+
+
+def pages():
+    return [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
+
 
 def read_blocks(path):
     text = path.read_text(encoding="utf-8")
     return [Block(match.group(1), match.group(2), text.count("\n", 0, match.start()) + 1)
             for match in _FENCE.finditer(text)]
+
+
+def read_prose(path):
+    """The text without its blocks; line numbers stay."""
+    return _FENCE.sub(lambda match: "\n" * match.group().count("\n"), path.read_text(encoding="utf-8"))
+
+
+def programs(page):
+    """The name of the executable for each C++ program of the page."""
+    blocks = [block for block in read_blocks(page) if block.is_program]
+    return {block: f"readme_{page.stem}_{number}" for number, block in enumerate(blocks, 1)}

@@ -1,54 +1,59 @@
 #!/usr/bin/env python3
-"""check_tables.py README WAYBILL: what the program says about itself stands in the README too.
-
-Every store, transport and URL option of `waybill urls` with its default, and every verb of `waybill help`.
-"""
+"""check_tables.py WAYBILL: the pages' tables of URL options and verbs agree with what the program says about itself."""
 
 import json
 import re
 import subprocess
 import sys
-from pathlib import Path
+
+from blocks import pages, read_prose
 
 
 def say(program, *arguments):
     return subprocess.run([program, *arguments], capture_output=True, text=True, timeout=60, check=True).stdout
 
 
-def missing_urls(program, text):
-    rows = [line for line in text.splitlines() if line.startswith("|")]
+def rows_under(heading, text):
+    """The rows, as lists of cells, of all tables whose first heading matches."""
+    for table in re.findall(r"(?:^\|.*\n)+", text, re.M):
+        rows = [[cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]] for line in table.splitlines()]
+        if re.search(heading, rows[0][0]):
+            yield from rows[2:]
+
+
+def names_in(cell):
+    """The first word of each code span."""
+    return re.findall(r"`([\w-]+)[^`]*`", cell)
+
+
+def check_urls(program, text):
     for line in say(program, "urls", "--json").splitlines():
         entry = json.loads(line)
-        scheme = entry["scheme"]
-        if f"`{scheme}:" not in text:
-            yield f"the {entry['kind']} {scheme}:"
-        if entry["kind"] == "transport" or scheme == "memory":  # these are told in prose
-            for option in entry["options"]:
-                if f"`{option['name']}" not in text and f"?{option['name']}=" not in text:
-                    yield f"{scheme}: option {option['name']}"
-            continue
-        for option in entry["options"]:
-            row = re.compile(rf"\| `{option['name']}(=[^`]*)?` \| (`?{re.escape(option['default'])}`? )?\|")
-            if not any(row.match(line) for line in rows):
-                yield f"{scheme}: option {option['name']} with default {option['default']}"
+        if f"`{entry['scheme']}:" not in text:
+            yield f"no page names the {entry['kind']} {entry['scheme']}:"
+        scheme = entry["scheme"].removesuffix("+ipc")
+        real = {(option["name"], option["default"]) for option in entry["options"]}
+        written = {(name, row[1].strip("`"))
+                   for row in rows_under(rf"`{re.escape(scheme)}:`.* option$", text) for name in names_in(row[0])}
+        for name, default in sorted(real ^ written):
+            where = "the pages" if (name, default) in real else "`waybill urls`"
+            yield f"{entry['scheme']}: option {name} with default '{default}' is not in {where}"
 
 
-def missing_verbs(program, text):
-    verbs = re.findall(r"^  ([a-z]+)  +\S", say(program, "help"), re.M)
-    if not verbs:
-        yield "verbs: `waybill help` lists none"
-    for verb in verbs:
-        if not re.search(rf"^\|[^|]*`{verb}[` ]", text, re.M):
-            yield f"the verb {verb}"
+def check_verbs(program, text):
+    real = set(re.findall(r"^  (?!waybill )([a-z]+) +\S", say(program, "help"), re.M))
+    written = {verb: names_in(row[-1]) for row in rows_under("^Verb$", text) for verb in names_in(row[0])}
+    for verb in sorted(real ^ written.keys()):
+        yield f"the verb {verb} is not in {'the pages' if verb in real else '`waybill help`'}"
+    for verb in sorted(real & written.keys()):
+        flags = re.findall(r"--[\w-]+", say(program, verb, "--help"))
+        yield from (f"{verb} has no flag {flag}" for flag in written[verb] if flag not in flags)
 
 
 def main():
-    readme, program = Path(sys.argv[1]), sys.argv[2]
-    text = readme.read_text(encoding="utf-8")
-    missing = [*missing_urls(program, text), *missing_verbs(program, text)]
-    for what in missing:
-        print(f"{readme}: missing: {what}")
-    sys.exit(1 if missing else 0)
+    program = sys.argv[1]
+    text = "\n".join(read_prose(page) for page in pages())
+    sys.exit("\n".join([*check_urls(program, text), *check_verbs(program, text)]) or 0)
 
 
 if __name__ == "__main__":

@@ -1,14 +1,7 @@
 #!/usr/bin/env python3
-"""run_blocks.py README BIN: does what the README says, from top to bottom, in one empty folder for each MySQL server.
-
-Blocks labelled sh, python, sql, mysql and cpp are run (a cpp block as the program BIN/readme_example_N, sql on
-orders.db, mysql by the plain client on a database of its own, whose URL is in SHOP); toml is written to waybill.toml.
-Blocks with another label (bash: the set-up, which can't run within a test) are to be read only. The first block that
-fails ends the test. WAYBILL_TEST_MYSQL names the servers.
-"""
+"""run_blocks.py PAGE BIN: runs the blocks of a page in an empty folder, until one fails. README.md has the rules."""
 
 import contextlib
-import itertools
 import os
 import signal
 import subprocess
@@ -17,7 +10,7 @@ import tempfile
 from pathlib import Path
 from urllib.parse import urlsplit, urlunsplit
 
-from blocks import read_blocks
+from blocks import ROOT, programs, read_blocks
 
 SECONDS = 120
 
@@ -47,7 +40,7 @@ class Shop:
         return {"SHOP": self.url, "SHOP_PORT": str(self.server.port or 3306), "SHOP_DATABASE": self.name}
 
 
-def command_for(block, programs, shop):
+def command_for(block, page, shop):
     if block.language == "sh":
         return ["bash", "-euo", "pipefail", "-c", block.text]
     if block.language == "python":
@@ -56,9 +49,7 @@ def command_for(block, programs, shop):
         return ["sqlite3", "-bail", "orders.db", block.text]
     if block.language == "mysql":
         return shop.client(block.text, shop.name)
-    if block.language == "cpp":
-        return [next(programs)]
-    return None
+    return [programs(page)[block]]
 
 
 def end_group(group):
@@ -66,40 +57,42 @@ def end_group(group):
         os.killpg(group, signal.SIGKILL)
 
 
-def run(readme, programs_folder, shop):
+def run(page, programs_folder, shop=None):
     environment = dict(os.environ, PATH=f"{programs_folder}{os.pathsep}{os.environ['PATH']}",
-                       WAYBILL_SOURCE=str(readme.parent), **shop.environment())
-    programs = (str(programs_folder / f"readme_example_{number}") for number in itertools.count(1))
+                       WAYBILL_SOURCE=str(ROOT), **(shop.environment() if shop else {}))
     ran = 0
     with tempfile.TemporaryDirectory(prefix="waybill-readme.") as folder, contextlib.ExitStack() as ends:
-        for block in read_blocks(readme):
+        for block in read_blocks(page):
             if block.language == "toml":
                 (Path(folder) / "waybill.toml").write_text(block.text, encoding="utf-8")
-            command = command_for(block, programs, shop)
-            if command is None:
+            if not block.runs:
                 continue
-            print(f"--- {readme.name}:{block.line} ({block.language})\n{block.text}", flush=True)
+            command = command_for(block, page, shop)
+            print(f"--- {page.name}:{block.line} ({block.language})\n{block.text}", flush=True)
             # A group of its own: what a block leaves running for the next one ends with them all.
             process = subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL,
                                        process_group=0)
             ends.callback(end_group, process.pid)
             status = process.wait(timeout=SECONDS)
             if status != 0:
-                sys.exit(f"{readme}:{block.line}: exit status {status}")
+                sys.exit(f"{page}:{block.line}: exit status {status}")
             ran += 1
     if ran == 0:
-        sys.exit(f"{readme}: no block to run")
+        sys.exit(f"{page}: no block to run")
     print(f"--- {ran} blocks ran")
 
 
 def main():
-    readme, programs_folder = Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve()
+    page, programs_folder = Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve()
+    if not any(block.needs_mysql for block in read_blocks(page)):
+        run(page, programs_folder)
+        return
     urls = os.environ.get("WAYBILL_TEST_MYSQL", "").split()
     if not urls:
         sys.exit("WAYBILL_TEST_MYSQL names no server; `tools/test` starts two and sets it")
     for url in urls:
         with Shop(url) as shop:
-            run(readme, programs_folder, shop)
+            run(page, programs_folder, shop)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,49 @@
+#!/usr/bin/env python3
+"""check_links.py: the files, headings and source paths that the documentation names exist."""
+
+import re
+import sys
+
+from blocks import ROOT, pages, read_prose
+
+FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
+LINK = re.compile(r"\]\((?!\w+:)([^)#]*)#?([^)]*)\)")
+SOURCE = re.compile(rf"`((?:{'|'.join(FOLDERS)}|src|include|waybill)/[\w./@*-]*)[` ]")
+
+
+def anchors(page):
+    """As GitHub derives them from headings."""
+    headings = re.findall(r"^#+ (.*)", read_prose(page), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def check_page(page):
+    bases = [ROOT, page.parent, *ROOT.glob("*/include")]
+    for number, line in enumerate(read_prose(page).splitlines(), 1):
+        where = f"{page.relative_to(ROOT)}:{number}"
+        for path, anchor in LINK.findall(line):
+            target = page.parent / path if path else page
+            if not target.exists():
+                yield f"{where}: no file {path}"
+            elif anchor and anchor not in anchors(target):
+                yield f"{where}: no heading {path}#{anchor}"
+        for path in SOURCE.findall(line):
+            if not any(any(base.glob(path)) for base in bases):
+                yield f"{where}: no file {path}"
+
+
+def check_index():
+    readme, *others = pages()
+    linked = {ROOT / path for path, _ in LINK.findall(read_prose(readme))}
+    return [f"README.md: no link to {page.relative_to(ROOT)}" for page in others if page not in linked]
+
+
+def main():
+    readmes = [path for folder in FOLDERS for path in sorted((ROOT / folder).rglob("README.md"))
+               if "node_modules" not in path.parts]
+    findings = [finding for page in pages() + readmes for finding in check_page(page)]
+    sys.exit("\n".join(findings + check_index()) or 0)
+
+
+if __name__ == "__main__":
+    main()
