@@ -5,6 +5,7 @@
 
 #include "rounds.hpp"
 #include "utf8.hpp"
+#include "waybill/in_order.hpp"
 
 namespace waybill {
 namespace {
@@ -382,17 +383,13 @@ std::vector<Outcome> Relay::attempt(std::size_t at, std::span<const Event> event
   Route& route = routes_[at];
   if (!one_by_one_[at])
     if (std::optional<std::vector<Outcome>> outcomes = offer(route, events, budget)) return std::move(*outcomes);
-  std::vector<Outcome> outcomes;
-  StoppedAggregates stopped;
   Duration left = budget;
-  for (const Event& event : events) {
+  const auto alone = [&](const Event& event) -> Outcome {
     left = budget - since(started);
-    if (left <= Duration{0} || stopped.contains(event))
-      outcomes.push_back(Outcome::not_attempted("waits for an earlier event of its aggregate, or for time"));
-    else
-      outcomes.push_back(offer(route, std::span(&event, 1), left)->front());
-    if (outcomes.back().kind != Outcome::Kind::delivered) stopped.stop(event);
-  }
+    if (left <= Duration{0}) return Outcome::not_attempted("the batch's time is up");
+    return offer(route, std::span(&event, 1), left)->front();
+  };
+  std::vector<Outcome> outcomes = deliver_in_order(events, alone);
   one_by_one_[at] = left <= Duration{0};
   return outcomes;
 }

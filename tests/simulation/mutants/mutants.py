@@ -122,8 +122,10 @@ MUTANTS = [
            code=[(RELAY, "outcomes.push_back(Outcome::retry(std::string(\"the transport failed: \") + error.what()));",
                   "outcomes.push_back(MUTANT ? Outcome::delivered() : Outcome::retry(error.what()));")]),
     Mutant("events go on behind one that made the transport throw", "delivery order",
-           code=[(RELAY, "if (outcomes.back().kind != Outcome::Kind::delivered) stopped.stop(event);",
-                  "if (!MUTANT && outcomes.back().kind != Outcome::Kind::delivered) stopped.stop(event);")], seed=32),
+           code=[(RELAY, "outcomes = deliver_in_order(events, alone);",
+                  "outcomes = deliver_in_order(events.first(MUTANT ? 0 : events.size()), alone); "
+                  "for (const Event& event : events.subspan(outcomes.size())) outcomes.push_back(alone(event));")],
+           seed=32),
     Mutant("destinations do not wait for each other", "delivery order",
            code=[(RELAY, "if (first != route) first", "if (!MUTANT && first != route) first")]),
     Mutant("critical events are cancelled when dead", "outcome",

@@ -1,6 +1,7 @@
 #include <chrono>
 #include <utility>
 
+#include "waybill/in_order.hpp"
 #include "waybill/transports/handler.hpp"
 
 namespace waybill {
@@ -14,20 +15,11 @@ class HandlerTransport final : public ITransport {
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     const auto deadline = std::chrono::steady_clock::now() + budget;
-    std::vector<Outcome> outcomes;
-    outcomes.reserve(events.size());
-    StoppedAggregates stopped;
-    for (const Event& event : events) {
+    return deliver_in_order(events, [&](const Event& event) {
       // A handler can't be interrupted; the next one is not started once the time is up.
-      if (stopped.contains(event))
-        outcomes.push_back(Outcome::not_attempted("an earlier event of its aggregate was not delivered"));
-      else if (std::chrono::steady_clock::now() >= deadline)
-        outcomes.push_back(Outcome::not_attempted("the time for this batch was up"));
-      else
-        outcomes.push_back(handle(event));
-      if (outcomes.back().kind != Outcome::Kind::delivered) stopped.stop(event);
-    }
-    return outcomes;
+      if (std::chrono::steady_clock::now() >= deadline) return Outcome::not_attempted("the time for this batch was up");
+      return handle(event);
+    });
   }
 
  private:

@@ -8,6 +8,7 @@
 #include "common/shortest_try.hpp"
 #include "http/http_client.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/in_order.hpp"
 
 namespace waybill {
 namespace {
@@ -24,7 +25,6 @@ constexpr std::size_t kMostLoners = 10'000;  ///< beyond, all are counted anew
 constexpr long kForbidden = 403;
 constexpr std::size_t kNone = static_cast<std::size_t>(-1);
 
-const Outcome kBehind = Outcome::not_attempted("an earlier event of its aggregate was not delivered");
 const Outcome kTooLate = Outcome::not_attempted("the batch's time is up");
 const Outcome kClosed = Outcome::not_attempted("the destination takes nothing now");
 
@@ -68,7 +68,7 @@ class HttpTransport final : public ITransport {
   };
 
   void deliver_each(Batch& batch);
-  [[nodiscard]] bool start(Batch& batch, std::size_t at);
+  void start(Batch& batch, std::size_t at);
   void deliver_batches(Batch& batch);
   void deliver_part(Batch& batch, std::span<const std::size_t> part, const std::vector<std::string>& objects,
                     StoppedAggregates& stopped);
@@ -103,6 +103,7 @@ std::vector<Outcome> HttpTransport::deliver(std::span<const Event> events, Durat
   else
     deliver_each(batch);
   settle_doubts(batch);
+  hold_back_followers(events, batch.outcomes);
   return std::move(batch.outcomes);
 }
 
@@ -134,37 +135,29 @@ std::vector<std::size_t> chain_up(std::span<const Event> events, std::set<std::s
 void HttpTransport::deliver_each(Batch& batch) {
   std::set<std::size_t> waiting;  // one event of an aggregate; those that came first go first
   const std::vector<std::size_t> next = chain_up(batch.events, waiting);
-  const auto go_on_behind = [&](std::size_t at) {
-    const bool delivered = batch.outcomes[at].kind == Outcome::Kind::delivered;
-    if (delivered && next[at] != kNone) waiting.insert(next[at]);
-    for (std::size_t held = delivered ? kNone : next[at]; held != kNone; held = next[held])
-      batch.outcomes[held] = kBehind;
-  };
   for (;;) {
     while (!waiting.empty() && client_.has_room()) {
       const std::size_t at = *waiting.begin();
       waiting.erase(waiting.begin());
-      if (!start(batch, at)) go_on_behind(at);
+      start(batch, at);
     }
     if (client_.idle()) return;
     const Ended ended = client_.next();
     const Verdict verdict = verdict_of(batch, ended);
     batch.outcomes[ended.tag] = verdict.outcome;
     if (verdict.blames == Blames::either) batch.doubtful.push_back({ended.tag, verdict.put_off});
-    go_on_behind(ended.tag);
+    if (verdict.outcome.kind == Outcome::Kind::delivered && next[ended.tag] != kNone) waiting.insert(next[ended.tag]);
   }
 }
 
-/// False when the event has its outcome already.
-bool HttpTransport::start(Batch& batch, std::size_t at) {
+/// An event that can't be started gets its outcome here.
+void HttpTransport::start(Batch& batch, std::size_t at) {
   const auto time = time_for_one(batch, at, batch.outcomes[at]);
-  if (!time) return false;
+  if (!time) return;
   try {
     client_.start(at, writer_.write(batch.events[at], wall_clock()), *time);
-    return true;
   } catch (const InvalidEvent& error) {
     batch.outcomes[at] = Outcome::rejected(error.what());
-    return false;
   }
 }
 
@@ -183,8 +176,8 @@ void HttpTransport::deliver_batches(Batch& batch) {
     try {
       objects[at] = to_cloudevent(batch.events[at]);
     } catch (const InvalidEvent& error) {
-      send();  // what stands before it decides whether it is its turn
-      batch.outcomes[at] = stopped.contains(batch.events[at]) ? kBehind : Outcome::rejected(error.what());
+      send();  // what stands before it must not wait for it
+      batch.outcomes[at] = Outcome::rejected(error.what());
       stopped.stop(batch.events[at]);
       continue;
     }
@@ -203,10 +196,7 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
   std::vector<std::size_t> tried;
   std::vector<std::string_view> texts;
   for (const std::size_t at : part) {
-    if (stopped.contains(batch.events[at])) {
-      batch.outcomes[at] = kBehind;
-      continue;
-    }
+    if (stopped.contains(batch.events[at])) continue;
     tried.push_back(at);
     texts.emplace_back(objects[at]);
   }
@@ -226,11 +216,8 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
     if (verdict.blames == Blames::either && tried.size() == 1)
       batch.doubtful.push_back({tried.front(), verdict.put_off});
   }
-  for (const std::size_t at : tried) {
-    const bool behind = stopped.contains(batch.events[at]);
-    batch.outcomes[at] = behind ? kBehind : verdict.outcome;
-    if (verdict.outcome.kind != Outcome::Kind::delivered && !behind) stopped.stop(batch.events[at]);
-  }
+  for (const std::size_t at : tried)
+    batch.outcomes[at] = deliver_in_turn(stopped, batch.events[at], [&](const Event&) { return verdict.outcome; });
 }
 
 Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended) const {

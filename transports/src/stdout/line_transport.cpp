@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/event_line.hpp"
+#include "waybill/in_order.hpp"
 #include "waybill/transports/stdout.hpp"
 
 namespace waybill {
@@ -81,17 +82,15 @@ class LineTransport final : public ITransport {
  private:
   /// One call of deliver().
   struct Batch {
-    std::span<const Event> events;
     SteadyClock::time_point deadline;
-    std::vector<Outcome> outcomes{};
-    StoppedAggregates stopped{};
     std::string lines{};
-    std::vector<std::pair<std::size_t, std::size_t>> ends{};  ///< event index, where its line ends in `lines`
-    std::string down{};                                       ///< why nothing more can be written
+    std::vector<std::size_t> ends{};  ///< of each line in `lines`
+    std::size_t written{0};           ///< whole lines
+    std::string down{};               ///< why nothing more can be written
   };
 
-  void add(Batch& batch, std::size_t index);
-  static void stop(Batch& batch, std::size_t index, Outcome outcome);
+  /// `delivered` is provisional: the line may not be written yet.
+  [[nodiscard]] Outcome add(Batch& batch, const Event& event);
   void flush(Batch& batch);
 
   std::shared_ptr<LineSink> sink_;
@@ -99,61 +98,42 @@ class LineTransport final : public ITransport {
   std::string finished_;
 };
 
-/// Records that the event was not delivered; behind an earlier one of its aggregate it was not even tried.
-void LineTransport::stop(Batch& batch, std::size_t index, Outcome outcome) {
-  const Event& event = batch.events[index];
-  if (batch.stopped.contains(event)) {
-    batch.outcomes[index] = Outcome::not_attempted("an earlier event of its aggregate was not delivered");
-    return;
-  }
-  batch.stopped.stop(event);
-  batch.outcomes[index] = std::move(outcome);
-}
-
 void LineTransport::flush(Batch& batch) {
-  std::size_t written = 0;
-  if (batch.down.empty() && !batch.lines.empty()) {
-    int error = 0;
-    const auto left = std::chrono::duration_cast<Duration>(batch.deadline - SteadyClock::now());
-    written = sink_->write(batch.lines, left, error);
-    if (error != 0) batch.down = describe(error);
-    if (error == EPIPE || error == EBADF) finished_ = batch.down;
-  }
-  for (const auto& [index, end] : batch.ends) {
-    if (end <= written)
-      batch.outcomes[index] = Outcome::delivered();
-    else
-      stop(batch, index, Outcome::unavailable(batch.down));
-  }
+  if (batch.lines.empty()) return;
+  int error = 0;
+  const auto left = std::chrono::duration_cast<Duration>(batch.deadline - SteadyClock::now());
+  const std::size_t bytes = sink_->write(batch.lines, left, error);
+  if (error != 0) batch.down = describe(error);
+  if (error == EPIPE || error == EBADF) finished_ = batch.down;
+  for (const std::size_t end : batch.ends)
+    if (end <= bytes) ++batch.written;
   batch.lines.clear();
   batch.ends.clear();
 }
 
-void LineTransport::add(Batch& batch, std::size_t index) {
+Outcome LineTransport::add(Batch& batch, const Event& event) {
+  if (!batch.down.empty()) return Outcome::unavailable(batch.down);
   try {
-    batch.lines += transports::encode_line(batch.events[index], format_);
-    batch.lines += '\n';
-    batch.ends.emplace_back(index, batch.lines.size());
+    batch.lines += transports::encode_line(event, format_);
   } catch (const InvalidEvent& error) {
-    flush(batch);  // what comes before it decides whether it is its turn
-    stop(batch, index, Outcome::rejected(error.what()));
+    return Outcome::rejected(error.what());
   }
+  batch.lines += '\n';
+  batch.ends.push_back(batch.lines.size());
   if (batch.lines.size() >= kChunkBytes) flush(batch);
+  return Outcome::delivered();
 }
 
 std::vector<Outcome> LineTransport::deliver(std::span<const Event> events, Duration budget) {
-  Batch batch{.events = events, .deadline = SteadyClock::now() + budget, .down = finished_};
-  batch.outcomes.resize(events.size());
-  for (std::size_t index = 0; index < events.size(); ++index) {
-    if (batch.stopped.contains(events[index]))
-      stop(batch, index, {});
-    else if (!batch.down.empty())
-      stop(batch, index, Outcome::unavailable(batch.down));
-    else
-      add(batch, index);
-  }
+  Batch batch{.deadline = SteadyClock::now() + budget, .down = finished_};
+  std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) { return add(batch, event); });
   flush(batch);
-  return std::move(batch.outcomes);
+  if (batch.down.empty()) return outcomes;
+  std::size_t line = 0;
+  for (Outcome& outcome : outcomes)
+    if (outcome.kind == Outcome::Kind::delivered && ++line > batch.written) outcome = Outcome::unavailable(batch.down);
+  hold_back_followers(events, outcomes);
+  return outcomes;
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include <utility>
 
 #include "waybill/codec.hpp"
+#include "waybill/in_order.hpp"
 #include "waybill/transports/zmq.hpp"
 #include "zmq/ack_server.hpp"
 
@@ -22,24 +23,20 @@ class ZmqAckTransport final : public ITransport {
   }
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    std::vector<Outcome> outcomes(events.size());
-    std::vector<std::size_t> sent;  // places in the batch
     std::vector<AckItem> items;
-    StoppedAggregates refused;
     const std::int64_t first = sequence_ + 1;
-    for (std::size_t index = 0; index < events.size(); ++index) {
-      if (refused.contains(events[index])) continue;
+    std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) {
       try {
-        items.push_back(prepare(events[index], sequence_ + 1));
-        sent.push_back(index);
+        items.push_back(prepare(event, sequence_ + 1));
         ++sequence_;
+        return Outcome::delivered();  // unless judge() says otherwise
       } catch (const InvalidEvent& error) {
-        outcomes[index] = Outcome::rejected(error.what());
-        refused.stop(events[index]);
+        return Outcome::rejected(error.what());
       }
-    }
-    if (!items.empty()) judge(server_.deliver(std::move(items), first, budget), sent, outcomes);
-    hold_back(events, outcomes);
+    });
+    if (!items.empty()) judge(server_.deliver(std::move(items), first, budget), outcomes);
+    // Whoever has acknowledged an event behind one that was not delivered knows it when it comes again.
+    hold_back_followers(events, outcomes);
     return outcomes;
   }
 
@@ -54,29 +51,18 @@ class ZmqAckTransport final : public ITransport {
 
   /// Subscribers take events in their order, so only the first that is missing costs an attempt: those behind it may
   /// never have had their turn.
-  static void judge(const transports::AckResult& result, const std::vector<std::size_t>& sent,
-                    std::vector<Outcome>& outcomes) {
+  static void judge(const transports::AckResult& result, std::vector<Outcome>& outcomes) {
     bool blamed = false;
-    for (std::size_t at = 0; at < sent.size(); ++at) {
-      if (result.delivered[at])
-        outcomes[sent[at]] = Outcome::delivered();
-      else if (!result.away.empty())
-        outcomes[sent[at]] = Outcome::unavailable(result.away);
+    std::size_t item = 0;
+    for (Outcome& outcome : outcomes) {
+      const bool was_sent = outcome.kind == Outcome::Kind::delivered;
+      if (!was_sent || result.delivered[item++]) continue;
+      if (!result.away.empty())
+        outcome = Outcome::unavailable(result.away);
       else if (!std::exchange(blamed, true))
-        outcomes[sent[at]] = Outcome::retry("not acknowledged in time by " + result.missing);
+        outcome = Outcome::retry("not acknowledged in time by " + result.missing);
       else
-        outcomes[sent[at]] = Outcome::not_attempted("it waited behind an event that was not acknowledged");
-    }
-  }
-
-  /// Whoever has acknowledged an event behind one that was not delivered knows it when it comes again.
-  static void hold_back(std::span<const Event> events, std::vector<Outcome>& outcomes) {
-    StoppedAggregates stopped;
-    for (std::size_t index = 0; index < events.size(); ++index) {
-      if (stopped.contains(events[index]))
-        outcomes[index] = Outcome::not_attempted("an earlier event of its aggregate was not delivered");
-      else if (outcomes[index].kind != Outcome::Kind::delivered)
-        stopped.stop(events[index]);
+        outcome = Outcome::not_attempted("it waited behind an event that was not acknowledged");
     }
   }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "waybill/codec.hpp"
+#include "waybill/in_order.hpp"
 #include "waybill/transports/zmq.hpp"
 #include "zmq/publisher.hpp"
 #include "zmq/replay_server.hpp"
@@ -24,7 +25,7 @@ class ZmqPubTransport final : public ITransport {
   }
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration) override {
-    std::vector<Outcome> outcomes(events.size(), Outcome::delivered());
+    std::vector<Outcome> outcomes(events.size());
     StoppedAggregates stopped;
     std::vector<Outgoing> batch;
     batch.reserve(events.size());
@@ -33,19 +34,9 @@ class ZmqPubTransport final : public ITransport {
     bool overtaken = !std::is_sorted(order.begin(), order.end());
     std::vector<std::size_t> held;
     for (const std::size_t index : order) {
-      const Event& event = events[index];
-      if (stopped.contains(event)) {
-        outcomes[index] = Outcome::not_attempted("an earlier event of its aggregate was not delivered");
-        held.push_back(index);
-        continue;
-      }
-      try {
-        batch.push_back(prepare(event));
-        overtaken = overtaken || !held.empty();
-      } catch (const InvalidEvent& error) {
-        outcomes[index] = Outcome::rejected(error.what());
-        stopped.stop(event);
-      }
+      outcomes[index] = deliver_in_turn(stopped, events[index], [&](const Event& event) { return add(batch, event); });
+      if (outcomes[index].kind == Outcome::Kind::not_attempted) held.push_back(index);
+      if (outcomes[index].kind == Outcome::Kind::delivered && !held.empty()) overtaken = true;
     }
     for (const std::size_t index : held) outcomes[index].claim_again = overtaken;
     if (!batch.empty()) publisher_->publish(std::move(batch), publication_.head());
@@ -53,6 +44,15 @@ class ZmqPubTransport final : public ITransport {
   }
 
  private:
+  [[nodiscard]] Outcome add(std::vector<Outgoing>& batch, const Event& event) {
+    try {
+      batch.push_back(prepare(event));
+      return Outcome::delivered();
+    } catch (const InvalidEvent& error) {
+      return Outcome::rejected(error.what());
+    }
+  }
+
   [[nodiscard]] Outgoing prepare(const Event& event) {
     if (event.topic && event.topic->starts_with(transports::kHeartbeatTopic))
       throw InvalidEvent("topic", "topics that begin with " + std::string(transports::kHeartbeatTopic) +
