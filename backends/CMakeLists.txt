@@ -1,5 +1,6 @@
 waybill_library(backends SOURCES
   src/builtin.cpp
+  src/open.cpp
   src/common/adopted_store.cpp
   src/common/adopted_sql.cpp
   src/common/adopted_table.cpp
@@ -14,7 +15,9 @@ target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)
 
 if(WAYBILL_WITH_SQLITE)
-  find_package(SQLiteCpp REQUIRED)
+  if(NOT TARGET SQLiteCpp)  # an outer project may have built it
+    find_package(SQLiteCpp REQUIRED)
+  endif()
   target_sources(waybill_backends PRIVATE
     src/sqlite/sqlite_adopted.cpp
     src/sqlite/sqlite_buffer.cpp

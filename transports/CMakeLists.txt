@@ -3,6 +3,7 @@ waybill_library(transports SOURCES
   src/common/event_line.cpp
   src/exec/child_process.cpp
   src/exec/exec_transport.cpp
+  src/handler/handler_relay.cpp
   src/handler/handler_transport.cpp
   src/stdout/line_transport.cpp)
 target_include_directories(waybill_transports PRIVATE src)

@@ -1,3 +1,5 @@
+# first_program.cpp is built as its users would build it, by tests/consumer.
+
 # An order service as a program of one's own would be: what tools/quickstart runs.
 if(WAYBILL_WITH_SQLITE)
   find_package(SQLiteCpp REQUIRED)

@@ -1,0 +1,28 @@
+#pragma once
+// A store as a whole, where an IEventRepository is one thread's connection to it.
+
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "waybill/event_repository.hpp"
+
+namespace waybill {
+
+/// A connection factory for one store; waybill/backends/open.hpp makes it from a URL. Thread-safe; copies are the same
+/// store.
+class Store {
+ public:
+  using Connect = std::function<std::unique_ptr<IEventRepository>()>;
+
+  /// `connect` must be thread-safe, and reach the same events each time.
+  explicit Store(Connect connect) : connect_(std::move(connect)) {}
+
+  /// A new connection, for one thread. It may outlive this object. Throws StorageError.
+  [[nodiscard]] std::unique_ptr<IEventRepository> connect() const { return connect_(); }
+
+ private:
+  Connect connect_;
+};
+
+}  // namespace waybill

@@ -1,0 +1,102 @@
+// The short way in: init_store, new_event and HandlerRelay together.
+
+#include "waybill/transports/handler_relay.hpp"
+
+#include <future>
+#include <stdexcept>
+
+#include "support/catch.hpp"
+#include "support/manual_clock.hpp"
+#include "support/temp_dir.hpp"
+#include "waybill/backends/builtin.hpp"
+#include "waybill/backends/open.hpp"
+#include "waybill/new_event.hpp"
+
+namespace waybill::test {
+namespace {
+
+void append_order_event(const Store& store, const std::string& number, const std::string& order,
+                        const std::string& type = "PAID") {
+  NewEvent event = new_event(number, {"ORDER", order}, type, "{}");
+  event.topic = type;
+  REQUIRE(store.connect()->append(std::span(&event, 1)).front().status == AppendStatus::inserted);
+}
+
+}  // namespace
+
+TEST_CASE("a handler relay drains again and again, and retries in order") {
+  const auto clock = std::make_shared<ManualClock>();
+  const Store store = init_store("memory:", {.clock = clock, .log = {}});
+  std::string seen;
+  HandlerRelay relay(store, {.ordering = Ordering::aggregate, .retry = RetryPolicy::parse("1s")});
+  relay.on("PAID", [&seen, calls = 0](const Event& event) mutable {
+    if (++calls == 1) throw std::runtime_error("not yet");
+    seen += event.event_no;
+  });
+  append_order_event(store, "a", "1");
+  append_order_event(store, "b", "1");
+  append_order_event(store, "c", "2");
+
+  CHECK(relay.drain().total.retried == 1);
+  CHECK(seen == "c");
+  clock->advance(std::chrono::seconds{2});
+  CHECK(relay.drain().total.delivered == 2);
+  CHECK(seen == "cab");
+}
+
+TEST_CASE("a handler relay leaves alone what its pattern does not match") {
+  const Store store = init_store("memory:");
+  append_order_event(store, "handled", "1");
+  append_order_event(store, "unknown", "2", "PACKED");
+  append_order_event(store, "foreign", "3", "SHIPPED");
+  const RunSummary summary = HandlerRelay(store, {.pattern = "PA*"}).on("PAID", [](const Event&) {}).drain();
+  CHECK(summary.total.delivered == 1);
+  CHECK(summary.total.dead == 1);
+  CHECK(store.connect()->stats({}).of(Status::pending) == 1);
+}
+
+TEST_CASE("the thread of a handler relay outlives it, and settles before it ends") {
+  const Store store = init_store("memory:");
+  std::promise<void> called;
+  {
+    const std::jthread thread =
+        HandlerRelay(store, {.workers = 3}).on("*", [&](const Event&) { called.set_value(); }).start();
+    append_order_event(store, "a", "1");
+    REQUIRE(called.get_future().wait_for(std::chrono::minutes{1}) == std::future_status::ready);
+  }
+  CHECK(store.connect()->stats({}).of(Status::succeeded) == 1);
+}
+
+TEST_CASE("a handler relay that is used wrongly throws in the caller's thread") {
+  const Store store = init_store("memory:");
+  const auto ignore = [](const Event&) {};
+  CHECK_THROWS_AS(HandlerRelay(store).drain(), ConfigError);
+  CHECK_THROWS_AS(HandlerRelay(store, {.workers = 0}).on("*", ignore).start(), ConfigError);
+  CHECK_THROWS_AS(HandlerRelay(store, {.batch = 0}).on("*", ignore).start(), ConfigError);
+
+  HandlerRelay relay(store, {.lease = std::chrono::seconds{3}});
+  {
+    const std::jthread thread = relay.on("PAID", ignore).start();
+    CHECK_THROWS_WITH(relay.on("PACKED", ignore), Catch::Contains("before start()"));
+  }
+  CHECK_NOTHROW(relay.on("PACKED", ignore));
+}
+
+TEST_CASE("init_store creates tables and keeps events, open_store creates nothing") {
+  CHECK_THROWS_AS(init_store("nosuch:x"), ConfigError);
+  CHECK_THROWS_AS(init_store("memory://host"), ConfigError);
+  append_order_event(init_store("memory:"), "a", "1");
+  CHECK_FALSE(init_store("memory:").connect()->find("a").has_value());
+
+  BackendRegistry backends("store");
+  register_builtin_backends(backends);
+  if (!backends.knows("sqlite")) return;
+  const TempDir folder("waybill-open", quick_root());
+  const std::string url = "sqlite:" + (folder.path() / "shop.db").string();
+  CHECK_THROWS_AS(open_store(url), StorageError);
+  append_order_event(init_store(url), "a", "1");
+  CHECK(init_store(url).connect()->find("a").has_value());
+  CHECK(open_store(url).connect()->find("a").has_value());
+}
+
+}  // namespace waybill::test

@@ -1,0 +1,69 @@
+#pragma once
+// An in-process relay in three lines:
+//
+//   waybill::HandlerRelay relay(store);
+//   relay.on("ORDER_PLACED", [](const waybill::Event& event) { ... });
+//   const std::jthread delivering = relay.start();
+//
+// For several routes or other transports there is RelayRunner, which this stands on.
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+
+#include "waybill/relay_runner.hpp"
+#include "waybill/store.hpp"
+#include "waybill/transports/handler.hpp"
+
+namespace waybill {
+
+/// A LogSink that writes warnings and errors to standard error.
+void warn_on_stderr(LogLevel level, std::string_view line);
+
+/// The defaults are those of `waybill relay`.
+struct HandlerRelayOptions {
+  std::string pattern{"*"};  ///< `[CHANNEL:]TOPIC-GLOB`; other events are left to other relays
+  Ordering ordering{Ordering::none};
+  DeadHead dead_head{DeadHead::block};
+  RetryPolicy retry{};
+  unsigned workers{1};                       ///< threads that call handlers; from 1
+  std::size_t batch{100};                    ///< events claimed at a time; from 1
+  Duration lease{std::chrono::seconds{30}};  ///< how long a crashed relay holds its events; extended while handlers run
+  LogSink log{warn_on_stderr};               ///< may be empty
+  std::shared_ptr<ITelemetry> telemetry{};   ///< may be empty
+};
+
+/// Delivers a store's events to C++ functions, at least once. Thread-compatible.
+///
+/// Handlers run on the relay's threads. One that returns has delivered its event; after an exception the event is tried
+/// again later; after RejectEvent it is dead, and so is one whose type has no handler.
+class HandlerRelay {
+ public:
+  explicit HandlerRelay(Store store, HandlerRelayOptions options = {});
+  HandlerRelay(HandlerRelay&&) = default;
+  HandlerRelay& operator=(HandlerRelay&&) = default;
+
+  /// The type "*" takes what no other handler does. Throws ConfigError when the type has a handler already, and
+  /// while the relay runs.
+  HandlerRelay& on(const std::string& event_type, HandlerMap::Handler handler);
+
+  /// Delivers until nothing is due, and may be called again. Throws ConfigError without a handler or for a wrong
+  /// option, StorageError when it can't connect; later errors of the store are dealt with as by RelayRunner::run().
+  RunSummary drain() const;
+
+  /// Delivers in the background until the thread is asked to stop or destroyed; it then finishes the batch under way.
+  /// The thread may outlive this object. Throws as drain().
+  [[nodiscard]] std::jthread start() const;
+
+ private:
+  [[nodiscard]] std::unique_ptr<RelayRunner> open(RunnerOptions options) const;
+
+  Store store_;
+  HandlerRelayOptions options_;
+  std::shared_ptr<HandlerMap> handlers_{std::make_shared<HandlerMap>()};  ///< shared with the runs under way
+};
+
+}  // namespace waybill
