@@ -4,3 +4,6 @@ find_package(spdlog REQUIRED)
 
 add_subdirectory(waybill)
 add_subdirectory(examples)
+if(WAYBILL_INSTALL)
+  add_subdirectory(packaging)
+endif()

@@ -6,4 +6,4 @@ project(waybill_consumer LANGUAGES CXX)
 find_package(waybill 0.1 REQUIRED)
 
 add_executable(consumer main.cpp)
-target_link_libraries(consumer PRIVATE waybill::core waybill::backends waybill::transports)
+target_link_libraries(consumer PRIVATE waybill::core waybill::backends waybill::transports waybill::waybill)

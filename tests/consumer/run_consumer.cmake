@@ -1,21 +1,12 @@
-# Installs a build to a fresh prefix, then configures, builds and runs the consumer against it. Taken by -D:
-#   ROOT, BUILD      waybill's source and build tree
-#   SOURCE, WORK     the consumer's source; a folder to work in, emptied first
-#   GENERATOR, CXX, LAUNCHER, CONFIG, FLAGS   as waybill itself was built
+# Installs a build and moves it elsewhere, then builds and runs programs against it: by find_package and by pkg-config.
+# Taken by -D, beside what common.cmake takes:
+#   BUILD, CONFIG, FLAGS   waybill's build tree, its configuration and compiler flags
 cmake_minimum_required(VERSION 3.25)
-
-function(run)
-  list(JOIN ARGN " " line)
-  message(STATUS "${line}")
-  execute_process(COMMAND ${ARGN} RESULT_VARIABLE status)
-  if(NOT status EQUAL 0)
-    message(FATAL_ERROR "exit status ${status}: ${line}")
-  endif()
-endfunction()
+include("${CMAKE_CURRENT_LIST_DIR}/common.cmake")
 
 # What was installed stands alone: nothing in the package points back into the source or build tree.
 function(require_relocatable)
-  file(GLOB_RECURSE files "${WORK}/prefix/*.cmake")
+  file(GLOB_RECURSE files "${WORK}/prefix/*.cmake" "${WORK}/prefix/*.pc")
   if(NOT files)
     message(FATAL_ERROR "no CMake package was installed under ${WORK}/prefix")
   endif()
@@ -30,12 +21,24 @@ function(require_relocatable)
   endforeach()
 endfunction()
 
-file(REMOVE_RECURSE "${WORK}")
-file(MAKE_DIRECTORY "${WORK}/run")
-run("${CMAKE_COMMAND}" --install "${BUILD}" --prefix "${WORK}/prefix" --config "${CONFIG}")
+run("${CMAKE_COMMAND}" --install "${BUILD}" --prefix "${WORK}/installed" --config "${CONFIG}")
+file(RENAME "${WORK}/installed" "${WORK}/prefix")
 require_relocatable()
-run("${CMAKE_COMMAND}" -S "${SOURCE}" -B "${WORK}/build" -G "${GENERATOR}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix"
-  "-DCMAKE_CXX_COMPILER=${CXX}" "-DCMAKE_CXX_COMPILER_LAUNCHER=${LAUNCHER}" "-DCMAKE_BUILD_TYPE=${CONFIG}"
-  "-DCMAKE_CXX_FLAGS=${FLAGS}")
-run("${CMAKE_COMMAND}" --build "${WORK}/build" --config "${CONFIG}")
-run("${WORK}/build/consumer" "${WORK}/run/consumer.db")
+run("${CMAKE_COMMAND}" -E compare_files "${ROOT}/LICENSE" "${WORK}/prefix/share/doc/waybill/LICENSE")
+
+build_project("${CMAKE_CURRENT_LIST_DIR}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix" "-DCMAKE_CXX_FLAGS=${FLAGS}")
+run("${WORK}/build/consumer" consumer.db)
+
+file(GLOB_RECURSE pc "${WORK}/prefix/waybill.pc")
+cmake_path(GET pc PARENT_PATH pc_folder)
+set(ENV{PKG_CONFIG_PATH} "${pc_folder}:$ENV{PKG_CONFIG_PATH}")
+foreach(kind cflags libs)
+  execute_process(COMMAND pkg-config --${kind} waybill OUTPUT_VARIABLE answer COMMAND_ERROR_IS_FATAL ANY)
+  separate_arguments(${kind} UNIX_COMMAND "${FLAGS} ${answer}")
+endforeach()
+run(${LAUNCHER} "${CXX}" -std=c++20 ${cflags} -c "${ROOT}/tools/examples/first_program.cpp")
+# With the consumer, which needs every store and transport, no library may be missing or out of order.
+file(GLOB_RECURSE consumer_object "${WORK}/build/main.cpp.o")
+run("${CXX}" "${consumer_object}" ${libs} -o consumer)
+run("${CXX}" first_program.o ${libs} -o first_program)
+require_delivery("${WORK}/first_program")

@@ -1,6 +1,7 @@
 # `cpack -G DEB` in a build folder: the Debian packages waybill and libwaybill-dev.
 set(CPACK_PACKAGE_NAME waybill)
 set(CPACK_PACKAGE_CONTACT "The makers of Waybill <root@localhost>")
+set(CPACK_RESOURCE_FILE_LICENSE "${PROJECT_SOURCE_DIR}/LICENSE")
 set(CPACK_STRIP_FILES ON)
 set(CPACK_COMPONENTS_ALL command development)
 
@@ -12,7 +13,7 @@ set(CPACK_DEBIAN_COMMAND_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_COMMAND_DESCRIPTION "transactional outbox and event delivery
  Keeps events beside the data they tell of, in SQLite, MySQL or MariaDB, and
  delivers each of them at least once: over HTTP, ZeroMQ or to a program.")
-set(CPACK_DEBIAN_COMMAND_PACKAGE_CONTROL_EXTRA
+set(CPACK_DEBIAN_COMMAND_PACKAGE_CONTROL_EXTRA "${PROJECT_SOURCE_DIR}/tools/packaging/debian/conffiles"
   "${PROJECT_SOURCE_DIR}/tools/packaging/debian/postinst" "${PROJECT_SOURCE_DIR}/tools/packaging/debian/prerm")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libwaybill-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
@@ -20,4 +21,11 @@ set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION "transactional outbox and event deliver
  For C++ programs that put events in, deliver them, or subscribe.")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "nlohmann-json3-dev, libsimdjson-dev, libsqlitecpp-dev, libsqlite3-dev, \
 default-libmysqlclient-dev, libcurl4-openssl-dev, libssl-dev, libzmq3-dev, cppzmq-dev, pkg-config")
+
+# Debian wants each package's licence in /usr/share/doc/PACKAGE/copyright.
+foreach(component IN LISTS CPACK_COMPONENTS_ALL)
+  string(TOUPPER ${component} upper)
+  install(FILES LICENSE RENAME copyright DESTINATION share/doc/${CPACK_DEBIAN_${upper}_PACKAGE_NAME}
+    COMPONENT ${component} EXCLUDE_FROM_ALL)
+endforeach()
 include(CPack)

@@ -5,8 +5,11 @@ function(waybill_target name)
   # The headers take longer to read than the sources themselves: eight of these are read as one.
   set_target_properties(${name} PROPERTIES
     UNITY_BUILD ON CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON)
+  if(WAYBILL_STRICT)
+    target_compile_options(${name} PRIVATE
+      -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor -Wold-style-cast -Woverloaded-virtual -Werror)
+  endif()
   target_compile_options(${name} PRIVATE
-    -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor -Wold-style-cast -Woverloaded-virtual -Werror
     # What a source keeps for itself is in no header, though GCC finds it in an included file.
     $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>
     # GCC 12 sees overlapping copies inside std::string's own operator+ (GCC bug 105651).
@@ -32,6 +35,9 @@ function(waybill_library name)
   add_library(waybill::${name} ALIAS waybill_${name})
   waybill_target(waybill_${name})
   set_target_properties(waybill_${name} PROPERTIES EXPORT_NAME ${name})
-  target_include_directories(waybill_${name} PUBLIC
-    $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+  target_include_directories(waybill_${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
+  if(NOT PROJECT_IS_TOP_LEVEL)
+    # As when installed: an outer project's warnings are not for our headers.
+    set_target_properties(waybill_${name} PROPERTIES SYSTEM ON)
+  endif()
 endfunction()
