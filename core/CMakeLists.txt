@@ -20,6 +20,7 @@ waybill_library(core SOURCES
   src/owner.cpp
   src/published.cpp
   src/quick_json.cpp
+  src/quoting.cpp
   src/rate_limit.cpp
   src/relay.cpp
   src/relay_runner.cpp
@@ -29,6 +30,7 @@ waybill_library(core SOURCES
   src/snowflake.cpp
   src/stop_on_signals.cpp
   src/table_model.cpp
+  src/text_file.cpp
   src/time.cpp
   src/url.cpp
   src/wait.cpp)
