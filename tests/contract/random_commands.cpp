@@ -162,7 +162,7 @@ struct Append final : RandomCommand {
   struct Choice {
     NewEvent event{any_event()};
     Offset due{one_in(3) ? any_offset() : std::nullopt};
-    Offset created{one_in(3) ? any_of<Offset>({-24h, -25h, -72h, 24h}) : std::nullopt};
+    Offset created{one_in(3) ? any_of<Offset>({-24h, -25h, -72h, 720h}) : std::nullopt};
   };
   std::size_t connection{any_connection()};
   std::vector<Choice> choices{some<Choice>(6)};

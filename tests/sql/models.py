@@ -372,14 +372,15 @@ case("room_to_deliver", room, sqlite=[],
 
 # --- the catalogue; databases.py makes the table `sample`
 
-case("has_table", lambda w: [1], ["sample"])
-case("has_table", lambda w: [0], ["partial"])
+case("has_table", lambda w: [1], sqlite=["sample"])
+case("has_table", lambda w: [0], sqlite=["partial"])
 case("has_index", lambda w: [1], sqlite=["partial"])
 case("has_index", lambda w: [0], sqlite=["sample"])
 case("table_columns", lambda w: ["a", "b"], ["sample"])
 case("table_indexes", lambda w: ["sqlite_autoindex_sample_1"], sqlite=["sample"])
 case("table_indexes", lambda w: ["PRIMARY"], mysql=["sample"])
 case("index_columns", lambda w: [("PRIMARY", "a")], mysql=["sample"], columns=2)
+case("table_engine", lambda w: ["InnoDB"], mysql=["sample"])
 case("table_collation", lambda w: ["utf8mb4_bin"], mysql=["sample"])
 case("store_birth", lambda w: [1], sqlite=[])
 case("last_event_id", lambda w: [max((e.id for e in w.event), default=0)], sqlite=["biz_outbox_event"])

@@ -193,6 +193,10 @@ std::string AdoptedTable::difference(const Event& stored, NewEvent event) const 
 }
 
 std::string AdoptedTable::finished_time() const {
+  // Another program's UPDATE may have set update_time in a time zone that is behind.
+  if (dialect_ == Dialect::mysql && has("update_time") && has("published_time"))
+    return "IF(TIMESTAMPDIFF(SECOND, " + time_of("update_time") + ", " + time_of("published_time") +
+           ") BETWEEN 1 AND 50400, " + time_of("published_time") + ", " + time_of("update_time") + ")";
   for (const char* time : {"update_time", "published_time", "last_publish_time", "create_time"})
     if (has(time)) return time_of(time);
   return {};

@@ -3,6 +3,7 @@
 #include "common/event_row.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_tokens.hpp"
+#include "waybill/fitted.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -14,6 +15,7 @@ using backends::TableFacts;
 
 TableFacts facts_of(Statements& statements, const std::string& table) {
   TableFacts facts;
+  if (!has_table(statements, table)) return facts;
   {
     const Query columns(statements.get(texts::table_columns).add(std::string_view(table)));
     while (columns->next()) {
@@ -41,7 +43,7 @@ void run_on_ids(Statements& statements, std::string_view text, std::span<const s
 }  // namespace
 
 std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
-  const std::string name = AdoptedTable::note_of(model);
+  const std::string name = fitted(AdoptedTable::note_of(model));
   const Query note(statements.get(texts::note).add(std::string_view(name)));
   return note->next() ? note->optional_text(0) : std::nullopt;
 }

@@ -1,8 +1,11 @@
 #include "mysql/mysql_connection.hpp"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <cstdio>
 
+#include "mysql/mysql_tls.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -14,11 +17,7 @@ constexpr std::chrono::seconds kMeasureEvery{1};
 /// Waiting for a lock longer than this is answered by trying again: a deadlock that the server did not see. Shorter
 /// than the time-out of the answer, or a lock would look like a lost server.
 constexpr unsigned kLockWait = 5;  // s
-/// Dates and ids that other sessions could write must be copied as they are: to the archive, to a delivery table.
-constexpr const char* kSession =
-    "SET time_zone = '+00:00', autocommit = 1, "
-    "sql_mode = 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION,ERROR_FOR_DIVISION_BY_ZERO,"
-    "ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO'";
+constexpr const char* kWriteNothing = "UPDATE waybill_note SET value = value LIMIT 0";
 constexpr const char* kIsolation = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED";
 
 unsigned whole_seconds(Duration duration) {
@@ -26,26 +25,6 @@ unsigned whole_seconds(Duration duration) {
 }
 
 const char* or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
-
-void set_tls(MYSQL* mysql, const MysqlOptions& options) {
-#ifdef MARIADB_PACKAGE_VERSION
-  if (options.tls == MysqlTls::off) return;
-  mysql_ssl_set(mysql, nullptr, nullptr, or_null(options.tls_ca), nullptr, nullptr);
-  const Flag enforce = 1;  // 0 would mean: no TLS, offered or not
-  const Flag verify = options.tls == MysqlTls::verify ? 1 : 0;
-  if (options.tls != MysqlTls::preferred) mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &enforce);
-  mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
-#else
-  constexpr std::array<unsigned, 4> kModes{SSL_MODE_DISABLED, SSL_MODE_PREFERRED, SSL_MODE_REQUIRED,
-                                           SSL_MODE_VERIFY_IDENTITY};
-  const unsigned mode = kModes[static_cast<std::size_t>(options.tls)];
-  mysql_options(mysql, MYSQL_OPT_SSL_MODE, &mode);
-  if (!options.tls_ca.empty()) mysql_options(mysql, MYSQL_OPT_SSL_CA, options.tls_ca.c_str());
-  // In plain text caching_sha2_password wants the server's key; MariaDB's library asks for it by itself.
-  const bool ask_for_key = options.tls < MysqlTls::required;
-  mysql_options(mysql, MYSQL_OPT_GET_SERVER_PUBLIC_KEY, &ask_for_key);
-#endif
-}
 
 }  // namespace
 
@@ -63,6 +42,7 @@ Connection::Connection(const MysqlOptions& options)
     : clock_(options.clock), handle_(mysql_init(nullptr)), statements_(handle_.get()) {
   if (handle_ == nullptr) throw StorageError(ErrorCode::unavailable, "connect: out of memory");
   connect(options);
+  (void)::fcntl(handle_->net.fd, F_SETFD, FD_CLOEXEC);  // no program that this one starts inherits the login
   set_session(options);
 }
 
@@ -81,25 +61,38 @@ void Connection::connect(const MysqlOptions& options) {
   const std::string where = by_socket ? options.socket : options.host + ":" + std::to_string(options.port);
   if (mysql_real_connect(mysql, by_socket ? nullptr : options.host.c_str(), or_null(options.user),
                          or_null(options.password), or_null(options.database), by_socket ? 0 : options.port,
-                         or_null(options.socket), 0) == nullptr)
-    throw_last_error(mysql, "connect to " + where);
-  // MariaDB's library goes on in plain text where the server offers no TLS, and if a MySQL server then asks for the
-  // password itself (caching_sha2_password without a cached entry) sends it so: only `verify` stops before.
-  if (options.tls >= MysqlTls::required && mysql_get_ssl_cipher(mysql) == nullptr)
+                         or_null(options.socket), 0) != nullptr)
+    return;
+  const bool greeted = mysql->server_capabilities != 0;
+  if (options.tls >= MysqlTls::required && greeted && (mysql->server_capabilities & CLIENT_SSL) == 0)
     throw_error(kTlsError, "connect to " + where, "the server offers no TLS");
+  throw_last_error(mysql, "connect to " + where);
 }
 
 void Connection::set_session(const MysqlOptions& options) {
-  execute(kSession);
-  const unsigned lock_wait = std::clamp(whole_seconds(options.timeout) / 2, 1U, kLockWait);
-  execute("SET innodb_lock_wait_timeout = " + std::to_string(lock_wait));
+  const std::string lock_wait = std::to_string(std::clamp(whole_seconds(options.timeout) / 2, 1U, kLockWait));
+  if (!attempt(backends::render_sql(texts::set_session, {{"lock_wait", lock_wait}})))
+    throw_last_error(handle_.get(), "begin a session (the server ends it here if its init_connect fails)");
   execute(kIsolation);
+  // Our statements check a row again once it is locked. Older servers don't know the variable.
+  if (is_mariadb()) (void)attempt("SET innodb_snapshot_isolation = OFF");
+  // Not changed for the session, even with the right to: a replica that logs statements would stop at our rows.
+  if (options.mode != OpenMode::read_only && refusal_under_statement_log() == kStatementLog)
+    throw_error(kStatementLog, "", "the server's binlog_format is STATEMENT");
   if (options.clock != nullptr) follow_clock();
 }
 
+unsigned Connection::refusal_under_statement_log() {
+  const bool refused = statements_.integer(texts::logs_statements) != 0 && !attempt(kWriteNothing);
+  return refused ? mysql_errno(handle_.get()) : 0;
+}
+
+bool Connection::attempt(std::string_view sql) noexcept {
+  return mysql_real_query(handle_.get(), sql.data(), static_cast<unsigned long>(sql.size())) == 0;
+}
+
 void Connection::execute(const std::string& sql) {
-  if (mysql_real_query(handle_.get(), sql.data(), static_cast<unsigned long>(sql.size())) != 0)
-    throw_last_error(handle_.get(), "");
+  if (!attempt(sql)) throw_last_error(handle_.get(), "");
 }
 
 bool Connection::is_mariadb() const noexcept {

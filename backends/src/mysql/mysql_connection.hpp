@@ -39,6 +39,9 @@ class Connection {
   void forget_time() noexcept { server_clock_ = {}; }
   /// With a clock of its own (tests): the session's UTC_TIMESTAMP() says what that clock says.
   void follow_clock();
+  /// With binlog_format=STATEMENT the error that a write gets, else 0. It is tried: the log may leave this database
+  /// out.
+  [[nodiscard]] unsigned refusal_under_statement_log();
 
  private:
   struct Close {
@@ -46,6 +49,7 @@ class Connection {
   };
   void connect(const MysqlOptions& options);
   void set_session(const MysqlOptions& options);
+  [[nodiscard]] bool attempt(std::string_view sql) noexcept;
 
   std::shared_ptr<const IClock> clock_;
   std::unique_ptr<MYSQL, Close> handle_;

@@ -5,6 +5,7 @@
 #include "common/findings.hpp"
 #include "mysql/mysql_repository.hpp"
 #include "mysql/mysql_schema.hpp"
+#include "mysql/mysql_setup.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -171,6 +172,7 @@ std::vector<Finding> MysqlRepository::diagnose() {
                                        checked("replay-index", [&] { return replay_finding(all); })});
     else
       for (Finding& finding : adopted()->findings()) findings.push_back(std::move(finding));
+    for (Finding& finding : setup_findings(session_->connection, options_)) findings.push_back(std::move(finding));
     return findings;
   });
 }

@@ -14,7 +14,12 @@ struct Row {
   const char* advice;
 };
 
-constexpr std::array<Row, 49> kRows{{
+constexpr const char* kExpired = "the password has expired; give the user a new one: ALTER USER … IDENTIFIED BY";
+constexpr const char* kLockedOut = "the account is locked; ALTER USER … ACCOUNT UNLOCK";
+
+constexpr auto kRows = std::to_array<Row>({
+    {1020, ErrorCode::busy,
+     "changed since this transaction's snapshot (innodb_snapshot_isolation): the server rolled it back; try again"},
     {1205, ErrorCode::busy, "another session holds the lock; try again"},
     {1213, ErrorCode::busy, "deadlock: the server rolled the transaction back; try again"},
     {3101, ErrorCode::busy, "the cluster rolled the transaction back; try again"},
@@ -23,7 +28,10 @@ constexpr std::array<Row, 49> kRows{{
     {1969, ErrorCode::busy, "the statement took longer than the server's max_statement_time"},
     {3024, ErrorCode::busy, "the statement took longer than the server's max_execution_time"},
     {1040, ErrorCode::unavailable, "the server has no connection left; raise max_connections or run fewer relays"},
-    {1129, ErrorCode::unavailable, "the server blocks this machine after many failed connections; FLUSH HOSTS there"},
+    {1129, ErrorCode::unavailable,
+     "the server blocks this machine after many failed connections; there, on MySQL: TRUNCATE TABLE "
+     "performance_schema.host_cache, on MariaDB: FLUSH HOSTS"},
+    {1461, ErrorCode::unavailable, "the server has no prepared statement left; raise max_prepared_stmt_count"},
     {1203, ErrorCode::unavailable, "this user has no connection left (max_user_connections)"},
     {1226, ErrorCode::unavailable, "this user has used up a quota"},
     {1053, ErrorCode::unavailable, "the server is shutting down"},
@@ -39,12 +47,22 @@ constexpr std::array<Row, 49> kRows{{
     {2006, ErrorCode::unavailable, "the connection is gone"},
     {2013, ErrorCode::unavailable, "the connection was lost"},
     {kTlsError, ErrorCode::unavailable, "TLS failed; check tls= and tls_ca=, and that the server runs"},
-    {1045, ErrorCode::denied, "check user and password, and what the server says of them"},
+    {1045, ErrorCode::denied, "check user and password, and whether the user or the server demands TLS"},
     {1130, ErrorCode::denied, "the server admits nobody from this machine; create the user for it"},
     {1698, ErrorCode::denied, "check user and password"},
+    {1820, ErrorCode::denied, kExpired},
+    {1862, ErrorCode::denied, kExpired},
+    {3118, ErrorCode::denied, kLockedOut},
+    {3955, ErrorCode::denied, kLockedOut},
+    {4151, ErrorCode::denied, kLockedOut},
+    {2059, ErrorCode::denied, "the client library lacks the plugin that this user logs in with; install it"},
+    {3159, ErrorCode::denied, "the server demands TLS (require_secure_transport); write tls=required"},
+    {kStatementLog, ErrorCode::denied,
+     "waybill writes at READ COMMITTED, which needs ROW or MIXED: SET GLOBAL binlog_format = 'ROW', on replicas first, "
+     "and in the server's configuration"},
     {1044, ErrorCode::denied, "the user may not use this database; GRANT it"},
     {1142, ErrorCode::denied,
-     "the user lacks this right; delivery needs SELECT, INSERT, UPDATE and DELETE, `waybill init` also "
+     "the user lacks this right, GRANT it; delivery needs SELECT, INSERT, UPDATE and DELETE, making the tables also "
      "CREATE, ALTER and INDEX"},
     {1143, ErrorCode::denied, "the user lacks a right on this column"},
     {1227, ErrorCode::denied, "the user lacks a right"},
@@ -58,6 +76,7 @@ constexpr std::array<Row, 49> kRows{{
     {1021, ErrorCode::full, "the server's disk is full; free some and try again"},
     {3, ErrorCode::full, "the server could not write; look at its disk"},
     {1026, ErrorCode::full, "the server could not write; look at its disk"},
+    {1197, ErrorCode::full, "the transaction is larger than max_binlog_cache_size; raise it, or take smaller batches"},
     {1153, ErrorCode::invalid, "larger than the server's max_allowed_packet"},
     {1406, ErrorCode::invalid, "too long for its column"},
     {1366, ErrorCode::invalid, "the column's character set can't hold it; waybill's tables are utf8mb4"},
@@ -67,7 +86,7 @@ constexpr std::array<Row, 49> kRows{{
      "a CHECK of the table is broken; MariaDB takes JSON of at most 32 levels, and no half of a surrogate pair"},
     {3819, ErrorCode::invalid, "a CHECK of the table is broken"},
     {1264, ErrorCode::invalid, "out of the column's range"},
-}};
+});
 
 const Row* find_row(unsigned number) noexcept {
   const auto* row = std::find_if(kRows.begin(), kRows.end(), [&](const Row& one) { return one.number == number; });
@@ -94,8 +113,14 @@ ErrorCode error_code_of(unsigned number) noexcept {
   return row == nullptr ? ErrorCode::unavailable : row->meaning;
 }
 
+std::string advice_of(unsigned number) {
+  const Row* row = find_row(number);
+  return row == nullptr ? "" : row->advice;
+}
+
 bool breaks_connection(unsigned number) noexcept {
-  return is_of_the_client(number) || error_code_of(number) == ErrorCode::unavailable;
+  const ErrorCode code = error_code_of(number);
+  return is_of_the_client(number) || code == ErrorCode::unavailable || code == ErrorCode::denied;
 }
 
 bool leaves_outcome_open(unsigned number) noexcept {

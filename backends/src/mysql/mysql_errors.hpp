@@ -10,6 +10,7 @@ namespace waybill::mysql {
 
 inline constexpr unsigned kDuplicateEntry = 1062;
 inline constexpr unsigned kDeadlock = 1213;
+inline constexpr unsigned kStatementLog = 1665;
 inline constexpr unsigned kTlsError = 2026;
 
 /// A StorageError that remembers the number.
@@ -23,7 +24,10 @@ class ServerError : public StorageError {
 };
 
 [[nodiscard]] ErrorCode error_code_of(unsigned number) noexcept;
-/// True when the connection can't be used any more: every client error, and what a server says before it hangs up.
+/// What to do about it; empty when the number is not known.
+[[nodiscard]] std::string advice_of(unsigned number);
+/// True when only another connection can do better: after every client error, what a server says before it hangs up,
+/// and a denial, since a session keeps the settings and the rights on its database that it began with.
 [[nodiscard]] bool breaks_connection(unsigned number) noexcept;
 /// True when a COMMIT that ends so may have been carried out: the connection was lost, or killed meanwhile.
 [[nodiscard]] bool leaves_outcome_open(unsigned number) noexcept;

@@ -2,9 +2,9 @@
 
 #include <array>
 #include <cstdlib>
-#include <fstream>
 
 #include "waybill/backends/mysql.hpp"
+#include "waybill/text_file.hpp"
 
 namespace waybill {
 namespace {
@@ -23,10 +23,11 @@ constexpr std::array<OptionSpec, 11> kMysqlOptions{{
     {"table", OptionType::text, "",
      "deliver from your own table: biz_message_event, domain_event_outbox, outbox, or that of [table] in --config"},
     {"max_payload", OptionType::bytes, "1MiB", "largest event_payload", "1..1GiB"},
-    {"indexes", OptionType::choice, "full", "init: the seed's whole set, or lean: what delivery needs", "full|lean"},
+    {"indexes", OptionType::choice, "full",
+     "init: full: also indexes for questions on big tables; lean: what delivery needs", "full|lean"},
     {"attempts", OptionType::integer, "10000", "failed deliveries remembered, for `show`; 0: none", "0..1000000"},
     {"payload", OptionType::choice, "json",
-     "init: json (MySQL orders keys anew), or text: the payload's bytes are kept", "json|text"},
+     "init: json (MySQL orders keys anew, rounds long numbers), or text: the payload's bytes are kept", "json|text"},
 }};
 
 constexpr std::array<std::pair<std::string_view, MysqlTls>, 4> kTls{{{"off", MysqlTls::off},
@@ -35,12 +36,9 @@ constexpr std::array<std::pair<std::string_view, MysqlTls>, 4> kTls{{{"off", Mys
                                                                      {"verify", MysqlTls::verify}}};
 
 std::string first_line_of(const std::string& path) {
-  std::ifstream file(path);
-  std::string line;
-  if (!std::getline(file, line) && line.empty())
-    throw ConfigError("password_file '" + path + "' can't be read, or is empty");
-  if (!line.empty() && line.back() == '\r') line.pop_back();
-  return line;
+  const std::string text = read_text_file(path, "password_file");
+  if (text.empty()) throw ConfigError("password_file '" + path + "' is empty");
+  return text.substr(0, text.find('\n'));
 }
 
 std::string password_of(const Url& url, const Options& given) {

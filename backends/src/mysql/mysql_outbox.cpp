@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "mysql/mysql_connection.hpp"
+#include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "waybill_sql_mysql.hpp"
@@ -37,8 +38,10 @@ void execute(MYSQL* connection, std::string_view sql, const char* doing) {
     mysql::throw_last_error(connection, doing);
 }
 
-void require_utf8mb4(MYSQL* connection) {
-  const std::string_view name = mysql_character_set_name(connection);
+/// The server is asked: its init_connect may have changed what the client library believes.
+void require_utf8mb4(mysql::Statements& statements) {
+  const mysql::Query row(statements.get(texts::session_charset));
+  const std::string_view name = row->next() ? row->text(0) : "unknown";
   if (name != "utf8mb4")
     throw StorageError(ErrorCode::invalid, "the connection's character set is " + std::string(name) +
                                                ", which can't carry every event; call mysql_set_character_set(mysql, "
@@ -58,7 +61,8 @@ void require_whole(const char* name, std::string_view text) {
 struct MysqlOutbox::Impl {
   MYSQL* connection;
   mysql::Statements statements;
-  Options options;
+  Limits limits;
+  mysql::DigitWatch digits;
   std::optional<mysql::InsertFacts> facts{};
   bool lost{false};  ///< the server took the caller's transaction away
 
@@ -73,8 +77,9 @@ struct MysqlOutbox::Impl {
 };
 
 MysqlOutbox::MysqlOutbox(MYSQL* connection, Options options)
-    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(connection), options})) {
-  require_utf8mb4(connection);
+    : impl_(std::make_unique<Impl>(
+          Impl{connection, mysql::Statements(connection), options.limits, {std::move(options.log), std::nullopt}})) {
+  require_utf8mb4(impl_->statements);
   mysql::require_current(impl_->statements, "this database");
   impl_->facts.emplace(impl_->statements);
 }
@@ -92,16 +97,17 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
                        "append: a deadlock or a broken connection has rolled this transaction back; roll back, call "
                        "rolled_back() and begin again with everything that was in it");
   require_transaction(impl.connection, "append");
-  require_valid(events, impl.options.limits);
+  require_valid(events, impl.limits);
   if (events.empty()) return {};
   mysql::BatchWriter batch(events, *impl.facts);
   execute(impl.connection, kSavepoint, "append");
   // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
   require_transaction(impl.connection, "append");
   try {
+    impl.digits.look(impl.statements, events);
     return batch.run(impl.statements);
   } catch (const mysql::ServerError& error) {
-    impl.lost = error.number() == mysql::kDeadlock || mysql::breaks_connection(error.number());
+    impl.lost = error.number() == mysql::kDeadlock || error.code() == ErrorCode::unavailable;
     if (!impl.lost) impl.undo();
     throw;
   } catch (const StorageError&) {
@@ -119,7 +125,7 @@ struct MysqlInbox::Impl {
 
 MysqlInbox::MysqlInbox(MYSQL* connection)
     : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(connection)})) {
-  require_utf8mb4(connection);
+  require_utf8mb4(impl_->statements);
   mysql::require_current(impl_->statements, "this database");
 }
 

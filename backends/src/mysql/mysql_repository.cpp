@@ -96,6 +96,7 @@ std::vector<AppendResult> MysqlRepository::append(std::span<const NewEvent> even
   BatchWriter batch(events, insert_facts());
   const auto append_once = [&] {
     return transact("append", [&] {
+      digits_.look(statements(), events);
       return adopted() ? adopted()->append(events, session_->connection.now()) : batch.run(statements());
     });
   };

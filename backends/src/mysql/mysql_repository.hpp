@@ -14,8 +14,10 @@
 #include "mysql/mysql_adopted.hpp"
 #include "mysql/mysql_claim.hpp"
 #include "mysql/mysql_connection.hpp"
+#include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "waybill/event_repository.hpp"
+#include "waybill/fitted.hpp"
 #include "waybill/origin.hpp"
 
 namespace waybill::mysql {
@@ -125,7 +127,7 @@ class MysqlRepository final : public IEventRepository, public IOriginStore {
   }
   /// Each adopted table has notes of its own.
   [[nodiscard]] std::string note_name(std::string_view name) const {
-    return std::string(name) + (options_.table ? " of " + options_.table->table : "");
+    return options_.table ? fitted(std::string(name) + " of " + options_.table->table) : std::string(name);
   }
   std::size_t purge_within(Timestamp before, std::size_t limit);
   std::vector<std::int64_t> resting_before(std::string_view text, Timestamp before, std::size_t limit);
@@ -133,6 +135,7 @@ class MysqlRepository final : public IEventRepository, public IOriginStore {
   MysqlOptions options_;
   backends::ClockWatch clock_watch_{options_.clock.get(), options_.log};
   std::unique_ptr<Session> session_;
+  DigitWatch digits_{options_.log, options_.table};
   bool broken_{false};
   bool settle_in_doubt_{false};  ///< a settle's COMMIT was lost and could not be looked up yet
   std::int64_t newest_attempt_{0};

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "mysql/mysql_repository.hpp"
+#include "waybill/fitted.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -135,12 +136,12 @@ void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
 }  // namespace
 
 void add_to_counter(Statements& statements, std::string_view name, std::int64_t by) {
-  const std::string own = statements.texts().counter(name);
+  const std::string own = fitted(statements.texts().counter(name));
   statements.get(texts::add_to_counter).add(std::string_view(own)).add(by).run();
 }
 
 std::int64_t counter(Statements& statements, std::string_view name) {
-  const std::string own = statements.texts().counter(name);
+  const std::string own = fitted(statements.texts().counter(name));
   const Query value(statements.get(texts::counter).add(std::string_view(own)));
   return value->next() ? value->integer(0) : 0;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mysql/mysql_adopted.hpp"
+#include "waybill/fitted.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -76,9 +77,15 @@ void add_key(Connection& connection, const std::string& statement) {
   }
 }
 
-bool has_table(Statements& statements, std::string_view name) {
-  const Query table(statements.get(texts::has_table).add(name));
-  return table->next() && table->integer(0) != 0;
+/// The user has no right on it, so nobody can say what it lacks.
+bool is_hidden(Statements& statements, std::string_view table) {
+  try {
+    (void)has_table(statements, table);
+    return false;
+  } catch (const ServerError& error) {
+    if (error.code() != ErrorCode::denied) throw;
+    return true;
+  }
 }
 
 /// The definitions within a CREATE TABLE of ours: columns and keys, one a line.
@@ -173,7 +180,7 @@ void adopt_table(Connection& connection, std::string_view create) {
 
 void create_delivery_table(Connection& connection, const TableModel& model, const MysqlOptions& options) {
   Statements& statements = connection.statements();
-  const std::string name = backends::AdoptedTable::note_of(model);
+  const std::string name = fitted(backends::AdoptedTable::note_of(model));
   const std::string script = read_table(statements, model).render_delivery(texts::create_delivery_table);
   const auto served = served_table(statements, model);
   if (served) backends::AdoptedTable::require_served(model, served);
@@ -184,6 +191,17 @@ void create_delivery_table(Connection& connection, const TableModel& model, cons
 }  // namespace
 
 std::int64_t newest_version() noexcept { return static_cast<std::int64_t>(texts::kSchema.size()); }
+
+bool has_table(Statements& statements, std::string_view name) {
+  constexpr unsigned kNoSuchTable = 1146;
+  try {
+    (void)statements.prepare_rendered(backends::render_sql(texts::may_select, {{"table", name}}));
+    return true;
+  } catch (const ServerError& error) {
+    if (error.number() != kNoSuchTable) throw;
+    return false;
+  }
+}
 
 std::int64_t schema_version(Statements& statements) {
   return has_table(statements, "waybill_schema") ? statements.integer(texts::schema_version) : 0;
@@ -222,10 +240,11 @@ void migrate(Connection& connection, const MysqlOptions& options) {
 std::vector<MissingPart> missing_parts(Statements& statements, const backends::AdoptedTable* adopted) {
   MysqlOptions lean;
   lean.full_indexes = false;
-  if (adopted == nullptr) return missing_of(statements, current_schema(lean));
-  const std::string delivery = render(adopted->render_delivery(texts::create_delivery_table), lean);
-  auto missing = missing_of(statements, current_schema(lean) + delivery);
-  keep_parts_of(adopted->model(), missing);
+  std::string script = current_schema(lean);
+  if (adopted != nullptr) script += render(adopted->render_delivery(texts::create_delivery_table), lean);
+  auto missing = missing_of(statements, script);
+  if (adopted != nullptr) keep_parts_of(adopted->model(), missing);
+  std::erase_if(missing, [&](const MissingPart& part) { return is_hidden(statements, part.table); });
   return missing;
 }
 
@@ -263,8 +282,9 @@ std::string mysql_schema_sql(const MysqlOptions& options) {
             std::to_string(version) + ", '" + std::string(step.name) + "');\n\n";
   }
   const auto add_delivery = [&](const TableModel& model, const std::string& script) {
-    text += mysql::render(script, options) + "\n\n" + backends::AdoptedTable::note_sql(model) +
-            "\nON DUPLICATE KEY UPDATE value = VALUES(value);\n\n";
+    text += mysql::render(script, options) + "\n\nINSERT INTO waybill_note (name, value)\nVALUES ('" +
+            fitted(backends::AdoptedTable::note_of(model)) + "', '" + model.table +
+            "')\nON DUPLICATE KEY UPDATE value = VALUES(value);\n\n";
   };
   constexpr std::string_view create = sql::mysql::create_delivery_table;
   const TableModel& message = *known_table("biz_message_event");

@@ -18,6 +18,8 @@ inline constexpr std::string_view kPublishedIndexSql =
     "ALTER TABLE biz_outbox_event ADD KEY idx_published (publish_status, last_publish_time)";
 
 [[nodiscard]] std::int64_t newest_version() noexcept;
+/// Throws StorageError `denied` if the user may not read it: the catalogue hides such a table as if it were missing.
+[[nodiscard]] bool has_table(Statements& statements, std::string_view name);
 /// 0: no tables of ours.
 [[nodiscard]] std::int64_t schema_version(Statements& statements);
 /// Runs the migrations that are missing, and makes what the database has lost of the others. DDL commits by itself, so

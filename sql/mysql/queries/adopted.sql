@@ -31,7 +31,7 @@ CREATE TABLE IF NOT EXISTS {delivery} (
     PRIMARY KEY (id),
     KEY idx_status_retry_time (publish_status, next_retry_time),
     KEY idx_aggregate (aggregate_type, aggregate_id, publish_status)
-) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE={collation};
 
 -- name: adopted_bad_rows
 -- ? how many unfinished rows are looked at. What is wrong with them, with how many, and one's key.

@@ -21,11 +21,13 @@ WHERE id >= ? ORDER BY id LIMIT ?
 SELECT id FROM biz_outbox_event FORCE INDEX ({index}) WHERE {conditions} LIMIT 1 OFFSET ?
 
 -- name: find_numbers
-SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list})
+-- LIMIT, here and below: more than any list has, instead of the sql_select_limit of a caller's session.
+SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list}) LIMIT 65536
 
 -- name: find_numbers_now
 -- As find_numbers, whatever the caller's snapshot of an earlier moment shows.
-SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list}) /*!80017 FOR SHARE *//*M! LOCK IN SHARE MODE */
+SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list}) LIMIT 65536
+/*!80017 FOR SHARE *//*M! LOCK IN SHARE MODE */
 
 -- name: find_archived_numbers
-SELECT {columns} FROM biz_outbox_event_archive WHERE event_no IN ({list})
+SELECT {columns} FROM biz_outbox_event_archive WHERE event_no IN ({list}) LIMIT 65536

@@ -24,3 +24,31 @@ FROM information_schema.innodb_trx
 CROSS JOIN (SELECT CONVERT_TZ(UTC_TIMESTAMP(), '+00:00', 'SYSTEM') AS moment) AS there
 WHERE trx_started < there.moment - INTERVAL 1 MINUTE
 ORDER BY trx_started LIMIT 1
+
+-- name: write_settings
+-- Whether sessions are read-only, and whether a commit waits for the disk.
+SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR /*!80000 @@transaction_read_only *//*M! @@tx_read_only */,
+       @@innodb_flush_log_at_trx_commit IN (1, 3)
+
+-- name: table_engine
+-- ? table: its engine, and whether that has transactions.
+SELECT engine, transactions FROM information_schema.tables JOIN information_schema.engines USING (engine)
+WHERE table_schema = DATABASE() AND table_name = ?
+
+-- name: grant_names
+-- Database and account, quoted for a GRANT. A user's name may hold an @, a host's can't.
+SELECT CONCAT('`', REPLACE(DATABASE(), '`', '``'), '`'),
+       CONCAT('`', REGEXP_REPLACE(REPLACE(CURRENT_USER(), '`', '``'), '@(?!.*@)', '`@`'), '`')
+
+-- name: may_select
+-- This and the next three are only prepared, for the server to check the right that is their first word.
+SELECT 1 FROM `{table}` LIMIT 0
+
+-- name: may_insert
+INSERT INTO `{table}` () VALUES ()
+
+-- name: may_update
+UPDATE `{table}` SET `{column}` = NULL LIMIT 0
+
+-- name: may_delete
+DELETE FROM `{table}` LIMIT 0

@@ -21,9 +21,6 @@ ALTER TABLE biz_outbox_event ADD KEY idx_event_type_create_time (event_type, cre
 ALTER TABLE biz_outbox_event ADD KEY idx_topic_create_time (topic, create_time);
 ALTER TABLE biz_outbox_event ADD KEY idx_trace_id (trace_id);
 
--- name: has_table
-SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = ?
-
 -- name: table_collation
 SELECT table_collation FROM information_schema.tables
 WHERE table_schema = DATABASE() AND table_name = ?
@@ -46,6 +43,24 @@ ORDER BY index_name, seq_in_index
 SELECT index_name, GROUP_CONCAT(column_name ORDER BY seq_in_index)
 FROM information_schema.statistics WHERE table_schema = DATABASE() AND table_name = ?
 GROUP BY index_name
+
+-- name: set_session
+-- All that our statements rely on, whatever the server's defaults and its init_connect say. sql_mode: dates and ids
+-- that other sessions could write must be copied as they are, to the archive or to a delivery table.
+SET time_zone = '+00:00', autocommit = 1, completion_type = 'NO_CHAIN', innodb_lock_wait_timeout = {lock_wait},
+    sql_mode =
+    'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION,ERROR_FOR_DIVISION_BY_ZERO,ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO',
+    sql_safe_updates = 0, sql_select_limit = 18446744073709551615, sql_big_selects = 1, sql_auto_is_null = 0,
+    unique_checks = 1, character_set_client = utf8mb4, character_set_results = utf8mb4,
+    collation_connection = IF(@@character_set_connection = 'utf8mb4', @@collation_connection, 'utf8mb4_general_ci')
+
+-- name: session_charset
+-- utf8mb4, or another character set that text passes on its way to a table or back.
+SELECT COALESCE(NULLIF(@@character_set_client, 'utf8mb4'), NULLIF(@@character_set_connection, 'utf8mb4'),
+                NULLIF(NULLIF(@@character_set_results, 'binary'), ''), 'utf8mb4')
+
+-- name: logs_statements
+SELECT @@log_bin AND @@binlog_format = 'STATEMENT'
 
 -- name: session_facts
 -- The session's isolation and time zone, and what other programs begin with. Each server reads its own comment.

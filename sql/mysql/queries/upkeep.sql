@@ -19,9 +19,12 @@ SET publish_status = {to:cancel}, fail_reason = ?, update_time = UTC_TIMESTAMP(6
 WHERE id IN ({list}) AND {from:cancel} AND deleted = 0
 
 -- name: finished
--- ? before, ? limit.
+-- ? before, ? limit. Another program's UPDATE sets update_time in its own time zone, up to 14 hours behind UTC: where
+-- it lies that much before the last time that waybill wrote, that one counts.
 SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY)
-WHERE publish_status IN (2, 4) AND update_time < ?
+WHERE publish_status IN (2, 4)
+  AND IF(TIMESTAMPDIFF(SECOND, update_time, COALESCE(published_time, last_publish_time, create_time)) BETWEEN 1 AND 50400,
+         COALESCE(published_time, last_publish_time, create_time), update_time) < ?
 ORDER BY id LIMIT ? FOR UPDATE SKIP LOCKED
 
 -- name: archive_copy
@@ -34,9 +37,13 @@ SELECT {columns}, UTC_TIMESTAMP(6) FROM biz_outbox_event WHERE id IN ({list})
 DELETE FROM biz_outbox_event WHERE id IN ({list}) ORDER BY id LIMIT ?
 
 -- name: old_archived
--- ? before, ? limit.
+-- ? before, ? limit. By the same time as `finished`; update_time, which is never later, leads to the index.
 SELECT id FROM biz_outbox_event_archive FORCE INDEX (idx_archive_update_time)
-WHERE update_time < ? ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
+CROSS JOIN (SELECT CAST(? AS DATETIME(6)) AS moment) AS given
+WHERE update_time < moment
+  AND IF(TIMESTAMPDIFF(SECOND, update_time, COALESCE(published_time, last_publish_time, create_time)) BETWEEN 1 AND 50400,
+         COALESCE(published_time, last_publish_time, create_time), update_time) < moment
+ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
 
 -- name: purge_archived
 -- ids…, ? how many. ORDER BY and LIMIT keep the server on the primary key.

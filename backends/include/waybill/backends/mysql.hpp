@@ -37,7 +37,7 @@ struct MysqlOptions {
   Duration look_every{std::chrono::milliseconds{20}};  ///< how often wait_for_work looks
   OpenMode mode{OpenMode::read_write};
   Limits limits{};
-  bool full_indexes{true};              ///< `init`: the seed's whole set, or what delivery needs
+  bool full_indexes{true};              ///< `init`: also those for questions on big tables, or what delivery needs
   bool text_payload{false};             ///< `init`: LONGTEXT keeps a payload's bytes; JSON normalises it (MySQL)
   std::uint32_t attempts{10000};        ///< failed deliveries remembered; 0: none
   std::optional<TableModel> table;      ///< deliver from this table of the user's; empty: biz_outbox_event

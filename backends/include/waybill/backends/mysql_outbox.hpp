@@ -11,6 +11,7 @@
 
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/telemetry.hpp"
 
 namespace waybill {
 
@@ -21,6 +22,7 @@ class MysqlOutbox {
  public:
   struct Options {
     Limits limits{};
+    LogSink log{};  ///< hears of the first payload with a number that MySQL's JSON type rounds
   };
   /// Throws StorageError `schema` when the tables are not there, `invalid` for another character set.
   explicit MysqlOutbox(MYSQL* connection) : MysqlOutbox(connection, Options{}) {}
@@ -34,7 +36,8 @@ class MysqlOutbox {
   /// what an outbox is to prevent. Throws InvalidEvent as IDeliveryStore::append.
   ///
   /// After a deadlock (`busy`) the server has rolled the whole transaction back, and what is written next would be
-  /// committed without what came before. So every further append is refused until rolled_back() is called.
+  /// committed without what came before. So every further append is refused until rolled_back() is called. The same
+  /// holds when MariaDB's innodb_snapshot_isolation meets a duplicate that is newer than the transaction.
   [[nodiscard]] AppendResult append(const NewEvent& event);
   [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
 

@@ -1,0 +1,89 @@
+#include "mysql/mysql_digits.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <limits>
+
+#include "waybill_sql_mysql.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::size_t kSafeDigits = std::numeric_limits<double>::digits10;
+
+bool in_mantissa(char c) { return (c >= '0' && c <= '9') || c == '.'; }
+
+/// Reads about every sixteenth byte of most payloads.
+bool has_long_digits(std::string_view json) {
+  for (std::size_t at = kSafeDigits; at < json.size(); at += kSafeDigits + 1)
+    for (std::size_t run = 0; in_mantissa(json[at]); --at)
+      if (++run > kSafeDigits) return true;
+  return false;
+}
+
+template <class Number>
+bool is_whole_of(std::string_view text, Number&& number) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc{} && end == text.data() + text.size();
+}
+
+std::string significant_digits(std::string_view number) {
+  std::string digits(number.substr(0, number.find_first_of("eE")));
+  std::erase(digits, '.');
+  digits.erase(0, digits.find_first_not_of("-0"));
+  return digits.erase(digits.find_last_not_of('0') + 1);
+}
+
+bool is_rounded(std::string_view number) {
+  if (number.size() <= kSafeDigits || is_whole_of(number, std::int64_t{}) || is_whole_of(number, std::uint64_t{}))
+    return false;
+  double value = 0;
+  if (!is_whole_of(number, value)) return true;
+  char kept[32]{};
+  (void)std::to_chars(kept, kept + sizeof kept - 1, value, std::chars_format::scientific);
+  return significant_digits(kept) != significant_digits(number);
+}
+
+bool loses_digits(const NewEvent& event) {
+  const std::string_view json = event.event_payload;
+  if (!has_long_digits(json)) return false;
+  bool in_string = false;
+  for (std::size_t at = 0; at < json.size(); ++at) {
+    if (json[at] == '\\') {
+      ++at;
+    } else if (json[at] == '"') {
+      in_string = !in_string;
+    } else if (!in_string && (json[at] == '-' || in_mantissa(json[at]))) {
+      const std::string_view number = json.substr(at, json.find_first_not_of("0123456789.eE+-", at) - at);
+      if (is_rounded(number)) return true;
+      at += number.size() - 1;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+std::optional<std::string> rounding_of(Statements& statements, const std::optional<TableModel>& model) {
+  const std::string table = model ? model->table : "biz_outbox_event";
+  const std::string column = model ? model->columns.at("event_payload") : "event_payload";
+  const Query columns(statements.get(sql::mysql::table_columns).add(std::string_view(table)));
+  while (columns->next())
+    if (columns->text(0) == column && columns->text(1) == "json")
+      return "MySQL's JSON type rounds numbers to about 16 digits, but for 64-bit integers; write longer ones as "
+             "strings, or make " +
+             table + "." + column + " LONGTEXT (for new tables: payload=text in the URL)";
+  return std::nullopt;
+}
+
+void DigitWatch::look(Statements& statements, std::span<const NewEvent> events) {
+  if (!log_) return;
+  const auto event = std::find_if(events.begin(), events.end(), loses_digits);
+  if (event == events.end()) return;
+  if (const auto rounding = rounding_of(statements, model_))
+    log_(LogLevel::warning,
+         event->event_no + ": a number in its payload loses digits (further such events are not named): " + *rounding);
+  log_ = nullptr;
+}
+
+}  // namespace waybill::mysql

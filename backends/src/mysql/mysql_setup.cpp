@@ -1,0 +1,103 @@
+#include "mysql/mysql_setup.hpp"
+
+#include "common/findings.hpp"
+#include "common/message_tables.hpp"
+#include "mysql/mysql_digits.hpp"
+#include "waybill_sql_mysql.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+namespace texts = sql::mysql;
+using Level = Finding::Level;
+
+Finding writes_finding(Connection& connection) {
+  if (connection.refusal_under_statement_log() != 0)
+    return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};
+  const Query row(connection.statements().get(texts::write_settings));
+  if (row->next() && row->integer(0) != 0)
+    return {Level::warning, "writes", "the server is read-only: a replica, or a failover is under way",
+            "name the primary in the URL; a relay waits until it may write"};
+  return {Level::ok,
+          "writes",
+          row->integer(1) != 0 ? "allowed; a commit waits for the disk"
+                               : "allowed; a power cut can lose the last commits (innodb_flush_log_at_trx_commit)",
+          {}};
+}
+
+struct NeededRights {
+  std::string table;
+  std::string_view rights;
+  std::string updated_column{};
+};
+
+std::vector<NeededRights> needed_rights(const std::optional<TableModel>& model) {
+  constexpr std::string_view kAll = "SELECT INSERT UPDATE DELETE";
+  std::vector<NeededRights> needed{{model ? model->delivery_table : "biz_outbox_event", kAll, "publish_status"},
+                                   {"waybill_note", "SELECT INSERT UPDATE", "value"},
+                                   {"waybill_counter", "SELECT INSERT UPDATE", "value"},
+                                   {"waybill_attempt", "SELECT INSERT DELETE"}};
+  // Its owner may well keep INSERT and DELETE to himself.
+  if (model) needed.push_back({model->table, "SELECT UPDATE", model->columns.at("publish_status")});
+  if (model && !backends::is_message_table(*model)) return needed;
+  for (const auto& [of_outbox, of_messages] : backends::kMessageTables)
+    needed.push_back({std::string(model ? of_messages : of_outbox),
+                      of_outbox.ends_with("_archive") ? "SELECT INSERT DELETE" : kAll, "stat_date"});
+  return needed;
+}
+
+/// The server judges a statement that is prepared and never run: the catalogue would not tell of roles and wildcards.
+std::string lacking_rights(Statements& plain, const NeededRights& needed) {
+  std::string lacking;
+  for (const std::string_view text : {texts::may_select, texts::may_insert, texts::may_update, texts::may_delete}) {
+    const std::string_view right = text.substr(0, text.find(' '));
+    if (needed.rights.find(right) == std::string_view::npos) continue;
+    try {
+      (void)plain.prepare(text, {{"table", needed.table}, {"column", needed.updated_column}});
+    } catch (const ServerError& error) {
+      if (leaves_outcome_open(error.number())) throw;
+      // A missing table and a read-only server have findings of their own.
+      if (error.code() == ErrorCode::denied) lacking.append(lacking.empty() ? "" : ", ").append(right);
+    }
+  }
+  return lacking;
+}
+
+Finding rights_finding(Statements& plain, const std::optional<TableModel>& model) {
+  const Query names(plain.get(texts::grant_names));
+  (void)names->next();
+  const std::string database(names->text(0));
+  const std::string account(names->text(1));
+  Finding finding{Level::warning, "rights", account + " lacks ", {}};
+  for (const NeededRights& needed : needed_rights(model)) {
+    const std::string lacking = lacking_rights(plain, needed);
+    if (lacking.empty()) continue;
+    const std::string between = finding.advice.empty() ? "" : "; ";
+    finding.detail += between + lacking + " on " + needed.table;
+    finding.advice += between + "GRANT " + lacking + " ON " + database + ".`" + needed.table + "` TO " + account;
+  }
+  return finding.advice.empty() ? Finding{Level::ok, "rights", account + " has what delivery needs", {}} : finding;
+}
+
+Finding engine_finding(Statements& plain, const std::string& table) {
+  const Query row(plain.get(texts::table_engine).add(std::string_view(table)));
+  if (!row->next() || row->text(1) == "YES") return {Level::ok, "engine", "has transactions", {}};
+  return {Level::error, "engine",
+          table + " is " + std::string(row->text(0)) + ": events of transactions that roll back are delivered",
+          "ALTER TABLE `" + table + "` ENGINE=InnoDB"};
+}
+
+}  // namespace
+
+std::vector<Finding> setup_findings(Connection& connection, const MysqlOptions& options) {
+  using backends::checked;
+  Statements plain(connection.handle());  // the connection's own may rename tables
+  const std::string table = options.table ? options.table->table : "biz_outbox_event";
+  return {checked("writes", [&] { return writes_finding(connection); }),
+          checked("rights", [&] { return rights_finding(plain, options.table); }),
+          checked("engine", [&] { return engine_finding(plain, table); }), checked("payload", [&] {
+            return Finding{Level::ok, "payload", rounding_of(plain, options.table).value_or("kept as written"), {}};
+          })};
+}
+
+}  // namespace waybill::mysql
