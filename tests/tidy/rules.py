@@ -23,6 +23,8 @@ MAY_KNOW = {
 }
 # What comes over a network is parsed behind these private headers: fuzz/ may include them, and no others.
 FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_stream.hpp", "transports/src/zmq/wire.hpp")
+# A value without a clock, which only a test of its own can run in simulated time.
+TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 
 # C++20's headers and those of C in C++: all that a public header may name in angle brackets.
@@ -144,7 +146,7 @@ def _owner_of_private(source, name, paths):
     else:
         candidates = [path for path in paths if path == name or path.endswith("/" + name)]
     for path in candidates:
-        if source.module == "fuzz" and path in FUZZED:
+        if (source.module == "fuzz" and path in FUZZED) or path == TESTED_DIRECTLY.get(source.path):
             continue
         top, _, rest = path.partition("/")
         if top in MODULES and top != source.module and rest.startswith("src/"):
@@ -259,6 +261,20 @@ def check_markup(sources):
             for match in _MARKUP.finditer(source.text):
                 line = source.text.count("\n", 0, match.start()) + 1
                 yield Finding(source.path, line, f"{match.group(0)}: text becomes text nodes, never HTML or code")
+
+
+_TABLES_OWN = re.compile(r"backends/src/(common/adopted_.*|\w+/\w+_table\.cpp)")
+_ADOPTED = re.compile(r"\b[Aa]dopted")
+
+
+def check_adopted(sources):
+    for source in sources:
+        if not source.path.startswith("backends/src/") or _TABLES_OWN.fullmatch(source.path):
+            continue
+        for line, text in (*includes(source), *enumerate(without_text(source.text).splitlines(), 1)):
+            if _ADOPTED.search(text):
+                yield Finding(source.path, line,
+                              "only a table's own files know whether it is adopted: ask backends::Table")
 
 
 CHECKS = (check_includes, check_size, check_functions, check_language, check_ambient, check_test_names, check_markup)

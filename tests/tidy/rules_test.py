@@ -120,6 +120,15 @@ class MarkupRules(unittest.TestCase):
         check("tools/a.py", [])
 
 
+class AdoptedRules(unittest.TestCase):
+    def test_only_a_tables_own_files_know_whether_it_is_adopted(self):
+        text = '#include "common/adopted_store.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
+        for path, lines in (("mysql/mysql_claim.cpp", [1, 2, 4]), ("mysql/mysql_table.cpp", []),
+                            ("common/adopted_sql.cpp", [])):
+            findings = found(rules.check_adopted, Source(f"backends/src/{path}", text))
+            self.assertEqual([line for _, line in findings], lines)
+
+
 class TextRemoval(unittest.TestCase):
     def test_literals_and_comments_go_but_lines_stay(self):
         code = 'a = "x // y"; // z\nb = R"sql(one\n"two")sql";\n/* c\nd */ e = 1\'000\'000; f = \'"\';\n'
