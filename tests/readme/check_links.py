@@ -8,7 +8,7 @@ from blocks import ROOT, pages, read_prose
 
 FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)#?([^)]*)\)")
-SOURCE = re.compile(rf"`((?:{'|'.join(FOLDERS)}|src|include|waybill)/[\w./@*-]*)[` ]")
+SOURCE = re.compile(rf"`((?:{'|'.join(FOLDERS)}|src|include|waybill)/[\w./@-]+)[` ]")
 
 
 def anchors(page):
@@ -28,7 +28,8 @@ def check_page(page):
             elif anchor and anchor not in anchors(target):
                 yield f"{where}: no heading {path}#{anchor}"
         for path in SOURCE.findall(line):
-            if not any(any(base.glob(path)) for base in bases):
+            # A name without a suffix may stand for a header and its source.
+            if not any((base / name).exists() for base in bases for name in (path, f"{path}.hpp")):
                 yield f"{where}: no file {path}"
 
 

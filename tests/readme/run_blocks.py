@@ -83,6 +83,7 @@ def run(page, programs_folder, shop=None):
 
 
 def main():
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwinds, so that the blocks' processes end too
     page, programs_folder = Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve()
     if not any(block.needs_mysql for block in read_blocks(page)):
         run(page, programs_folder)
