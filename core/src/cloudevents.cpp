@@ -106,11 +106,22 @@ void check_name(std::string_view name) {
                        "attribute '" + utf8::for_message(name) + "': names are lower-case letters and digits");
 }
 
+/// Twice as many as fit into an event's headers. A member takes twenty times the memory of its shortest text.
+constexpr std::size_t kMostAttributes = 20'000;
+
+void check_attribute_count(std::size_t count) {
+  if (count > kMostAttributes)
+    throw InvalidEvent("event_headers",
+                       "more than " + std::to_string(kMostAttributes) + " attributes for event_headers");
+}
+
 /// The attributes of one CloudEvent by name. Refers to the line.
 class Attributes {
  public:
   explicit Attributes(std::string_view line) {
-    if (const auto error = read_members(line, members_)) throw InvalidEvent(error->key, error->message);
+    if (const auto error = read_members(line, kMostAttributes + 1, members_))
+      throw InvalidEvent(error->key, error->message);
+    check_attribute_count(members_.size());
     for (const JsonMember& member : members_)
       if (member.key != "data_base64") check_name(member.key);
   }
@@ -252,6 +263,7 @@ void read_extensions(const Attributes& attributes, bool original_source, JsonLin
 
 /// The headers as their producer wrote them, with the attributes that were added or changed on the way.
 void restore_headers(const std::string& written, NewEvent& event) {
+  if (written.size() > kMostAttributes) check_attribute_count(json_fields(written, kMostAttributes + 1).size());
   auto headers = stored_members(written);
   if (!headers) refuse("waybillheaders", "must hold a JSON object");
   const std::string arrived = event.event_headers.value_or("{}");

@@ -6,38 +6,12 @@
 #include <vector>
 
 #include "json_object.hpp"
-#include "quick_json.hpp"
 #include "utf8.hpp"
-#include "waybill/limits.hpp"
+#include "waybill/columns.hpp"
 #include "waybill/options.hpp"
 
 namespace waybill {
 namespace {
-
-/// Builds nothing; only counts levels.
-struct Validator {
-  using number_integer_t = nlohmann::json::number_integer_t;
-  using number_unsigned_t = nlohmann::json::number_unsigned_t;
-  using number_float_t = nlohmann::json::number_float_t;
-  using string_t = nlohmann::json::string_t;
-  using binary_t = nlohmann::json::binary_t;
-
-  int depth{0};
-
-  bool null() { return true; }
-  bool boolean(bool) { return true; }
-  bool number_integer(number_integer_t) { return true; }
-  bool number_unsigned(number_unsigned_t) { return true; }
-  bool number_float(number_float_t, const string_t&) { return true; }
-  bool string(string_t&) { return true; }
-  bool binary(binary_t&) { return false; }
-  bool key(string_t&) { return true; }
-  bool start_object(std::size_t) { return ++depth <= kMaxJsonDepth; }
-  bool start_array(std::size_t) { return ++depth <= kMaxJsonDepth; }
-  bool end_object() { return --depth, true; }
-  bool end_array() { return --depth, true; }
-  bool parse_error(std::size_t, const std::string&, const nlohmann::json::exception&) { return false; }
-};
 
 void require_kind(const JsonMember& member, JsonKind kind, const char* wanted) {
   if (member.kind != kind) refuse(member.key, std::string{"must be "} + wanted);
@@ -87,41 +61,41 @@ void check_id(const JsonMember& member) {
     refuse(member.key, "must be a whole number, or left out: the store gives it");
 }
 
-struct Column {
-  std::string_view name;
-  bool required;
+using Holds = EventColumn::Kind;
+
+struct Column : EventColumn {
   void (*read)(const JsonMember&, NewEvent&);
 };
 
 /// The columns of the table, in its order.
 constexpr std::array<Column, 27> kColumns{{
-    {"id", false, [](const JsonMember& m, NewEvent&) { check_id(m); }},
-    {"event_no", true, [](const JsonMember& m, NewEvent& e) { e.event_no = id_of(m); }},
-    {"aggregate_type", true, [](const JsonMember& m, NewEvent& e) { e.aggregate_type = text_of(m); }},
-    {"aggregate_id", true, [](const JsonMember& m, NewEvent& e) { e.aggregate_id = id_of(m); }},
-    {"event_type", true, [](const JsonMember& m, NewEvent& e) { e.event_type = text_of(m); }},
-    {"event_version", false, [](const JsonMember& m, NewEvent& e) { e.event_version = int_of(m); }},
-    {"event_source", false, [](const JsonMember& m, NewEvent& e) { e.event_source = text_of(m); }},
-    {"publish_channel", false, [](const JsonMember& m, NewEvent& e) { e.publish_channel = text_of(m); }},
-    {"topic", false, [](const JsonMember& m, NewEvent& e) { e.topic = text_of(m); }},
-    {"routing_key", false, [](const JsonMember& m, NewEvent& e) { e.routing_key = text_of(m); }},
-    {"event_payload", true, [](const JsonMember& m, NewEvent& e) { e.event_payload = m.raw; }},
-    {"event_headers", false, [](const JsonMember& m, NewEvent& e) { e.event_headers = headers_of(m); }},
-    {"publish_status", false, [](const JsonMember& m, NewEvent&) { check_zero(m); }},
-    {"retry_count", false, [](const JsonMember& m, NewEvent&) { check_zero(m); }},
-    {"max_retry_count", false, [](const JsonMember& m, NewEvent& e) { e.max_retry_count = int_of(m); }},
-    {"next_retry_time", false, [](const JsonMember& m, NewEvent& e) { e.next_retry_time = time_of(m); }},
-    {"locked_by", false, [](const JsonMember& m, NewEvent&) { check_null(m); }},
-    {"lock_until", false, [](const JsonMember& m, NewEvent&) { check_null(m); }},
-    {"last_publish_time", false, [](const JsonMember& m, NewEvent&) { check_null(m); }},
-    {"published_time", false, [](const JsonMember& m, NewEvent&) { check_null(m); }},
-    {"fail_reason", false, [](const JsonMember& m, NewEvent&) { check_null(m); }},
-    {"trace_id", false, [](const JsonMember& m, NewEvent& e) { e.trace_id = id_of(m); }},
-    {"remark", false, [](const JsonMember& m, NewEvent& e) { e.remark = text_of(m); }},
-    {"version", false, [](const JsonMember& m, NewEvent&) { check_zero(m); }},
-    {"deleted", false, [](const JsonMember& m, NewEvent&) { check_zero(m); }},
-    {"create_time", false, [](const JsonMember& m, NewEvent& e) { e.create_time = time_of(m); }},
-    {"update_time", false, [](const JsonMember& m, NewEvent&) { (void)time_of(m); }},
+    {{"id", Holds::id, false}, [](auto& m, auto&) { check_id(m); }},
+    {{"event_no", Holds::id, true}, [](auto& m, auto& e) { e.event_no = id_of(m); }},
+    {{"aggregate_type", Holds::text, true}, [](auto& m, auto& e) { e.aggregate_type = text_of(m); }},
+    {{"aggregate_id", Holds::id, true}, [](auto& m, auto& e) { e.aggregate_id = id_of(m); }},
+    {{"event_type", Holds::text, true}, [](auto& m, auto& e) { e.event_type = text_of(m); }},
+    {{"event_version", Holds::number, false}, [](auto& m, auto& e) { e.event_version = int_of(m); }},
+    {{"event_source", Holds::text, false}, [](auto& m, auto& e) { e.event_source = text_of(m); }},
+    {{"publish_channel", Holds::text, false}, [](auto& m, auto& e) { e.publish_channel = text_of(m); }},
+    {{"topic", Holds::text, false}, [](auto& m, auto& e) { e.topic = text_of(m); }},
+    {{"routing_key", Holds::text, false}, [](auto& m, auto& e) { e.routing_key = text_of(m); }},
+    {{"event_payload", Holds::json, true}, [](auto& m, auto& e) { e.event_payload = m.raw; }},
+    {{"event_headers", Holds::json, false}, [](auto& m, auto& e) { e.event_headers = headers_of(m); }},
+    {{"publish_status", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
+    {{"retry_count", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
+    {{"max_retry_count", Holds::number, false}, [](auto& m, auto& e) { e.max_retry_count = int_of(m); }},
+    {{"next_retry_time", Holds::time, false}, [](auto& m, auto& e) { e.next_retry_time = time_of(m); }},
+    {{"locked_by", Holds::text, false}, [](auto& m, auto&) { check_null(m); }},
+    {{"lock_until", Holds::time, false}, [](auto& m, auto&) { check_null(m); }},
+    {{"last_publish_time", Holds::time, false}, [](auto& m, auto&) { check_null(m); }},
+    {{"published_time", Holds::time, false}, [](auto& m, auto&) { check_null(m); }},
+    {{"fail_reason", Holds::text, false}, [](auto& m, auto&) { check_null(m); }},
+    {{"trace_id", Holds::id, false}, [](auto& m, auto& e) { e.trace_id = id_of(m); }},
+    {{"remark", Holds::text, false}, [](auto& m, auto& e) { e.remark = text_of(m); }},
+    {{"version", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
+    {{"deleted", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
+    {{"create_time", Holds::time, false}, [](auto& m, auto& e) { e.create_time = time_of(m); }},
+    {{"update_time", Holds::time, false}, [](auto& m, auto&) { (void)time_of(m); }},
 }};
 
 [[noreturn]] void unknown_key(const std::string& key) {
@@ -152,32 +126,18 @@ void json_or_text(JsonLine& line, std::string_view key, const std::string& value
   json_fault(value) ? line.text(key, value) : line.json(key, value);
 }
 
-constexpr std::string_view kBlanks = " \t\n\r";
-
 }  // namespace
 
-bool is_valid_json(std::string_view text) {
-  // The parsers skip a byte-order mark, and one takes a NUL for the end of the text.
-  if (text.substr(0, 3) == "\xEF\xBB\xBF" || text.find('\0') != std::string_view::npos) return false;
-  if (parse_quickly(text)) return true;
-  Validator validator;
-  return nlohmann::json::sax_parse(text.data(), text.data() + text.size(), &validator);
-}
-
-bool is_json_object(std::string_view text) {
-  const std::size_t first = text.find_first_not_of(kBlanks);
-  return first != std::string_view::npos && text[first] == '{' && is_valid_json(text);
-}
-
-bool json_equal(std::string_view a, std::string_view b) {
-  // Checked first, so that no foreign text can nest deeper than the comparison may recurse.
-  if (!is_valid_json(a) || !is_valid_json(b)) return false;
-  return nlohmann::json::parse(a) == nlohmann::json::parse(b);
+std::span<const EventColumn> event_columns() {
+  static const std::vector<EventColumn> kAll(kColumns.begin(), kColumns.end());
+  return kAll;
 }
 
 NewEvent parse_event(std::string_view line) {
   std::vector<JsonMember> members;
-  if (const auto error = read_members(line, members)) throw InvalidEvent(error->key, error->message);
+  // Of one key more than there are columns, one is unknown or repeated.
+  if (const auto error = read_members(line, kColumns.size() + 1, members))
+    throw InvalidEvent(error->key, error->message);
   NewEvent event;
   std::bitset<kColumns.size()> given;
   for (const JsonMember& member : members) {
@@ -189,26 +149,6 @@ NewEvent parse_event(std::string_view line) {
   for (std::size_t column = 0; column < kColumns.size(); ++column)
     if (kColumns[column].required && !given[column]) refuse(std::string{kColumns[column].name}, "is required");
   return event;
-}
-
-std::vector<std::string_view> split_array(std::string_view text, std::size_t most) {
-  const std::size_t open = text.find_first_not_of(kBlanks);
-  if (open == std::string_view::npos || text[open] != '[') throw InvalidEvent("", "not a JSON array");
-  std::vector<std::string_view> elements;
-  std::size_t end = open;
-  while (text[end] != ']') {
-    const std::size_t begin = end + 1;
-    end = end_of_element(text, begin, ']');
-    if (end == text.size()) throw InvalidEvent("", "the JSON array has no end");
-    const std::string_view element = text.substr(begin, end - begin);
-    const bool is_empty = text[end] == ']' && element.find_first_not_of(kBlanks) == std::string_view::npos;
-    if (is_empty && elements.empty()) break;
-    if (elements.size() == most) throw InvalidEvent("", "more than " + std::to_string(most) + " elements");
-    elements.push_back(element);
-  }
-  if (text.find_first_not_of(kBlanks, end + 1) != std::string_view::npos)
-    throw InvalidEvent("", "something stands behind the JSON array");
-  return elements;
 }
 
 std::string to_json(const Event& event, bool with_payload) {

@@ -1,8 +1,10 @@
-#include "json_grammar.hpp"
+// JSON as RFC 8259's grammar has it, and as the tables take it: numbers of any size, and escapes for half of a
+// surrogate pair. Both libraries refuse those, since they want a value of each; a payload is only handed on.
 
 #include "ascii.hpp"
 #include "quick_json.hpp"
 #include "utf8.hpp"
+#include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -50,6 +52,8 @@ class GrammarWalk {
     while (is_json_blank(next())) ++at_;
   }
   bool wrong(std::string_view cause) {
+    const std::string_view two = text_.substr(at_, 2);
+    if (two == "//" || two == "/*" || two == "# ") cause = "a comment, which JSON does not have; remove it";
     cause_ = at_ == text_.size() ? "it ends too early" : next() == '\0' ? "a NUL byte" : cause;
     return false;
   }

@@ -4,7 +4,6 @@
 #include <set>
 
 #include "utf8.hpp"
-#include "waybill/codec.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -35,10 +34,10 @@ JsonKind kind_of(std::string_view value) {
 }
 
 /// Of an object without a fault.
-std::vector<JsonMember> split_object(std::string_view text) {
+std::vector<JsonMember> split_object(std::string_view text, std::size_t most = SIZE_MAX) {
   std::vector<JsonMember> members;
   members.reserve(12);
-  for (std::size_t at = text.find('"'); at != std::string_view::npos; at = text.find('"', at)) {
+  for (std::size_t at = text.find('"'); at < text.size() && members.size() < most; at = text.find('"', at)) {
     const std::size_t colon = end_of_element(text, at, ':');
     const std::string_view key = without_blanks(text.substr(at, colon - at));
     at = end_of_element(text, colon + 1, '}');
@@ -93,6 +92,15 @@ bool same_value(std::string_view a, std::string_view b) {
   });
 }
 
+/// Of the string that opens at `at`, or the text's end. Most bytes stand in strings, and find() takes many at a time.
+std::size_t closing_quote(std::string_view text, std::size_t at) {
+  for (at = text.find('"', at + 1); at != std::string_view::npos; at = text.find('"', at + 1)) {
+    const std::size_t backslashes = at - 1 - text.find_last_not_of('\\', at - 1);
+    if (backslashes % 2 == 0) return at;
+  }
+  return text.size();
+}
+
 /// True for text that stands in JSON as it is.
 bool needs_no_escape(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= 0x20 && c < 0x7F && c != '"' && c != '\\'; });
@@ -100,12 +108,12 @@ bool needs_no_escape(std::string_view text) {
 
 }  // namespace
 
-std::optional<JsonError> read_members(std::string_view text, std::vector<JsonMember>& members) {
+std::optional<JsonError> read_members(std::string_view text, std::size_t most, std::vector<JsonMember>& members) {
   auto fault = json_fault(text, kMaxJsonDepth + 1);
   const std::string_view value = without_blanks(text);
   if (fault && !value.starts_with('[')) return JsonError{"", std::move(*fault)};
   if (!value.starts_with('{')) return JsonError{"", "not a JSON object"};
-  members = split_object(value);
+  members = split_object(value, most);
   const auto repeated = drop_repeated(members);
   if (!repeated) return std::nullopt;
   return JsonError{utf8::for_message(*repeated), "key '" + utf8::for_message(*repeated) + "' is given twice"};
@@ -116,6 +124,13 @@ std::optional<std::vector<JsonMember>> stored_members(std::string_view text) {
   std::vector<JsonMember> members = split_object(text);
   drop_repeated(members);
   return members;
+}
+
+JsonFields json_fields(std::string_view text, std::size_t most) {
+  JsonFields fields;
+  if (!without_blanks(text).starts_with('{') || json_fault(text)) return fields;
+  for (JsonMember& member : split_object(text, most)) fields.emplace_back(std::move(member.key), member.raw);
+  return fields;
 }
 
 std::string object_of(const std::vector<JsonMember>& members) {
@@ -138,15 +153,10 @@ bool same_json(std::string_view a, std::string_view b) {
 
 std::size_t end_of_element(std::string_view text, std::size_t at, char close) {
   std::size_t depth = 0;
-  bool in_string = false;
   for (; at < text.size(); ++at) {
     const char c = text[at];
-    if (in_string && c == '\\')
-      ++at;
-    else if (c == '"')
-      in_string = !in_string;
-    else if (in_string)
-      continue;
+    if (c == '"')
+      at = closing_quote(text, at);
     else if (depth == 0 && (c == ',' || c == close))
       return at;
     else if (c == '[' || c == '{')

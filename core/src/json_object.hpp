@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "json_grammar.hpp"
 #include "waybill/error.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill {
 
@@ -35,9 +35,10 @@ struct JsonError {
   throw InvalidEvent(member, member + ": " + what);
 }
 
-/// The members of the object that `text` is, in order; keys are unique, each value has kMaxJsonDepth levels at most.
+/// The first `most` members of the object that `text` is; keys are unique, each value has kMaxJsonDepth levels at most.
 /// Keeping the text of a value is what makes 1.0, 1e2 and integers of any length come out as they went in.
-[[nodiscard]] std::optional<JsonError> read_members(std::string_view text, std::vector<JsonMember>& members);
+[[nodiscard]] std::optional<JsonError> read_members(std::string_view text, std::size_t most,
+                                                    std::vector<JsonMember>& members);
 
 /// The same of what a table holds, at any depth; of a key that is given twice the last counts. nullopt: no object.
 [[nodiscard]] std::optional<std::vector<JsonMember>> stored_members(std::string_view text);

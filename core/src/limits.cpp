@@ -5,9 +5,9 @@
 #include <cstring>
 
 #include "envelope.hpp"
-#include "json_grammar.hpp"
 #include "utf8.hpp"
 #include "waybill/error.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill {
 namespace {

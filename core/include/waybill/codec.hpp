@@ -14,17 +14,9 @@
 
 #include "waybill/error.hpp"
 #include "waybill/event.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill {
-
-/// JSON that any parser reads: UTF-8, no byte-order mark, at most kMaxJsonDepth levels, numbers within double's range,
-/// surrogates in pairs. Payloads and headers need not keep to the last two.
-[[nodiscard]] bool is_valid_json(std::string_view text);
-/// Valid JSON, and an object.
-[[nodiscard]] bool is_json_object(std::string_view text);
-/// Equal as JSON values (key order, white space and the form of numbers do not matter; integers of more than 64 bits
-/// are compared as doubles, as MySQL keeps them). False when either is not valid.
-[[nodiscard]] bool json_equal(std::string_view a, std::string_view b);
 
 /// One line of `put`: a JSON object whose keys are columns of `biz_outbox_event`; `event_payload` may be any JSON
 /// value, `event_headers` an object or null; times RFC 3339. event_no, aggregate_type, aggregate_id, event_type and
@@ -45,9 +37,6 @@ using Attribute = std::pair<std::string, std::string>;
 /// known, and the data on its own. The data becomes the payload as it is (null when empty); whether it is JSON says
 /// find_violation().
 [[nodiscard]] NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_view data);
-/// The elements of a JSON array, each with the text it has in there, for the functions above: none is looked into.
-/// Throws InvalidEvent when the text is no array or has more than `most` elements.
-[[nodiscard]] std::vector<std::string_view> split_array(std::string_view text, std::size_t most);
 
 /// All columns, in the table's order; id as a string, times RFC 3339, payload and headers as JSON (as a string when a
 /// foreign writer put something else there). No line feed. Never throws for what the event holds.
