@@ -2,6 +2,7 @@
 
 #include <simdjson.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <nlohmann/json.hpp>
@@ -177,22 +178,22 @@ std::optional<AckMessage> parse_ack(std::string_view text) {
 }
 
 std::string join_cloudevent(std::string_view attributes, std::string_view payload) {
-  OrderedJson json = OrderedJson::parse(attributes.begin(), attributes.end());
-  for (const std::string_view added : kStreamAttributes) {
-    const std::string name{added};
-    json.erase(name);
-    const auto producers = json.find("waybill" + name);
-    if (producers == json.end()) continue;
-    OrderedJson value = std::move(*producers);
-    json.erase(producers);
-    json[name] = std::move(value);
+  const auto is_added = [](std::string_view name) {
+    return std::find(kStreamAttributes.begin(), kStreamAttributes.end(), name) != kStreamAttributes.end();
+  };
+  constexpr std::string_view kAside = "waybill";  // in front of a producer's attribute of such a name
+  std::string line = "{";
+  // Not through an OrderedJson, which searches all its keys for each new one.
+  for (auto& [name, value] : json_fields(attributes, attributes.size())) {
+    if (is_added(name)) continue;
+    if (name.starts_with(kAside) && is_added(name.substr(kAside.size()))) name.erase(0, kAside.size());
+    line.append(Json(name).dump(-1, ' ', false, Json::error_handler_t::replace)).append(":").append(value).append(",");
   }
-  std::string line = json.dump(-1, ' ', false, OrderedJson::error_handler_t::replace);
-  line.pop_back();
-  line += R"(,"data":)";
+  line.append(R"("data":)").append(payload) += '}';
   // In JSON these stand between values only.
-  for (const char c : payload) line += c == '\n' || c == '\r' || c == '\t' ? ' ' : c;
-  return line + '}';
+  std::replace_if(
+      line.begin(), line.end(), [](char c) { return c == '\n' || c == '\r' || c == '\t'; }, ' ');
+  return line;
 }
 
 std::string new_epoch() {
