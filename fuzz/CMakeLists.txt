@@ -64,6 +64,7 @@ if(WAYBILL_BUILD_COMMAND)
   target_link_libraries(waybill_config_text
     PUBLIC waybill::backends waybill::transports PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus)
   waybill_fuzzer(config LIBS waybill_config_text)
+  waybill_fuzzer(framing LIBS waybill::input)
 endif()
 
 if(WAYBILL_WITH_SQLITE)

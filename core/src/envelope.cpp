@@ -9,6 +9,7 @@
 #include "utf8.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill {
 namespace {
@@ -16,14 +17,6 @@ namespace {
 constexpr std::size_t kColumnWidth = 64;
 constexpr std::string_view kReceiptOrigin = "waybill:origin=";
 constexpr std::string_view kReceiptNumber = " id=";
-
-void put_escaped(std::string& out, char c) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  const auto byte = static_cast<unsigned char>(c);
-  out += '%';
-  out += kHex[byte >> 4U];
-  out += kHex[byte & 15U];
-}
 
 /// How many characters in front hold no colon but a scheme's: there, RFC 3986 allows none.
 std::size_t colon_free_prefix(std::string_view text) {
@@ -94,6 +87,7 @@ bool give_type(JsonMember& header) {
 
 std::string uri_reference(std::string_view text) {
   constexpr std::string_view kAllowed = "-._~/?:@!$&'()*+,;=";
+  static constexpr PlainCharacters kUnreserved("");
   const std::size_t no_colon = colon_free_prefix(text);
   const bool has_ip_literal = text.find("//[") != std::string_view::npos;
   const std::size_t fragment = text.find('#');
@@ -107,7 +101,7 @@ std::string uri_reference(std::string_view text) {
     if (escape || plain || (c == '#' && at == fragment) || ((c == '[' || c == ']') && has_ip_literal))
       uri += c;
     else
-      put_escaped(uri, c);
+      percent_encode(text.substr(at, 1), kUnreserved, uri);
   }
   return uri;
 }

@@ -226,6 +226,12 @@ std::unique_ptr<IEventRepository> receive_by_sender(std::unique_ptr<IEventReposi
   return std::make_unique<ReceivingBySender>(std::move(store));
 }
 
+// Only a conflict has a difference; in other results that member is free to carry the number through an Appender.
+std::optional<std::string> renumbered_as(const AppendResult& result) {
+  if (result.status == AppendStatus::conflict || result.difference.empty()) return std::nullopt;
+  return result.difference;
+}
+
 std::unique_ptr<IEventRepository> receive_by_number(std::unique_ptr<IEventRepository> store) {
   return std::make_unique<ReceivingByNumber>(std::move(store));
 }

@@ -159,7 +159,8 @@ class Forms(unittest.TestCase):
                 ("deflate", zlib.compress(body), 200), ("deflate", zlib.compress(body)[2:-4], 200),
                 ("gzip, deflate", zlib.compress(packed), 200), ("identity", body, 200), ("UTF-8", body, 200),
                 ("gzip", gzip.compress(body.ljust(50000)), 200), ("gzip", gzip.compress(body.ljust(50001)), 413),
-                ("gzip", packed[:-1], 400), ("gzip", packed + b"x", 400), ("", packed, 400),
+                ("gzip", packed[:-1], 400), ("gzip", packed + b"x", 400), ("", packed, 200),
+                ("", gzip.compress(body.ljust(50001)), 413), ("", gzip.compress(packed), 400),
                 ("gzip,gzip,gzip", packed, 415), ("br", body, 415)]:
             self.assertEqual(post(data, Content_Encoding=coding), status, coding)
         self.assertEqual(server.headers["Accept-Encoding"], "gzip, deflate")

@@ -1,4 +1,5 @@
 add_subdirectory(bench)
+add_subdirectory(input)
 add_subdirectory(server)
 
 add_executable(waybill_command
@@ -11,10 +12,10 @@ add_executable(waybill_command
   api/read.cpp
   api/service.cpp
   arguments.cpp
+  command_line.cpp
   config_file.cpp
   daily.cpp
   filter.cpp
-  line_reader.cpp
   main.cpp
   manual_change.cpp
   relay_monitor.cpp
@@ -39,7 +40,8 @@ add_executable(waybill_command
   verbs/show.cpp
   verbs/stats.cpp
   verbs/upkeep.cpp
-  verbs/urls.cpp)
+  verbs/urls.cpp
+  warnings.cpp)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
 waybill_embed(waybill_command api_description.hpp api/openapi.json)
@@ -62,7 +64,7 @@ if(WAYBILL_WITH_SQLITE)
 endif()
 if(NOT CMAKE_CROSSCOMPILING)
   # The program tells its own options.
-  set(manual "${CMAKE_BINARY_DIR}/manual")
+  set(manual "${PROJECT_BINARY_DIR}/manual")
   file(MAKE_DIRECTORY "${manual}")
   add_custom_command(OUTPUT "${manual}/waybill.1" "${manual}/waybill.bash"
     COMMAND waybill_command manual > "${manual}/waybill.1"
@@ -70,7 +72,6 @@ if(NOT CMAKE_CROSSCOMPILING)
     DEPENDS waybill_command)
   add_custom_target(waybill_manual ALL DEPENDS "${manual}/waybill.1" "${manual}/waybill.bash")
 endif()
-find_package(ZLIB REQUIRED)
 target_link_libraries(waybill_command PRIVATE
-  waybill::core waybill::backends waybill::transports waybill::bench waybill::server
-  CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog nlohmann_json::nlohmann_json ZLIB::ZLIB)
+  waybill::core waybill::backends waybill::transports waybill::bench waybill::input waybill::server
+  CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog nlohmann_json::nlohmann_json)

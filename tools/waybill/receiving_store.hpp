@@ -13,6 +13,8 @@ namespace waybill::cli {
   const Url url = session.store_url();
   const std::string* table = url.option("table");
   auto store = session.open(OpenMode::read_write);
+  if (url.scheme == "memory")
+    session.tell("warning: the store memory: ends with this process, and its events are gone; sqlite:FILE keeps them");
   if (chosen_table(table == nullptr ? "" : *table, session.common.table)) return receive_by_number(std::move(store));
   return receive_by_sender(std::move(store));
 }

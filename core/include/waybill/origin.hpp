@@ -3,6 +3,7 @@
 // apart is their source and their origin, the name of the store that sent them first. See docs/cloudevents.md.
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -40,10 +41,11 @@ class IOriginStore {
 void mark_received(NewEvent& event, std::string_view origin);
 
 /// The store with another append(): a received event whose number belongs to another sender's event gets a number of
-/// its own, the same each time. Unless it is a conflict, `difference` of its result is then that number. A batch takes
-/// several transactions when it has a number twice, or another process takes one in the same moment: after an error its
-/// first part may be stored.
+/// its own, the same each time: see renumbered_as(). A batch takes several transactions when it has a number twice, or
+/// another process takes one in the same moment: after an error its first part may be stored.
 [[nodiscard]] std::unique_ptr<IEventRepository> receive_by_sender(std::unique_ptr<IEventRepository> store);
+/// The number that receive_by_sender() stored an event under, where that is not its own.
+[[nodiscard]] std::optional<std::string> renumbered_as(const AppendResult& result);
 /// For adopted tables, which may have no column for what tells senders apart: the number alone counts.
 [[nodiscard]] std::unique_ptr<IEventRepository> receive_by_number(std::unique_ptr<IEventRepository> store);
 

@@ -1,51 +1,26 @@
 #include "content_coding.hpp"
 
 #include <strings.h>
-#define ZLIB_CONST
-#include <zlib.h>
 
 #include <algorithm>
-#include <array>
-#include <memory>
-#include <new>
+#include <optional>
 #include <sstream>
 #include <vector>
 
+#include "input/compression.hpp"
 #include "server/access.hpp"
 
 namespace waybill::cli::api {
 namespace {
 
-// zlib's windowBits.
-constexpr int kGzipFormat = MAX_WBITS + 16;
-constexpr int kZlibFormat = MAX_WBITS;
-constexpr int kBareFormat = -MAX_WBITS;
 constexpr std::size_t kMostCodings = 2;  // each may cost the work of a whole body
 
-enum class Inflated { whole, damaged, too_long };
-
-/// Changes the body only when all of it came out.
-Inflated inflate_body(int format, std::string& body, std::size_t most) {
-  z_stream stream{};
-  if (inflateInit2(&stream, format) != Z_OK) throw std::bad_alloc();
-  const std::unique_ptr<z_stream, int (*)(z_stream*)> end(&stream, inflateEnd);
-  stream.next_in = reinterpret_cast<const Bytef*>(body.data());
-  stream.avail_in = static_cast<uInt>(body.size());
-  std::string plain;
-  std::array<char, 16U << 10> block{};
-  for (int status = Z_OK; status != Z_STREAM_END || stream.avail_in > 0;) {
-    if (status == Z_STREAM_END) inflateReset(&stream);  // gzip may have several members
-    stream.next_out = reinterpret_cast<Bytef*>(block.data());
-    stream.avail_out = static_cast<uInt>(block.size());
-    status = inflate(&stream, Z_NO_FLUSH);
-    if (status == Z_MEM_ERROR) throw std::bad_alloc();
-    if (status != Z_OK && status != Z_STREAM_END) return Inflated::damaged;
-    const std::size_t size = block.size() - stream.avail_out;
-    if (size > most - plain.size()) return Inflated::too_long;
-    plain.append(block.data(), size);
+std::optional<std::string> undo_deflate(std::string_view body, std::size_t most) {
+  try {
+    return input::inflated(body, input::Wrapper::zlib, most);
+  } catch (const input::FormError&) {
+    return input::inflated(body, input::Wrapper::none, most);  // some send it without zlib's wrapper
   }
-  body = std::move(plain);
-  return Inflated::whole;
 }
 
 bool is_word(const std::string& text, const char* word) { return ::strcasecmp(text.c_str(), word) == 0; }
@@ -72,6 +47,8 @@ server::HttpResponse unknown_coding() {
 
 }  // namespace
 
+server::HttpResponse too_long_unpacked() { return {413, "the body is too long when it is unpacked\n"}; }
+
 std::variant<std::string, server::HttpResponse> decoded_body(const server::HttpRequest& request, std::size_t most) {
   const std::vector<std::string> codings = codings_of(request);
   if (codings.size() > kMostCodings) return unknown_coding();
@@ -79,12 +56,13 @@ std::variant<std::string, server::HttpResponse> decoded_body(const server::HttpR
   for (auto coding = codings.rbegin(); coding != codings.rend(); ++coding) {
     const bool is_gzip = is_word(*coding, "gzip") || is_word(*coding, "x-gzip");
     if (!is_gzip && !is_word(*coding, "deflate")) return unknown_coding();
-    Inflated outcome = inflate_body(is_gzip ? kGzipFormat : kZlibFormat, body, most);
-    // Some send deflate without zlib's wrapper.
-    if (outcome == Inflated::damaged && !is_gzip) outcome = inflate_body(kBareFormat, body, most);
-    if (outcome == Inflated::damaged)
+    try {
+      auto plain = is_gzip ? input::inflated(body, input::Wrapper::gzip, most) : undo_deflate(body, most);
+      if (!plain) return too_long_unpacked();
+      body = std::move(*plain);
+    } catch (const input::FormError&) {
       return server::error_response(400, "invalid", "the body is damaged, cut short or no " + *coding);
-    if (outcome == Inflated::too_long) return server::HttpResponse{413, "the body is too long when it is unpacked\n"};
+    }
   }
   return body;
 }

@@ -13,5 +13,7 @@ namespace waybill::cli::api {
 /// is not what it says, 413 as soon as more than `most` bytes have come out.
 [[nodiscard]] std::variant<std::string, server::HttpResponse> decoded_body(const server::HttpRequest& request,
                                                                            std::size_t most);
+/// That 413.
+[[nodiscard]] server::HttpResponse too_long_unpacked();
 
 }  // namespace waybill::cli::api

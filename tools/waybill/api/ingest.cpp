@@ -7,7 +7,11 @@
 #include <semaphore>
 
 #include "api.hpp"
+#include "content_coding.hpp"
+#include "input/compression.hpp"
+#include "input/event_reader.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/url.hpp"
 
@@ -16,6 +20,7 @@ namespace {
 
 constexpr std::size_t kMostEvents = 10'000;     // of one request, which is one transaction
 constexpr std::size_t kQuicklyRead = 64 << 10;  // bytes: in a millisecond, for which other requests can wait
+constexpr std::size_t kMostWarningHeaders = 8;  // proxies have little room for headers
 
 /// What became of one event of a request.
 struct Result {
@@ -23,28 +28,6 @@ struct Result {
   const char* status{"invalid"};
   std::string message{};
 };
-
-std::vector<std::string_view> split_lines(std::string_view text) {
-  std::vector<std::string_view> lines;
-  while (!text.empty()) {
-    const std::string_view line = text.substr(0, text.find('\n'));
-    text.remove_prefix(std::min(line.size() + 1, text.size()));
-    if (line.find_first_not_of(" \t\r") == std::string_view::npos) continue;
-    if (lines.size() == kMostEvents) throw InvalidEvent("", "more than " + std::to_string(kMostEvents) + " lines");
-    lines.push_back(line);
-  }
-  return lines;
-}
-
-std::vector<std::string_view> split_events(std::string_view text) { return split_array(text, kMostEvents); }
-
-std::vector<std::string_view> one_or_many(std::string_view text) {
-  const std::size_t first = text.find_first_not_of(" \t\r\n");
-  const bool many = first != std::string_view::npos && text[first] == '[';
-  return many ? split_events(text) : std::vector{text};
-}
-
-std::vector<std::string_view> only_one(std::string_view text) { return {text}; }
 
 /// ASCII letters only.
 std::string lower(std::string_view text) {
@@ -58,6 +41,19 @@ std::string lower(std::string_view text) {
 std::string type_of(const HttpRequest& request) {
   const std::string_view header = request.header("Content-Type");
   return lower(header.substr(0, header.find_first_of("; \t")));
+}
+
+/// A parameter of the media type, in lower case; empty when it is not there.
+std::string type_parameter(const HttpRequest& request, const char* name) {
+  const std::string_view header = request.header("Content-Type");
+  if (header.find(';') == std::string_view::npos) return {};
+  std::string all = lower(header);
+  std::erase_if(all, [](char c) { return c == ' ' || c == '\t' || c == '"'; });
+  const std::string key = std::string{";"} + name + "=";
+  const std::size_t at = all.find(key);
+  if (at == std::string::npos) return {};
+  all.erase(0, at + key.size());
+  return all.substr(0, all.find(';'));
 }
 
 /// Blanks behind a header's value are no part of it.
@@ -91,35 +87,36 @@ std::vector<Attribute> attributes_of(const HttpRequest& request) {
   return attributes;
 }
 
-/// How a body is taken apart, and each part read.
+/// What a media type promises. The form of the body shows in its bytes.
 struct Format {
+  enum class Shape { any, json, array };
+
   std::string_view type;
-  std::vector<std::string_view> (*split)(std::string_view body);
-  NewEvent (*read)(const HttpRequest& request, std::string_view part);
+  Shape shape{Shape::any};
+  input::Format keys{input::Format::any};
 };
 
-NewEvent read_event(const HttpRequest&, std::string_view part) { return parse_event(part); }
-NewEvent received(const HttpRequest& request, NewEvent event) {
-  const std::string_view origin = unpadded(request.header(kOriginHeader));
-  if (!origin.empty() && !is_origin(origin))
-    throw InvalidEvent("", "Waybill-Origin: must be 1 to 64 letters, digits and -._:/@");
-  mark_received(event, origin);
-  return event;
-}
-NewEvent read_cloudevent(const HttpRequest& request, std::string_view part) {
-  return received(request, parse_cloudevent(part));
-}
-NewEvent read_binary(const HttpRequest& request, std::string_view part) {
-  return received(request, parse_cloudevent(attributes_of(request), part));
-}
-
+// Neither text/plain nor those of forms: any web page can have a browser send these.
 constexpr auto kFormats = std::to_array<Format>({
-    {"application/json", one_or_many, read_event},
-    {"application/x-ndjson", split_lines, read_event},
-    {"application/cloudevents+json", only_one, read_cloudevent},
-    {"application/cloudevents-batch+json", split_events, read_cloudevent},
+    {"application/json", Format::Shape::json},
+    {"application/x-ndjson"},
+    {"application/cloudevents+json", Format::Shape::json, input::Format::cloudevents},
+    {"application/cloudevents-batch+json", Format::Shape::array, input::Format::cloudevents},
+    {"application/ndjson"},
+    {"application/jsonl"},
+    {"application/json-seq"},
+    {"text/csv"},
+    {"text/tab-separated-values"},
+    {"application/gzip"},
+    {"application/octet-stream"},
 });
-constexpr Format kBinaryMode{"", only_one, read_binary};
+constexpr Format kBinaryMode{""};
+
+HttpResponse unknown_type() {
+  std::string types;
+  for (const Format& format : kFormats) types.append(types.empty() ? "" : ", ").append(format.type);
+  return error_response(415, "unknown_type", "Content-Type is none of " + types);
+}
 
 /// nullptr: the content is of no type that is known.
 const Format* format_of(const HttpRequest& request) {
@@ -136,7 +133,7 @@ void settle(Result& result, const AppendAnswer& appended) {
   try {
     if (const auto* error = std::get_if<std::exception_ptr>(&appended)) std::rethrow_exception(*error);
     const AppendResult& outcome = std::get<AppendResult>(appended);
-    if (outcome.status != AppendStatus::conflict && !outcome.difference.empty()) result.event_no = outcome.difference;
+    if (auto number = renumbered_as(outcome)) result.event_no = std::move(*number);
     switch (outcome.status) {
       case AppendStatus::inserted:
         result.status = "inserted";
@@ -198,27 +195,65 @@ struct Intake {
   std::vector<Result> results;
   std::vector<std::size_t> readable;  ///< which of the results have an answer
   std::vector<AppendAnswer> answers;
+  input::Warnings warnings;
 };
 
-/// `written`: as Appender::try_submit() calls back. nullptr: too many wait. Throws, before anything is taken, when the
-/// body as a whole makes no sense.
-std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request, const Format& format,
-                             std::function<void()> written) {
-  if (request.body.starts_with("\x1F\x8B"))
-    throw InvalidEvent("", "the body is compressed: say Content-Encoding: gzip");
-  const std::vector<std::string_view> parts = format.split(request.body);
-  auto intake = std::make_shared<Intake>();
-  intake->results.resize(parts.size());
-  std::vector<NewEvent> events;
-  for (std::size_t at = 0; at < parts.size(); ++at) {
-    try {
-      events.push_back(format.read(request, parts[at]));
-      intake->results[at].event_no = events.back().event_no;
-      intake->readable.push_back(at);
-    } catch (const InvalidEvent& error) {
-      intake->results[at].message = error.what();
-    }
+input::ReadOptions options_for(const HttpRequest& request, std::string_view body, const Format& format) {
+  input::ReadOptions options{format.keys};
+  options.is_json = format.shape != Format::Shape::any;
+  options.max_record = 4 * body.size() + 1;  // no bound beside that of the body, whatever its encoding
+  // Some clients say ISO-8859-1 whatever they send.
+  if (std::string charset = type_parameter(request, "charset"); !charset.empty() && !utf8_length(body))
+    options.encoding = std::move(charset);
+  options.backslash = input::backslash_named(type_parameter(request, "backslash"));
+  return options;
+}
+
+/// Calls `each` with every item. Throws FormError or InvalidEvent when the body as a whole makes no sense.
+template <class Each>
+void read_body(const HttpRequest& request, std::string_view body, const Format& format, Each each) {
+  // The reader would unpack it without a bound.
+  if (body.starts_with(input::kGzipMark)) throw input::FormError("the body is compressed twice; unpack it once");
+  if (&format == &kBinaryMode) {
+    if (body.starts_with(input::kByteOrderMark)) body.remove_prefix(input::kByteOrderMark.size());
+    return each(input::Item{.event = parse_cloudevent(attributes_of(request), body), .is_cloudevent = true});
   }
+  if (format.shape != Format::Shape::any && std::all_of(body.begin(), body.end(), is_json_blank))
+    throw input::FormError("not valid JSON: the body is empty");
+  input::MemorySource source{body};
+  input::EventReader reader{source, options_for(request, body, format)};
+  for (std::size_t count = 0; auto item = reader.next(); ++count) {
+    if (format.shape == Format::Shape::array && item->place.element == 0) throw input::FormError("not a JSON array");
+    if (count == kMostEvents)
+      throw input::FormError("more than " + std::to_string(kMostEvents) + " events; send them in several requests");
+    each(std::move(*item));
+  }
+}
+
+void note_sender(const HttpRequest& request, input::Item& item) {
+  const std::string_view origin = unpadded(request.header(kOriginHeader));
+  if (origin.empty() || is_origin(origin))
+    mark_received(item.event, origin);
+  else
+    item.refusal = "Waybill-Origin: must be 1 to 64 letters, digits and -._:/@";
+}
+
+/// `written`: as Appender::try_submit() calls back. nullptr: too many wait. Throws as read_body(), before anything is
+/// taken.
+std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request, std::string_view body,
+                             const Format& format, std::function<void()> written) {
+  auto intake = std::make_shared<Intake>();
+  std::vector<NewEvent> events;
+  read_body(request, body, format, [&](input::Item&& item) {
+    if (item.is_cloudevent) note_sender(request, item);
+    for (const std::string& warning : item.warnings) intake->warnings.push_back(to_string(item.place) + ": " + warning);
+    Result& result = intake->results.emplace_back();
+    result.message = std::move(item.refusal);
+    if (!result.message.empty()) return;
+    result.event_no = item.event.event_no;
+    intake->readable.push_back(intake->results.size() - 1);
+    events.push_back(std::move(item.event));
+  });
   auto keep = [intake, written = std::move(written)](std::vector<AppendAnswer> answers) {
     intake->answers = std::move(answers);
     written();
@@ -229,27 +264,39 @@ std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request,
 HttpResponse answer(Intake& intake) {
   std::vector<Result>& results = intake.results;
   for (std::size_t at = 0; at < intake.readable.size(); ++at) settle(results[intake.readable[at]], intake.answers[at]);
-  return results.size() == 1 ? answer_one(results.front()) : answer_many(results);
+  HttpResponse response = results.size() == 1 ? answer_one(results.front()) : answer_many(results);
+  for (std::size_t at = 0; at < std::min(intake.warnings.size(), kMostWarningHeaders); ++at)
+    response.headers.emplace_back("Waybill-Warning", intake.warnings[at]);
+  return response;
 }
 
 HttpResponse ingest(const Context& context, const Call& call) {
   const Format* format = format_of(call.request);
-  if (format == nullptr)
-    return error_response(415, "unknown_type",
-                          "Content-Type is none of application/json, application/x-ndjson, "
-                          "application/cloudevents+json, application/cloudevents-batch+json");
-  const auto written = std::make_shared<std::binary_semaphore>(0);
-  const auto intake = take(context, call.request, *format, [written] { written->release(); });
-  if (intake == nullptr) return too_many_wait();
-  written->acquire();
-  return answer(*intake);
+  if (format == nullptr) return unknown_type();
+  try {
+    std::string_view body = call.request.body;
+    std::optional<std::string> unpacked;
+    if (body.starts_with(input::kGzipMark)) {
+      unpacked = input::inflated(body, input::Wrapper::gzip, context.max_body);
+      if (!unpacked) return too_long_unpacked();
+      body = *unpacked;
+    }
+    const auto written = std::make_shared<std::binary_semaphore>(0);
+    const auto intake = take(context, call.request, body, *format, [written] { written->release(); });
+    if (intake == nullptr) return too_many_wait();
+    written->acquire();
+    return answer(*intake);
+  } catch (const input::FormError& error) {
+    return error_response(400, "invalid", error.what());
+  }
 }
 
 /// Most events come one by one, and switching threads for each would take longer than all else.
 server::LateAnswer begin_ingest(const Context& context, const Call& call, std::function<void()> ready) {
   const Format* format = format_of(call.request);
-  if (format == nullptr || call.request.body.size() > kQuicklyRead) return {};
-  auto intake = take(context, call.request, *format, std::move(ready));
+  const std::string_view body = call.request.body;
+  if (format == nullptr || body.size() > kQuicklyRead || body.starts_with(input::kGzipMark)) return {};
+  auto intake = take(context, call.request, body, *format, std::move(ready));
   if (intake == nullptr) return {};
   return [intake = std::move(intake)] { return answer(*intake); };
 }

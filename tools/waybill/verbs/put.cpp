@@ -1,41 +1,47 @@
-// `waybill put`: events in, one JSON object a line.
+// `waybill put`: events in, from a file or a pipe.
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
-#include <cerrno>
 #include <chrono>
 #include <cstdio>
+#include <map>
 #include <nlohmann/json.hpp>
+#include <optional>
+#include <set>
 #include <system_error>
+#include <utility>
 
 #include "arguments.hpp"
-#include "line_reader.hpp"
+#include "input/encoding.hpp"
+#include "input/input_file.hpp"
 #include "receiving_store.hpp"
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
-#include "waybill/codec.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill::cli {
 namespace {
 
-constexpr const char* kPutExamples = R"(Input: one JSON object a line; blank lines are passed over.
+constexpr const char* kPutExamples = R"(Input: JSON objects (one a line, pretty or in arrays), or CSV or TSV
+with a header; UTF-8 or UTF-16; plain or gzip. The form is recognised, and so are the keys:
   --format events       keys are the columns of biz_outbox_event; event_no, aggregate_type, aggregate_id, event_type
                         and event_payload are required
   --format cloudevents  CloudEvents 1.0, structured; a subject "TYPE/ID" names the aggregate. An event whose id is
                         taken by another source gets a number of its own
 
 A bad line is reported as "line N: reason" and the rest goes on. An event that is there already with the same content is
-a duplicate, which is fine: the same input may be put again after a failure.
+a duplicate, which is fine: the same input may be put again after a failure. Of a file that is ambiguous or cut
+short as a whole, nothing is stored.
 
 Exit status: 0 every event is in the store; 1 failed, and it says from which line to go on; 2 wrong usage;
-3 some lines were refused or in conflict with what is stored.
+3 the input or some lines were refused or in conflict with what is stored.
 
 Examples:
   waybill put --store sqlite:events.db events.ndjson
+  waybill put --store sqlite:events.db --encoding windows-1252 --stop-on-error export.csv
   producer | waybill put --store sqlite:events.db --format cloudevents
   waybill put --store 'sqlite:events.db?max_payload=4MiB' --batch 500 events.ndjson)";
 
@@ -45,7 +51,11 @@ constexpr auto kProgressEvery = std::chrono::milliseconds{200};
 
 struct PutOptions {
   std::string file{"-"};
-  std::string format{"events"};
+  std::string format{"auto"};
+  std::string encoding;
+  std::string backslash{"auto"};
+  bool decode_payload{false};
+  bool stop_on_error{false};
   std::size_t batch{100};
 };
 
@@ -56,22 +66,50 @@ struct PutCounts {
   std::uint64_t refused{0};
 };
 
-/// Standard input or a file.
-class Input {
+/// An event of the input.
+struct PutEntry {
+  input::Place place;
+  std::uint64_t number{0};  ///< from 1
+};
+
+/// The aggregates that miss an event: once it is mended and put again, it stands behind their later ones.
+class OrderGaps {
  public:
-  explicit Input(const std::string& path)
-      : fd_(path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC)) {
-    if (fd_ < 0) throw std::system_error(errno, std::generic_category(), "can't read '" + path + "'");
+  void add(const NewEvent& missing, const PutEntry& entry) {
+    const std::size_t bytes = missing.aggregate_type.size() + missing.aggregate_id.size();
+    if (missing.aggregate_type.empty() || missing.aggregate_id.empty() || bytes > kLongest || gaps_.size() == kMost) {
+      if (!nameless_) nameless_ = Gap{entry};
+      return;
+    }
+    Gap& gap = gaps_.try_emplace({missing.aggregate_type, missing.aggregate_id}, Gap{entry}).first->second;
+    if (entry.number < gap.entry.number) gap.entry = entry;  // a conflict shows only when its batch is written
   }
-  ~Input() {
-    if (fd_ != STDIN_FILENO) ::close(fd_);
+
+  /// What an event that was stored has overtaken; each gap is told once.
+  [[nodiscard]] std::optional<std::string> overtaken_by(const NewEvent& stored, const PutEntry& entry) {
+    const auto found = gaps_.empty() ? gaps_.end() : gaps_.find({stored.aggregate_type, stored.aggregate_id});
+    if (found != gaps_.end() && found->second.is_news(entry))
+      return "overtakes the event of " + stored.aggregate_type + "/" + stored.aggregate_id + " that was not stored (" +
+             to_string(found->second.entry.place) + ")";
+    if (nameless_ && nameless_->is_news(entry))
+      return "and later ones may overtake what was not stored (" + to_string(nameless_->entry.place) + ")";
+    return std::nullopt;
   }
-  Input(const Input&) = delete;
-  Input& operator=(const Input&) = delete;
-  [[nodiscard]] int fd() const noexcept { return fd_; }
 
  private:
-  int fd_;
+  // Bounds of the memory.
+  static constexpr std::size_t kMost = 10'000;
+  static constexpr std::size_t kLongest = 512;
+
+  struct Gap {
+    PutEntry entry;
+    bool told{false};
+
+    bool is_news(const PutEntry& stored) { return stored.number > entry.number && !std::exchange(told, true); }
+  };
+
+  std::map<std::pair<std::string, std::string>, Gap> gaps_;
+  std::optional<Gap> nameless_;  ///< the first whose aggregate is not known
 };
 
 /// One run: lines in, batches out.
@@ -82,36 +120,38 @@ class PutJob {
         session_(session),
         limits_(session.store_limits()),
         repository_(open_receiving(session)),
-        input_(options.file),
-        reader_(input_.fd(), max_line()) {}
+        input_(options.file) {}
 
   int run();
 
  private:
-  /// \uXXXX takes six bytes for one: a line may be that much longer than what it says.
-  [[nodiscard]] std::size_t max_line() const {
-    return 6 * (limits_.max_payload_bytes + limits_.max_headers_bytes) + (64U << 10);
-  }
+  [[nodiscard]] input::ReadOptions read_options() const;
   void read_all();
-  void take(std::string_view line);
-  void refuse(std::uint64_t line, const std::string& reason);
+  void take(input::Item& item);
+  [[nodiscard]] bool may_conflict(const NewEvent& event);
+  void report(const NewEvent& event, const PutEntry& entry, const std::string& reason);
+  void warn(const std::string& warning);
   void flush();
   void append_one_by_one();
   void account(std::size_t index, const AppendResult& result);
-  void show_progress();
+  void show_progress(std::uint64_t line);
   void clear_progress();
   [[nodiscard]] int stopped(const StorageError& error);
   [[nodiscard]] std::string summary() const;
-  void print_json(bool complete) const;
+  void print_json() const;
 
   const PutOptions& options_;
   const Session& session_;
   Limits limits_;
   std::unique_ptr<IEventRepository> repository_;
-  Input input_;
-  LineReader reader_;
+  input::InputFile input_;
+  std::unique_ptr<input::EventReader> reader_;
+  std::uint64_t read_{0};
   std::vector<NewEvent> batch_;
-  std::vector<std::uint64_t> lines_;  ///< where each event of the batch came from
+  std::vector<PutEntry> entries_;  ///< where each event of the batch came from
+  std::set<std::string> numbers_;  ///< of the batch, with --stop-on-error
+  OrderGaps gaps_;
+  std::optional<input::Place> stop_;  ///< where the run has ended early
   std::size_t batch_bytes_{0};
   PutCounts counts_;
   bool progress_{::isatty(STDERR_FILENO) == 1 && !session_.common.quiet};
@@ -119,68 +159,89 @@ class PutJob {
   std::chrono::steady_clock::time_point next_progress_{};
 };
 
-void PutJob::refuse(std::uint64_t line, const std::string& reason) {
-  clear_progress();
-  ++counts_.refused;
-  std::fprintf(stderr, "line %llu: %s\n", static_cast<unsigned long long>(line), safe_text(reason).c_str());
+input::ReadOptions PutJob::read_options() const {
+  input::ReadOptions options;
+  if (options_.format == "events") options.format = input::Format::events;
+  if (options_.format == "cloudevents") options.format = input::Format::cloudevents;
+  options.encoding = options_.encoding;
+  options.backslash = input::backslash_named(options_.backslash);
+  options.decode_payload = options_.decode_payload;
+  // \uXXXX takes six bytes for one: a line may be that much longer than what it says.
+  options.max_record = 6 * (limits_.max_payload_bytes + limits_.max_headers_bytes) + (64U << 10);
+  return options;
 }
 
-void PutJob::take(std::string_view line) {
-  if (line.find_first_not_of(" \t\r") == std::string_view::npos) return;
-  try {
-    NewEvent event = options_.format == "cloudevents" ? parse_cloudevent(line) : parse_event(line);
-    if (options_.format == "cloudevents") mark_received(event, "");
-    if (const auto violation = find_violation(event, limits_)) {
-      refuse(reader_.line_number(), violation->message);
-      return;
-    }
-    batch_bytes_ += line.size();
-    batch_.push_back(std::move(event));
-    lines_.push_back(reader_.line_number());
-  } catch (const InvalidEvent& error) {
-    refuse(reader_.line_number(), error.what());
+/// An event that is not stored.
+void PutJob::report(const NewEvent& event, const PutEntry& entry, const std::string& reason) {
+  clear_progress();
+  std::fprintf(stderr, "%s: %s\n", to_string(entry.place).c_str(), printable_line(reason).c_str());
+  gaps_.add(event, entry);
+  if (options_.stop_on_error && !stop_) stop_ = entry.place;
+}
+
+void PutJob::warn(const std::string& warning) {
+  clear_progress();
+  session_.tell("warning: " + warning);
+}
+
+/// A conflict does not keep the rest of its batch out, so an event that may have one must be the last of it.
+bool PutJob::may_conflict(const NewEvent& event) {
+  if (!numbers_.insert(event.event_no).second) return true;
+  const auto stored = repository_->find(event.event_no);
+  return stored && !content_difference(*stored, event).empty();
+}
+
+void PutJob::take(input::Item& item) {
+  const PutEntry entry{item.place, ++read_};
+  for (const std::string& warning : item.warnings) warn(warning + " (first in " + to_string(item.place) + ")");
+  if (item.is_cloudevent) mark_received(item.event, "");
+  if (item.refusal.empty())
+    if (auto violation = find_violation(item.event, limits_)) item.refusal = std::move(violation->message);
+  if (!item.refusal.empty()) {
+    if (options_.stop_on_error) flush();
+    if (stop_) return;
+    ++counts_.refused;
+    return report(item.event, entry, item.refusal);
   }
-  if (batch_.size() >= options_.batch || batch_bytes_ >= kBatchBytes) flush();
+  batch_bytes_ += item.bytes;
+  batch_.push_back(std::move(item.event));
+  entries_.push_back(entry);
+  const bool is_full = batch_.size() >= options_.batch || batch_bytes_ >= kBatchBytes;
+  if (is_full || (options_.stop_on_error && may_conflict(batch_.back()))) flush();
 }
 
 void PutJob::read_all() {
-  std::string_view line;
-  while (true) {
-    switch (reader_.next(line)) {
-      case LineReader::Read::line:
-        take(line);
-        break;
-      case LineReader::Read::too_long:
-        refuse(reader_.line_number(), "longer than " + std::to_string(max_line()) +
-                                          " bytes: no event within the payload limit of " +
-                                          std::to_string(limits_.max_payload_bytes) + " bytes is");
-        break;
-      case LineReader::Read::end:
-        flush();
-        return;
-    }
-    show_progress();
+  reader_ = input_.events(read_options());
+  while (!stop_) {
+    auto item = reader_->next();
+    if (!item) break;
+    take(*item);
+    show_progress(item->place.line);
   }
+  flush();
 }
 
 void PutJob::account(std::size_t index, const AppendResult& result) {
+  const NewEvent& event = batch_[index];
+  const PutEntry& entry = entries_[index];
   switch (result.status) {
     case AppendStatus::inserted:
       ++counts_.inserted;
-      if (result.difference.empty()) break;
-      clear_progress();
-      session_.tell("event " + safe_text(batch_[index].event_no) + " of line " + std::to_string(lines_[index]) +
-                    " is stored as " + safe_text(result.difference) + ": another sender has its number");
+      if (const auto gap = gaps_.overtaken_by(event, entry))
+        warn("event " + event.event_no + " " + *gap + "; --stop-on-error keeps the order");
+      if (const auto number = renumbered_as(result)) {
+        clear_progress();
+        session_.tell("event " + event.event_no + " of line " + std::to_string(entry.place.line) + " is stored as " +
+                      *number + ": another sender has its number");
+      }
       break;
     case AppendStatus::duplicate:
       ++counts_.duplicates;
       break;
     case AppendStatus::conflict:
-      clear_progress();
       ++counts_.conflicts;
-      std::fprintf(stderr, "line %llu: event %s conflicts with the stored one: %s differs\n",
-                   static_cast<unsigned long long>(lines_[index]), safe_text(batch_[index].event_no).c_str(),
-                   result.difference.c_str());
+      report(event, entry,
+             "event " + event.event_no + " conflicts with the stored one: " + result.difference + " differs");
       break;
   }
 }
@@ -194,31 +255,33 @@ void PutJob::flush() {
     append_one_by_one();  // a limit of the store's that we do not know: its good lines must get in
   }
   batch_.clear();
-  lines_.clear();
+  entries_.clear();
+  numbers_.clear();
   batch_bytes_ = 0;
 }
 
 void PutJob::append_one_by_one() {
-  for (std::size_t index = 0; index < batch_.size(); ++index) {
+  for (std::size_t index = 0; index < batch_.size() && !stop_; ++index) {
     try {
       const auto results = repository_->append(std::span{&batch_[index], 1});
       account(index, results.front());
     } catch (const InvalidEvent& error) {
-      refuse(lines_[index], error.what());
+      ++counts_.refused;
+      report(batch_[index], entries_[index], error.what());
     } catch (const StorageError&) {
-      lines_.erase(lines_.begin(), lines_.begin() + static_cast<std::ptrdiff_t>(index));  // go on from here
+      entries_.erase(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(index));  // go on from here
       throw;
     }
   }
 }
 
-void PutJob::show_progress() {
+void PutJob::show_progress(std::uint64_t line) {
   if (!progress_) return;
   const auto now = std::chrono::steady_clock::now();
   if (now < next_progress_) return;
   next_progress_ = now + kProgressEvery;
   progress_shown_ = true;
-  std::fprintf(stderr, "\rput: %llu lines read, %llu inserted", static_cast<unsigned long long>(reader_.line_number()),
+  std::fprintf(stderr, "\rput: %llu lines read, %llu inserted", static_cast<unsigned long long>(line),
                static_cast<unsigned long long>(counts_.inserted));
 }
 
@@ -234,24 +297,28 @@ std::string PutJob::summary() const {
          " refused";
 }
 
-void PutJob::print_json(bool complete) const {
+void PutJob::print_json() const {
   if (!session_.common.json) return;
   nlohmann::ordered_json object{{"inserted", counts_.inserted},
                                 {"duplicates", counts_.duplicates},
                                 {"conflicts", counts_.conflicts},
                                 {"refused", counts_.refused},
-                                {"complete", complete}};
-  if (!complete) object["resume_line"] = lines_.front();
+                                {"complete", !stop_}};
+  if (stop_) object["resume_line"] = stop_->line;
   print_line(object.dump());
 }
 
 /// The batch under way was not written, all before it was.
 int PutJob::stopped(const StorageError& error) {
   clear_progress();
-  print_json(false);
-  const std::string line = std::to_string(lines_.front());
-  std::fprintf(stderr, "waybill put: %s\n%s; go on from line %s, as with: tail -n +%s FILE | waybill put ...\n",
-               error.what(), summary().c_str(), line.c_str(), line.c_str());
+  stop_ = entries_.front().place;
+  print_json();
+  const std::string line = std::to_string(entries_.front().place.line);
+  const std::string advice = reader_->is_lines()
+                                 ? "go on from line " + line + ", as with: tail -n +" + line + " FILE | waybill put ..."
+                                 : "put the same input again: what is stored counts as duplicate";
+  session_.complain("put", error.what());
+  std::fprintf(stderr, "%s; %s\n", summary().c_str(), advice.c_str());
   if (error.code() == ErrorCode::outcome_unknown)
     std::fputs("whether the last batch was written is not known; putting it again does no harm\n", stderr);
   return kFailed;
@@ -261,8 +328,16 @@ int PutJob::run() {
   try {
     read_all();
   } catch (const StorageError& error) {
-    if (lines_.empty()) throw;
+    if (entries_.empty()) throw;
     return stopped(error);
+  } catch (const input::FormError& error) {
+    clear_progress();
+    ++counts_.refused;
+    stop_ = input::Place{1};
+    print_json();
+    session_.complain(
+        "put", (read_ == 0 ? "nothing is stored: " : "the file has changed meanwhile: ") + std::string{error.what()});
+    return kNotAccepted;
   } catch (const std::system_error&) {  // the input broke off: what was read is kept
     flush();
     clear_progress();
@@ -270,8 +345,8 @@ int PutJob::run() {
     throw;
   }
   clear_progress();
-  session_.tell(summary());
-  print_json(true);
+  session_.tell(summary() + (stop_ ? "; stopped at " + to_string(*stop_) + ": mend it and put the input again" : ""));
+  print_json();
   return counts_.conflicts + counts_.refused > 0 ? kNotAccepted : kDone;
 }
 
@@ -279,11 +354,23 @@ int PutJob::run() {
 
 Action define_put(CLI::App& app, Session& session) {
   const auto options = std::make_shared<PutOptions>();
-  app.add_option("FILE", options->file, "NDJSON file; - is standard input")->capture_default_str();
-  app.add_option("--format", options->format, "what a line is: events or cloudevents")
+  app.add_option("FILE", options->file, "JSON, NDJSON, CSV or TSV file; - is standard input")->capture_default_str();
+  app.add_option("--format", options->format, "what the keys are: auto, events or cloudevents")
       ->type_name("FORMAT")
-      ->check(CLI::IsMember({"events", "cloudevents"}))
+      ->check(CLI::IsMember({"auto", "events", "cloudevents"}))
       ->capture_default_str();
+  app.add_option("--encoding", options->encoding, "of a file that is not UTF-8 and has no byte-order mark")
+      ->type_name("NAME")
+      ->check([](const std::string& name) -> std::string {
+        return input::is_encoding(name) ? "" : "not known; iconv -l lists the names";
+      });
+  app.add_option("--backslash", options->backslash, "what it is in TSV: auto, escape (mysql, jq) or text")
+      ->type_name("MEANING")
+      ->check(CLI::IsMember({"auto", "escape", "text"}))
+      ->capture_default_str();
+  app.add_flag("--decode-payload", options->decode_payload,
+               "a payload that is a string with JSON in it becomes that JSON");
+  app.add_flag("--stop-on-error", options->stop_on_error, "store nothing behind the first refusal or conflict");
   add_count(app, "--batch", options->batch, "events in one transaction", {1, 10000});
   app.footer(kPutExamples);
   return [options, &session] { return PutJob{*options, session}.run(); };

@@ -1,0 +1,34 @@
+#pragma once
+// Names and values as people and exports spell them, written as parse_event() takes them.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/columns.hpp"
+
+namespace waybill::input {
+
+/// What is said about an event that is taken all the same. Printable ASCII.
+using Warnings = std::vector<std::string>;
+
+/// In lower case, without blanks and punctuation.
+[[nodiscard]] std::string folded(std::string_view name);
+/// For `event_no`, `EventNo`, `Event No.` and the like; nullptr when there is none.
+[[nodiscard]] const EventColumn* column_named(std::string_view name);
+/// A foreign name for a message: short, printable ASCII, in quotes.
+[[nodiscard]] std::string shown_name(std::string_view name);
+
+[[nodiscard]] std::string json_string(std::string_view text);
+/// Adds to the text of an object, at first `{}`.
+void add_member(std::string& object, std::string_view key, std::string_view json);
+/// A JSON value for a column of that kind: `"2"` and `2.0` become 2, times RFC 3339. What makes no sense stays as it
+/// is.
+[[nodiscard]] std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& warnings);
+
+/// As `01/02/2026` or `1.2.26 17:38`.
+[[nodiscard]] bool is_regional_date(std::string_view text);
+/// As `4711.0` or `1.23457E+15`: what spreadsheets make of whole numbers.
+[[nodiscard]] bool is_reformatted_number(std::string_view text);
+
+}  // namespace waybill::input

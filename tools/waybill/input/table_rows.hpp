@@ -1,0 +1,47 @@
+#pragma once
+// The cells of CSV and TSV, by libcsv.
+
+#include <csv.h>
+
+#include <exception>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace waybill::input {
+
+using Cells = std::vector<std::string>;
+
+/// One row, fed line by line. Blanks outside of quotes are no part of a cell.
+class RowParser {
+ public:
+  enum class Quotes { enclose, are_text };
+  /// `open`: a quoted cell goes on in the next line.
+  enum class State { complete, open, broken };
+
+  RowParser(char separator, Quotes quotes);
+  ~RowParser();
+  RowParser(const RowParser&) = delete;
+  RowParser& operator=(const RowParser&) = delete;
+
+  /// `ending`: the carriage return or line feed behind the line.
+  State feed(std::string_view line, char ending);
+  [[nodiscard]] Cells take() { return std::move(cells_); }
+
+ private:
+  static void on_cell(void* bytes, std::size_t size, void* self) noexcept;
+  static void on_row(int ending, void* self) noexcept;
+
+  csv_parser parser_{};
+  Cells cells_;
+  bool complete_{false};
+  std::exception_ptr error_;  ///< none may pass through C
+};
+
+/// Those that are complete within the line.
+[[nodiscard]] Cells cells_of(std::string_view line, char separator, RowParser::Quotes quotes);
+/// Undoes the escapes of mysql, PostgreSQL's COPY and jq's @tsv; nullopt when a backslash begins none of them.
+[[nodiscard]] std::optional<std::string> unescaped(std::string_view cell);
+
+}  // namespace waybill::input
