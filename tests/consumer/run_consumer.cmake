@@ -1,6 +1,6 @@
 # Installs a build and moves it elsewhere, then builds and runs programs against it: by find_package and by pkg-config.
 # Taken by -D, beside what common.cmake takes:
-#   BUILD, CONFIG, FLAGS   waybill's build tree, its configuration and compiler flags
+#   BUILD, FLAGS   waybill's build tree and its compiler flags
 cmake_minimum_required(VERSION 3.25)
 include("${CMAKE_CURRENT_LIST_DIR}/common.cmake")
 
@@ -21,7 +21,7 @@ function(require_relocatable)
   endforeach()
 endfunction()
 
-run("${CMAKE_COMMAND}" --install "${BUILD}" --prefix "${WORK}/installed" --config "${CONFIG}")
+run("${CMAKE_COMMAND}" --install "${BUILD}" --prefix "${WORK}/installed")
 file(RENAME "${WORK}/installed" "${WORK}/prefix")
 require_relocatable()
 run("${CMAKE_COMMAND}" -E compare_files "${ROOT}/LICENSE" "${WORK}/prefix/share/doc/waybill/LICENSE")
