@@ -5,12 +5,13 @@
 #include <strings.h>
 
 #include <algorithm>
-#include <fstream>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <sstream>
 
 #include "waybill/error.hpp"
+#include "waybill/text_file.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::server {
@@ -43,8 +44,7 @@ std::string host_of(std::string_view authority) {
 
 /// A page that a browser got elsewhere may send requests here, and read the answers where a name of its own leads here.
 bool is_from_elsewhere(const HttpRequest& request) {
-  const std::string host = host_of(request.header("Host"));
-  if (host != "localhost" && host != "127.0.0.1" && host != "::1") return true;
+  if (!is_this_machine(host_of(request.header("Host")))) return true;
   const std::string_view site = request.header("Sec-Fetch-Site");
   if (!site.empty() && site != "same-origin" && site != "none") return true;
   const std::string_view origin = request.header("Origin");
@@ -59,7 +59,16 @@ std::string_view bearer_token(std::string_view header) {
   return header.substr(header.find_first_not_of(' ', kScheme.size()));
 }
 
+std::vector<std::string> words_before_comment(const std::string& line) {
+  std::istringstream stream(line);
+  std::vector<std::string> words;
+  for (std::string word; stream >> word && !word.starts_with('#');) words.push_back(word);
+  return words;
+}
+
 }  // namespace
+
+bool is_this_machine(std::string_view host) { return host == "localhost" || host == "127.0.0.1" || host == "::1"; }
 
 std::string_view to_string(Role role) {
   switch (role) {
@@ -78,25 +87,30 @@ HttpResponse error_response(unsigned status, const std::string& code, const std:
   return {status, body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n", "application/json"};
 }
 
-Access Access::from_file(const std::string& path) {
-  std::ifstream stream(path);
-  if (!stream) throw ConfigError("can't read the file of tokens " + path);
+Access Access::from_file(const std::string& path) { return from_text(read_text_file(path, "--tokens"), path); }
+
+Access Access::from_text(const std::string& text, const std::string& path) {
+  std::istringstream stream(text);
   Access access;
+  std::map<std::string, std::pair<int, Role>> first_lines;  // by token
   std::string line;
   for (int number = 1; std::getline(stream, line); ++number) {
-    std::istringstream words(line.substr(0, line.find('#')));
-    std::string role;
-    std::string name;
-    std::string token;
-    std::string more;
-    if (!(words >> role)) continue;
+    const std::vector<std::string> words = words_before_comment(line);
+    if (words.empty()) continue;
     const std::string where = path + ", line " + std::to_string(number) + ": ";
-    if (!(words >> name >> token) || words >> more || !role_named(role))
-      throw ConfigError(where + "must be ROLE NAME TOKEN, ROLE being read, ingest or operate");
+    const std::optional<Role> role = role_named(words[0]);
+    if (words.size() != 3 || !role)
+      throw ConfigError(
+          where + "must be ROLE NAME TOKEN, ROLE being read, ingest or operate; a # behind a blank begins a comment");
+    const std::string& token = words[2];
     if (token.size() < kShortestToken)
       throw ConfigError(where + "a token has at least " + std::to_string(kShortestToken) +
                         " characters; `openssl rand -hex 32` makes one");
-    access.tokens_.push_back({digest_of(token), {name, *role_named(role)}});
+    const auto [first_line, first_role] = first_lines.try_emplace(token, number, *role).first->second;
+    if (first_role != *role)
+      throw ConfigError(where + "the same token has the role " + std::string{to_string(first_role)} + " on line " +
+                        std::to_string(first_line) + "; give each role a token of its own");
+    access.tokens_.push_back({digest_of(token), {words[1], *role}});
   }
   if (access.tokens_.empty()) throw ConfigError(path + " has no tokens: lines of ROLE NAME TOKEN");
   return access;

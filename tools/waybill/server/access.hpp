@@ -20,6 +20,9 @@ enum class Role {
 /// As a file of tokens names it.
 [[nodiscard]] std::string_view to_string(Role role);
 
+/// Whether a host is `localhost`, 127.0.0.1 or ::1.
+[[nodiscard]] bool is_this_machine(std::string_view host);
+
 struct Caller {
   std::string name;
   Role role{Role::read};
@@ -31,7 +34,9 @@ class Access {
   /// Nobody needs a token: for a server that only this machine reaches. Requests that a page of another origin made a
   /// browser send are refused.
   Access() = default;
-  /// Lines of `ROLE NAME TOKEN`, ROLE being read, ingest or operate; `#` begins a comment. Throws ConfigError.
+  /// Lines of `ROLE NAME TOKEN`, ROLE being read, ingest or operate; `#` begins a comment at the start of a line or
+  /// behind a blank. Throws ConfigError, which names `path`.
+  [[nodiscard]] static Access from_text(const std::string& text, const std::string& path);
   [[nodiscard]] static Access from_file(const std::string& path);
 
   /// The caller, or the answer that refuses it: 401 without a known token, 403 without the role.

@@ -19,9 +19,9 @@ class WatchPages {
     std::function<void(MetricsPage& page)> write;
     std::function<std::string()> problem;  ///< why the work is not done; empty: it is
   };
-  explicit WatchPages(Sources sources) : sources_(std::move(sources)) {}
-  /// Metrics only for those who may read.
-  WatchPages(Sources sources, Access access) : sources_(std::move(sources)), access_(std::move(access)) {}
+  /// With `access`, metrics are only for those who may read.
+  explicit WatchPages(Sources sources, std::optional<Access> access = {})
+      : sources_(std::move(sources)), access_(std::move(access)) {}
 
   /// nullopt: it is about another page.
   [[nodiscard]] std::optional<HttpResponse> answer(const HttpRequest& request) const;
