@@ -16,6 +16,10 @@ using Json = nlohmann::ordered_json;
 constexpr std::size_t kMostChanges = 10000;  // changed by one call
 constexpr std::size_t kMostNumbers = 1000;   // each is a transaction of its own
 constexpr std::size_t kArchiveBatch = 1000;
+// Far more than any call has. Objects are searched key by key, and values copied by recursion.
+constexpr std::size_t kMostBodyKeys = 100;
+constexpr std::size_t kMostBodyParts = 4 * kMostNumbers;
+constexpr int kDeepestBody = 8;
 
 struct Outcome {
   std::size_t changed{0};
@@ -23,8 +27,20 @@ struct Outcome {
   Json refused = Json::array();  ///< of numbers: which were not changed, and why
 };
 
-Json read_object(const std::string& text) {
-  Json object = Json::parse(text, nullptr, false);
+/// Stops reading at the first key that is not `known`, and where the body can't be a call any more.
+Json read_object(const std::string& text, std::initializer_list<std::string_view> known) {
+  std::size_t keys = 0;
+  std::size_t parts = 0;
+  const auto check_part = [&](int depth, Json::parse_event_t event, const Json& part) {
+    const bool is_key = event == Json::parse_event_t::key;
+    if (is_key && depth == 1) check_names({{part.get<std::string>(), "any value"}}, known);
+    if (is_key && ++keys > kMostBodyKeys) throw ConfigError("the body has more keys than there are parameters");
+    if (depth > kDeepestBody) throw ConfigError("the body is nested more deeply than any parameter");
+    if (++parts > kMostBodyParts)
+      throw ConfigError("the body has too many values; at most " + std::to_string(kMostNumbers) + " numbers a call");
+    return true;
+  };
+  Json object = Json::parse(text, check_part, false);
   if (!object.is_object()) throw ConfigError("the body must be a JSON object");
   return object;
 }
@@ -112,15 +128,13 @@ void change(ManualChange manual, const Choice& choice, Outcome& outcome) {
   outcome.more = outcome.changed == kMostChanges;
 }
 
-HttpResponse change_by_hand(const Context& context, const Call& call, Command command) {
+HttpResponse change_by_hand(const Context& context, const Call& call, Command command,
+                            std::initializer_list<std::string_view> known) {
   const bool cancels = command == Command::cancel;
-  Json body = read_object(call.request.body);
+  Json body = read_object(call.request.body, known);
   const Choice choice = read_choice(context, body);
   const Fields rest = fields_of(body);
-  if (cancels)
-    check_names(rest, {"event_no", "filter", "all", "dry_run", "reason"});
-  else
-    check_names(rest, {"event_no", "filter", "all", "dry_run"});
+  check_names(rest, known);
   const std::string reason = read_text(rest, "reason").value_or(kReasonByHand);
   const bool dry_run = read_flag(rest, "dry_run");
   return carry_out(context, {call.caller.name, cancels ? "cancel" : "retry", choice.text}, dry_run,
@@ -129,12 +143,16 @@ HttpResponse change_by_hand(const Context& context, const Call& call, Command co
                    });
 }
 
-HttpResponse retry(const Context& context, const Call& call) { return change_by_hand(context, call, Command::requeue); }
+HttpResponse retry(const Context& context, const Call& call) {
+  return change_by_hand(context, call, Command::requeue, {"event_no", "filter", "all", "dry_run"});
+}
 
-HttpResponse cancel(const Context& context, const Call& call) { return change_by_hand(context, call, Command::cancel); }
+HttpResponse cancel(const Context& context, const Call& call) {
+  return change_by_hand(context, call, Command::cancel, {"event_no", "filter", "all", "dry_run", "reason"});
+}
 
 HttpResponse archive(const Context& context, const Call& call) {
-  const Json body = read_object(call.request.body);
+  const Json body = read_object(call.request.body, {"older_than"});
   const Fields parameters = fields_of(body);
   check_names(parameters, {"older_than"});
   const std::string age = read_text(parameters, "older_than").value_or("");
