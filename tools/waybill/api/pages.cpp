@@ -23,6 +23,7 @@ constexpr auto kFiles = std::to_array<File>({
     {"change.js", embedded::change_js, kScript},
     {"chart.js", embedded::chart_min_js, kScript},
     {"charts.js", embedded::charts_js, kScript},
+    {"copies.js", embedded::copies_js, kScript},
     {"dom.js", embedded::dom_js, kScript},
     {"event.js", embedded::event_js, kScript},
     {"events.js", embedded::events_js, kScript},

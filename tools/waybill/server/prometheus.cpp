@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <charconv>
 
+#include "waybill/limits.hpp"
+#include "waybill/quoting.hpp"
+
 namespace waybill::server {
 namespace {
 
@@ -35,6 +38,7 @@ constexpr auto kHistograms = std::to_array<Description>({
 });
 
 std::string escaped(std::string_view value) {
+  if (!utf8_length(value)) return escaped(printable_line(value));  // one stray byte fails the whole scrape
   std::string text;
   for (const char c : value) {
     if (c == '\\' || c == '"') text += '\\';

@@ -146,7 +146,9 @@ void StoreFigures::write_file(MetricsPage& page) const {
     page.metric(name, Type::gauge, help).sample(value);
   };
   gauge("waybill_store_file_bytes", "Size of the SQLite file.", size_of(file_.path));
-  gauge("waybill_store_wal_bytes", "Size of its write-ahead log.", size_of(file_.path + "-wal"));
+  std::error_code is_gone;
+  const std::string target = std::filesystem::canonical(file_.path, is_gone).string();  // of a symbolic link
+  gauge("waybill_store_wal_bytes", "Size of its write-ahead log.", is_gone ? 0 : size_of(target + "-wal"));
   if (file_.syncs != nullptr)
     page.metric("waybill_store_syncs_total", Type::counter,
                 "Syncs by this process: one a commit (none with synchronous=normal), three a checkpoint.")
