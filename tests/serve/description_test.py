@@ -13,6 +13,7 @@ EXAMPLES = {
                                  ({"body": "x", "headers": {"Content-Type": "text/plain"}}, 415)],
     ("get", "/api/v1/events/{event_no}"): [({"path": "/api/v1/events/E1"}, 200),
                                            ({"path": "/api/v1/events/no/such"}, 404)],
+    ("get", "/api/v1/event"): [({"query": {"event_no": "E1"}}, 200), ({"query": {"event_no": ".."}}, 404), ({}, 400)],
     ("get", "/api/v1/stats"): [({}, 200)],
     ("get", "/api/v1/timeline"): [({"query": {"by": by}}, 200) for by in ("minute", "hour", "day")],
     ("get", "/api/v1/session"): [({}, 200)],

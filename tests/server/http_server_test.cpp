@@ -89,8 +89,7 @@ TEST_CASE_METHOD(Echo, "a client that says nothing is cut off, and so is one tha
 }
 
 TEST_CASE_METHOD(Echo, "a client that sends its headers byte by byte is cut off") {
-  options.idle = 1s;
-  options.longest = 0s;
+  options.head = 1s;
   const auto server = start();
   const HttpClient client(server->port());
   REQUIRE(eventually([&] { return !client.send("x"); }));
@@ -180,29 +179,37 @@ TEST_CASE_METHOD(Echo, "a server that ends first answers what it has begun") {
   end.join();
 }
 
-TEST_CASE_METHOD(Echo, "a connection too many is not served until another has ended") {
-  options.max_connections = 2;
-  std::atomic<int> third_requests{0};
+TEST_CASE_METHOD(Echo, "a connection too many gets its turn, though the others never rest") {
+  options.max_connections = 1;
+  const auto server = start();
+  const HttpClient busy(server->port());
+  REQUIRE(ask(busy, get_request("/1")).ends_with("/1 "));
+  const HttpClient next(server->port());
+  REQUIRE(next.send(get_request("/2")));
+  REQUIRE(eventually([&] { return !busy.send(get_request("/1")) || busy.receive().empty(); }));
+  REQUIRE(next.receive().ends_with("/2 "));
+}
+
+TEST_CASE_METHOD(Echo, "large requests are handled two at a time, and others pass them") {
+  std::latch may_end{1};
+  std::atomic<int> begun{0};
+  options.load = [](const HttpRequest& request, std::size_t) {
+    return request.path == "/large" ? server::Load{"large", 16 << 20} : server::Load{};
+  };
   handler = [&](const HttpRequest& request) {
-    if (request.path == "/3") ++third_requests;
-    return HttpResponse{200, request.path};
+    if (request.path != "/large") return HttpResponse{200, "begun: " + std::to_string(begun)};
+    ++begun;
+    may_end.wait();
+    return HttpResponse{200, "done"};
   };
   const auto server = start();
-  auto first = std::make_unique<HttpClient>(server->port());
-  const HttpClient second(server->port());
-  REQUIRE(ask(*first, get_request("/1")).ends_with("/1"));
-  REQUIRE(ask(second, get_request("/2")).ends_with("/2"));
-  auto third = std::make_unique<HttpClient>(server->port());
-  REQUIRE(third->send(get_request("/3")));
-  for (int round = 0; round < 20; ++round) REQUIRE(ask(second, get_request("/2")).ends_with("/2"));
-  REQUIRE(third_requests == 0);
-  first.reset();
-  REQUIRE(eventually([&] {
-    if (third->receive().ends_with("/3")) return true;
-    third = std::make_unique<HttpClient>(server->port());  // it may have been closed instead of left waiting
-    (void)third->send(get_request("/3"));
-    return false;
-  }));
+  std::vector<std::unique_ptr<HttpClient>> clients;
+  for (int number = 0; number < 70; ++number)
+    CHECK(clients.emplace_back(std::make_unique<HttpClient>(server->port()))->send(get_request("/large")));
+  CHECK(eventually([&] { return begun >= 2; }));
+  CHECK(ask(HttpClient(server->port()), get_request("/")).ends_with("begun: 2"));
+  may_end.count_down();
+  for (const auto& client : clients) REQUIRE(client->receive().ends_with("done"));
 }
 
 TEST_CASE_METHOD(Echo, "what a handler throws is told in the log, and not to the client") {

@@ -15,8 +15,14 @@ server::HttpServerOptions server_options(const std::string& listen) {
   server::HttpServerOptions options;
   options.address = server::ListenAddress::parse(listen);
   options.max_body = 0;
-  options.max_connections = 16;
+  options.max_connections = 128;
   return options;
+}
+
+/// On loopback, a page of another site must not read the metrics through a name that it points here (DNS rebinding).
+std::optional<server::Access> access_to_metrics(const std::string& listen) {
+  if (!server::is_this_machine(server::ListenAddress::parse(listen).host)) return std::nullopt;
+  return server::Access{};
 }
 
 }  // namespace
@@ -30,7 +36,8 @@ RelayMonitor::RelayMonitor(const Session& session, const std::string& listen, co
       runner_(runner),
       figures_([&session] { return session.open(OpenMode::read_only); }, store_file(session.store_url()),
                session.log()),
-      pages_({[this](MetricsPage& page) { write(page); }, [this] { return runner_.problem(); }}),
+      pages_({[this](MetricsPage& page) { write(page); }, [this] { return runner_.problem(); }},
+             access_to_metrics(listen)),
       server_(
           server_options(listen),
           [this](const HttpRequest& request) {

@@ -48,6 +48,8 @@ struct Endpoint {
   HttpResponse (*answer)(const Context& context, const Call& call);
   /// As server::BeginAnswer; nullptr: `answer` does it all.
   server::LateAnswer (*begin)(const Context& context, const Call& call, std::function<void()> ready){nullptr};
+  /// For one whose answers may be long.
+  server::Load (*load)(const HttpRequest& request){nullptr};
 };
 
 [[nodiscard]] std::span<const Endpoint> read_endpoints();

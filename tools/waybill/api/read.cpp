@@ -1,5 +1,6 @@
 // Questions: they change nothing, and cost little on a table of any size.
 
+#include <algorithm>
 #include <limits>
 #include <nlohmann/json.hpp>
 
@@ -10,6 +11,7 @@
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"
 #include "waybill/lifecycle.hpp"
+#include "waybill/limits.hpp"
 
 namespace waybill::cli::api {
 namespace {
@@ -18,6 +20,9 @@ using Json = nlohmann::ordered_json;
 
 constexpr std::chrono::seconds kPatience{5};  // with the first count after the start
 constexpr std::chrono::days kDays{30};
+constexpr std::size_t kPageBytes = 4 << 20;        // the event that reaches it is the last of its page
+constexpr std::size_t kRowsAtOnce = 128;           // without payloads, but each may have 64 KiB of headers
+constexpr std::size_t kFirstRowsWithPayloads = 8;  // large ones fill a page with fewer
 
 std::string event_json(const Context& context, Event event, bool payload) {
   if (!context.payloads) event.event_headers.reset();
@@ -35,11 +40,10 @@ std::string attempts_json(const std::vector<Attempt>& attempts) {
   return list.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-HttpResponse show(const Context& context, const Call& call) {
-  check_names(call.request.query, {});
+HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
   const auto event = context.stores.use([&](IEventRepository& store) {
-    auto found = store.find(call.arguments.front());
+    auto found = store.find(event_no);
     if (found) attempts = store.attempts(found->id);
     return found;
   });
@@ -49,28 +53,69 @@ HttpResponse show(const Context& context, const Call& call) {
   return json_response(body + R"("attempts":)" + attempts_json(attempts) + '}');
 }
 
+HttpResponse show(const Context& context, const Call& call) {
+  check_names(call.request.query, {});
+  return show_event(context, call.arguments.front());
+}
+
+/// For numbers that clients don't leave alone in a path: `.` and `..`.
+HttpResponse show_by_query(const Context& context, const Call& call) {
+  check_names(call.request.query, {"event_no"});
+  const auto event_no = read_text(call.request.query, "event_no");
+  if (!event_no) throw ConfigError("parameter event_no: say the event's number");
+  return show_event(context, *event_no);
+}
+
+/// By its id, which every table has an index for. false: the event has left the table meanwhile.
+bool fetch_payload(IEventRepository& store, Event& event) {
+  // Ids are signed in some tables and unsigned in others; toward this neighbour neither kind wraps around.
+  const bool from_above = event.id == 0 || event.id == std::numeric_limits<std::int64_t>::min();
+  auto found = store.query({}, {1, from_above, from_above ? event.id + 1 : event.id - 1});
+  if (found.empty() || found.front().id != event.id) return false;
+  event.event_payload = std::move(found.front().event_payload);
+  return true;
+}
+
+/// Nobody knows how large payloads are before they are read, so they are read one by one.
+std::string page_json(const Context& context, IEventRepository& store, const EventFilter& filter, const Page& wanted) {
+  std::string body = R"({"events":[)";
+  std::size_t count = 0;
+  Page part{0, wanted.newest_first, wanted.after_id, false};
+  for (std::size_t rows = wanted.payloads ? kFirstRowsWithPayloads : kRowsAtOnce;; rows = kRowsAtOnce) {
+    part.limit = std::min(rows, wanted.limit - count + 1);  // one more tells whether there are more
+    std::vector<Event> events = store.query(filter, part);
+    for (Event& event : events) {
+      if (count == wanted.limit || body.size() >= kPageBytes)
+        return std::move(body) + R"(],"next":")" + std::to_string(static_cast<std::uint64_t>(*part.after_id)) + "\"}";
+      part.after_id = event.id;
+      if (wanted.payloads && !fetch_payload(store, event)) continue;
+      if (count++ > 0) body += ',';
+      body += event_json(context, std::move(event), wanted.payloads);
+    }
+    if (events.size() < part.limit) return std::move(body) + R"(],"next":null})";
+  }
+}
+
 HttpResponse list(const Context& context, const Call& call) {
   const Fields& query = call.request.query;
   check_names(query, {"limit", "newest", "after", "payload"}, true);
   const std::size_t limit = read_number(query, "limit", {1, 1000, 100});
   const bool payload = read_flag(query, "payload");
-  Page page{limit + 1, read_flag(query, "newest"), std::nullopt};  // one more tells whether there are more
+  Page page{limit, read_flag(query, "newest"), std::nullopt, payload && context.payloads};
   if (read_text(query, "after"))
     page.after_id =
         static_cast<std::int64_t>(read_number(query, "after", {0, std::numeric_limits<std::size_t>::max(), 0}));
   const EventFilter filter = read_filter(query, context);
-  auto events = context.stores.use([&](IEventRepository& store) { return store.query(filter, page); });
-  const bool more = events.size() > limit;
-  if (more) events.pop_back();
-  std::string body = R"({"events":[)";
-  for (Event& event : events) {
-    if (&event != &events.front()) body += ',';
-    body += event_json(context, std::move(event), payload);
-  }
-  body +=
-      R"(],"next":)" + (more ? '"' + std::to_string(static_cast<std::uint64_t>(events.back().id)) + '"' : "null") + '}';
-  return json_response(std::move(body));
+  return json_response(
+      context.stores.use([&](IEventRepository& store) { return page_json(context, store, filter, page); }));
 }
+
+server::Load load_of_list(const HttpRequest& request) {
+  if (read_text(request.query, "payload") == "true") return {"lists with payloads", kPageBytes};
+  return {"lists", kPageBytes / 4};
+}
+
+server::Load load_of_event(const HttpRequest&) { return {"events", Limits{}.max_payload_bytes}; }
 
 HttpResponse stats(const Context& context, const Call& call) {
   check_names(call.request.query, {});
@@ -142,8 +187,9 @@ HttpResponse session(const Context& context, const Call& call) {
 HttpResponse description(const Context&, const Call&) { return json_response(std::string{embedded::openapi_json}); }
 
 constexpr auto kReadEndpoints = std::to_array<Endpoint>({
-    {"GET", "/api/v1/events", Role::read, list},
-    {"GET", "/api/v1/events/{event_no}", Role::read, show},
+    {"GET", "/api/v1/events", Role::read, list, nullptr, load_of_list},
+    {"GET", "/api/v1/events/{event_no}", Role::read, show, nullptr, load_of_event},
+    {"GET", "/api/v1/event", Role::read, show_by_query, nullptr, load_of_event},
     {"GET", "/api/v1/stats", Role::read, stats},
     {"GET", "/api/v1/timeline", Role::read, timeline},
     {"GET", "/api/v1/session", Role::read, session},

@@ -57,6 +57,33 @@ std::optional<std::vector<std::string>> match(std::string_view pattern, std::str
   return arguments;
 }
 
+/// Where a request leads.
+struct FoundEndpoint {
+  const Endpoint* endpoint{nullptr};
+  std::vector<std::string> arguments{};
+  std::string methods{};  ///< without an endpoint: those that its path takes
+};
+
+FoundEndpoint find_endpoint(const HttpRequest& request) {
+  std::string methods;
+  for (const auto endpoints : {read_endpoints(), operate_endpoints(), ingest_endpoints(), page_endpoints()})
+    for (const Endpoint& endpoint : endpoints) {
+      auto arguments = match(endpoint.path, request.path);
+      if (!arguments) continue;
+      if (endpoint.method == request.method || (endpoint.method == "GET" && request.method == "HEAD"))
+        return {&endpoint, std::move(*arguments)};
+      methods.append(methods.empty() ? "" : ", ").append(endpoint.method);
+    }
+  return {.methods = std::move(methods)};
+}
+
+server::Load load_of(const HttpRequest& request, std::size_t body_bytes) {
+  if (request.path == "/livez") return {"alive"};  // not behind those who wait for the store
+  if (body_bytes > server::HttpServerOptions::kShortBody) return {"long bodies", body_bytes};
+  const Endpoint* endpoint = find_endpoint(request).endpoint;
+  return endpoint != nullptr && endpoint->load != nullptr ? endpoint->load(request) : server::Load{};
+}
+
 bool is_coded(const HttpRequest& request) {
   return !request.body.empty() && !request.header("Content-Encoding").empty();
 }
@@ -79,16 +106,23 @@ HttpResponse json_response(std::string body, unsigned status) {
   return {status, std::move(body) + "\n", "application/json", {{"Cache-Control", "no-store"}}};
 }
 
+void Service::advise(server::HttpServerOptions& options) const {
+  options.begin = [this](const HttpRequest& request, std::function<void()> ready) {
+    return begin(request, std::move(ready));
+  };
+  options.wants_body = [this](const HttpRequest& request) { return wants_body(request); };
+  options.load = load_of;
+}
+
+bool Service::wants_body(const HttpRequest& request) const {
+  const Endpoint* endpoint = find_endpoint(request).endpoint;
+  if (endpoint == nullptr || endpoint->method == "GET") return false;
+  return !endpoint->role || std::holds_alternative<Caller>(access_.check(request, *endpoint->role));
+}
+
 HttpResponse Service::answer(const HttpRequest& request) const {
-  std::string methods;
-  for (const auto endpoints : {read_endpoints(), operate_endpoints(), ingest_endpoints(), page_endpoints()})
-    for (const Endpoint& endpoint : endpoints) {
-      auto arguments = match(endpoint.path, request.path);
-      if (!arguments) continue;
-      if (endpoint.method == request.method || (endpoint.method == "GET" && request.method == "HEAD"))
-        return call(endpoint, request, std::move(*arguments));
-      methods.append(methods.empty() ? "" : ", ").append(endpoint.method);
-    }
+  auto [endpoint, arguments, methods] = find_endpoint(request);
+  if (endpoint != nullptr) return call(*endpoint, request, std::move(arguments));
   if (methods.empty()) return error_response(404, "no_such_path", "no such path; /api/v1/openapi.json lists them");
   HttpResponse response = error_response(405, "wrong_method", "this path takes " + methods);
   response.headers.emplace_back("Allow", methods);
@@ -100,7 +134,7 @@ HttpResponse Service::call(const Endpoint& endpoint, const HttpRequest& request,
   const auto checked = endpoint.role ? access_.check(request, *endpoint.role) : Caller{};
   if (const auto* refused = std::get_if<HttpResponse>(&checked)) return *refused;
   std::optional<HttpRequest> decoded;  // only now: a stranger's body is not worth the work
-  if (is_coded(request)) {
+  if (endpoint.method != "GET" && is_coded(request)) {
     auto body = decoded_body(request, context_.max_body);
     if (const auto* refused = std::get_if<HttpResponse>(&body)) return *refused;
     decoded = {request.method, request.path, request.query, request.headers, std::get<std::string>(std::move(body))};

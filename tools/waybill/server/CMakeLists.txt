@@ -8,10 +8,14 @@ add_library(waybill_server STATIC
   http_server.cpp
   prometheus.cpp
   repeater.cpp
+  seats.cpp
   service_manager.cpp
+  sockets.cpp
+  spool.cpp
   store_figures.cpp
   timeline.cpp
   traffic.cpp
+  usher.cpp
   watch_pages.cpp
   workers.cpp)
 add_library(waybill::server ALIAS waybill_server)

@@ -1,9 +1,9 @@
 #include "server/http_server.hpp"
 
+#include <fcntl.h>
+#include <gnutls/gnutls.h>
 #include <microhttpd.h>
-#include <netdb.h>
 #include <strings.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,11 +13,14 @@
 #include <condition_variable>
 #include <cstdarg>
 #include <cstdio>
-#include <cstring>
 #include <map>
 #include <mutex>
+#include <optional>
 
-#include "server/repeater.hpp"
+#include "server/sockets.hpp"
+#include "server/sparse_log.hpp"
+#include "server/spool.hpp"
+#include "server/usher.hpp"
 #include "server/workers.hpp"
 #include "waybill/error.hpp"
 #include "waybill/url.hpp"
@@ -25,17 +28,25 @@
 namespace waybill::server {
 namespace {
 
-using std::chrono::steady_clock;
-
 constexpr std::size_t kMemoryPerConnection = 32 << 10;  // for the request's line and headers
-constexpr int kBacklog = 128;
-constexpr std::chrono::seconds kLastWords{2};  // for answers to be sent at the end
+constexpr std::size_t kBodiesInMemory = 12 << 20;       // of all connections, while they come and go
+constexpr std::size_t kBodiesAtAll = 1 << 30;           // besides one of `max_body`
+constexpr std::chrono::seconds kLastWords{2};           // for answers to be sent at the end
 
 /// A request that comes in, and then waits for its answer.
 struct Incoming {
+  Incoming(Usher& its_usher, Seat& its_seat, SpoolSpace& space) : usher(its_usher), seat(its_seat), spool(space) {}
+
+  Usher& usher;
+  Seat& seat;
   HttpRequest request;
-  bool too_long{false};
-  LateAnswer answer{};  ///< empty until the request is whole
+  Spool spool;  ///< the request's body, later that of a long answer
+  std::size_t announced{0};
+  std::size_t received{0};
+  bool is_wanted{true};                 ///< its body
+  std::optional<HttpResponse> refusal;  ///< for when the body has ended: sent earlier, the client might not get it
+  LateAnswer answer;                    ///< empty until the request is whole
+  bool is_answer_spooled{false};
 };
 
 /// Counts requests. Thread-safe; whoever was waited for may still be in add() when the waiter ends it all.
@@ -92,6 +103,7 @@ class Suspended {
     for (MHD_Connection* connection : others) MHD_resume_connection(connection);
     count_.add(-static_cast<int>(others.size()));
   }
+  void wait_for_none(Duration patience) { count_.wait_for_none(patience); }
   void wait_for_none() { count_.wait_for_none(); }
 
  private:
@@ -101,73 +113,33 @@ class Suspended {
   std::vector<MHD_Connection*> answered_;
 };
 
-/// Connections from which a request is to come. Thread-safe.
-class Awaited {
- public:
-  void add(MHD_Connection* connection) {
-    const std::lock_guard lock{mutex_};
-    since_[socket_of(connection)] = steady_clock::now();
-  }
-  void remove(MHD_Connection* connection) {
-    const std::lock_guard lock{mutex_};
-    since_.erase(socket_of(connection));
-  }
-  /// Ends those that have been waited for so long, however busily they send.
-  void cut(Duration limit) {
-    const std::lock_guard lock{mutex_};
-    for (const auto& [socket, since] : since_)
-      if (steady_clock::now() - since > limit) ::shutdown(socket, SHUT_RDWR);
-  }
-
- private:
-  static int socket_of(MHD_Connection* connection) {
-    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-  }
-
-  std::mutex mutex_;
-  std::map<int, steady_clock::time_point> since_;
-};
+ssize_t read_answer(void* state, std::uint64_t offset, char* into, std::size_t most) {
+  auto& incoming = *static_cast<Incoming*>(state);
+  const auto from = static_cast<std::size_t>(offset);
+  const std::size_t count = std::min(most, incoming.spool.size() - from);
+  incoming.usher.advance(incoming.seat, count);
+  return incoming.spool.read(from, {into, count}) ? static_cast<ssize_t>(count) : MHD_CONTENT_READER_END_WITH_ERROR;
+}
 
 MHD_Result add_field(void* fields, MHD_ValueKind, const char* name, const char* value) {
   static_cast<Fields*>(fields)->emplace_back(name, value == nullptr ? "" : value);
   return MHD_YES;
 }
 
-using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
-
-AddressList resolve(const ListenAddress& address) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* found = nullptr;
-  const std::string port = std::to_string(address.port);
-  if (const int code = ::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found); code != 0)
-    throw ConfigError("can't listen on " + address.host + ": " + ::gai_strerror(code));
-  return {found, ::freeaddrinfo};
+Seat& seat_of(MHD_Connection* connection) {
+  return *static_cast<Seat*>(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context);
 }
 
-int listen_on(const ListenAddress& address) {
-  const AddressList list = resolve(address);
-  const int fd = ::socket(list->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const int yes = 1;
-  if (fd >= 0 && ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
-      ::bind(fd, list->ai_addr, list->ai_addrlen) == 0 && ::listen(fd, kBacklog) == 0)
-    return fd;
-  const std::string why = std::strerror(errno);
-  if (fd >= 0) ::close(fd);
-  throw ConfigError("can't listen on " + address.host + " port " + std::to_string(address.port) + ": " + why);
+/// For GnuTLS.
+std::string priorities_from(TlsVersion lowest) {
+  std::string priorities = "NORMAL";
+  for (int minor = 0; minor < static_cast<int>(lowest); ++minor) priorities += ":-VERS-TLS1." + std::to_string(minor);
+  return priorities;
 }
 
-std::uint16_t port_of(int fd) {
-  sockaddr_storage address{};
-  socklen_t length = sizeof address;
-  std::array<char, 8> port{};
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &length) != 0 ||
-      ::getnameinfo(reinterpret_cast<sockaddr*>(&address), length, nullptr, 0, port.data(), port.size(),
-                    NI_NUMERICSERV) != 0)
-    return 0;
-  return static_cast<std::uint16_t>(std::strtoul(port.data(), nullptr, 10));
-}
+HttpResponse too_long() { return {413, "the body is too long\n"}; }
+
+HttpResponse come_again(const char* why) { return {.status = 503, .body = why, .headers = {{"Retry-After", "1"}}}; }
 
 }  // namespace
 
@@ -195,16 +167,17 @@ ListenAddress ListenAddress::parse(const std::string& text) {
 struct HttpServer::Impl {
   Impl(const HttpServerOptions& server_options, Handler request_handler, LogSink sink)
       : options(server_options), handler(std::move(request_handler)), log(std::move(sink)) {
-    socket = listen_on(options.address);
-    port = port_of(socket);
-    start();
+    const int socket = ::fcntl(listener.descriptor(), F_DUPFD_CLOEXEC, 0);  // the daemon closes it
+    if (socket >= 0) start(socket);
     if (daemon != nullptr) return;
-    ::close(socket);
+    if (socket >= 0) ::close(socket);
     throw ConfigError(options.certificate.empty() ? "the HTTP server does not start"
                                                   : "the HTTP server does not start; do certificate and key fit?");
   }
   ~Impl() {
     ending = true;
+    suspended.wait_for_none(kLastWords);
+    has_no_time_left = true;
     suspended.wait_for_none();  // none may be when the daemon stops
     unsent.wait_for_none(kLastWords);
     MHD_stop_daemon(daemon);
@@ -212,67 +185,96 @@ struct HttpServer::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  void start();
+  void start(int socket);
+  void warn_of_old_tls(MHD_Connection* connection);
+  void receive(Incoming& incoming, std::string_view part);
   MHD_Result take(MHD_Connection* connection, Incoming& incoming, const char* data, std::size_t& size);
   void begin(MHD_Connection* connection, Incoming& incoming);
+  [[nodiscard]] HttpResponse handle(Incoming& incoming);
+  [[nodiscard]] HttpResponse spooled(Incoming& incoming, HttpResponse response);
+  [[nodiscard]] HttpResponse no_room();
   [[nodiscard]] HttpResponse guarded(const HttpRequest& request, const LateAnswer& answer) const noexcept;
-  MHD_Result send(MHD_Connection* connection, const HttpResponse& response) const;
+  MHD_Result send(MHD_Connection* connection, Incoming& incoming, const HttpResponse& response);
+  static void* on_request_line(void* self, const char*, MHD_Connection* connection);
   static MHD_Result on_request(void* self, MHD_Connection* connection, const char* url, const char* method, const char*,
                                const char* data, std::size_t* size, void** state);
-  static void on_connection(void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode code);
+  static void on_connection(void* self, MHD_Connection* connection, void** seat, MHD_ConnectionNotificationCode code);
   static void on_completed(void* self, MHD_Connection* connection, void** state, MHD_RequestTerminationCode);
   static void on_log(void* self, const char* format, va_list arguments);
 
   const HttpServerOptions options;
   const Handler handler;
   const LogSink log;
-  int socket{-1};
-  std::uint16_t port{0};
+  SparseLog troubles{log};
+  SparseLog old_clients{log};
+  const ListeningSocket listener{options.address};
   MHD_Daemon* daemon{nullptr};
   std::atomic<bool> ending{false};
-  Awaited awaited;
+  std::atomic<bool> has_no_time_left{false};  ///< for requests that still wait in a lane
+  Usher usher{listener.descriptor(), options, troubles};
+  SpoolSpace space{kBodiesInMemory, kBodiesAtAll + options.max_body};
   Suspended suspended;
-  Underway unsent;  ///< requests that wait for their answer, and whose answer is on its way
-  Workers workers;
-  const Repeater cutter{options.idle, [this] { awaited.cut(options.idle + options.longest); }};
+  Underway unsent;                            ///< requests that wait for their answer, and whose answer is on its way
+  std::map<std::string_view, Workers> lanes;  ///< for the server's thread only
 };
 
-void HttpServer::Impl::start() {
+void HttpServer::Impl::start(int socket) {
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(options.idle).count();
   const auto as_value = [](auto number) { return static_cast<std::intptr_t>(number); };
   std::vector<MHD_OptionItem> items{{MHD_OPTION_LISTEN_SOCKET, socket, nullptr},
-                                    {MHD_OPTION_CONNECTION_LIMIT, as_value(options.max_connections), nullptr},
+                                    {MHD_OPTION_CONNECTION_LIMIT, as_value(usher.capacity()), nullptr},
                                     {MHD_OPTION_CONNECTION_TIMEOUT, as_value(seconds), nullptr},
                                     {MHD_OPTION_CONNECTION_MEMORY_LIMIT, as_value(kMemoryPerConnection), nullptr}};
-  unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
+  const std::string priorities = priorities_from(options.lowest_tls);
+  // Not epoll: with it libmicrohttpd 0.9.75 spins while a TLS handshake stalls, and sleeps on when just 128 sockets
+  // become ready at once.
+  unsigned flags = MHD_USE_POLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
   if (!options.certificate.empty()) {
     flags |= MHD_USE_TLS;
+    if (options.lowest_tls != TlsVersion::v1_0)
+      items.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(priorities.c_str())});
     items.push_back({MHD_OPTION_HTTPS_MEM_CERT, 0, const_cast<char*>(options.certificate.c_str())});
     items.push_back({MHD_OPTION_HTTPS_MEM_KEY, 0, const_cast<char*>(options.private_key.c_str())});
   }
   items.push_back({MHD_OPTION_END, 0, nullptr});
   daemon = MHD_start_daemon(flags, 0, nullptr, nullptr, &on_request, this, MHD_OPTION_EXTERNAL_LOGGER, &on_log, this,
                             MHD_OPTION_NOTIFY_CONNECTION, &on_connection, this, MHD_OPTION_NOTIFY_COMPLETED,
-                            &on_completed, this, MHD_OPTION_ARRAY, items.data(), MHD_OPTION_END);
+                            &on_completed, this, MHD_OPTION_URI_LOG_CALLBACK, &on_request_line, this, MHD_OPTION_ARRAY,
+                            items.data(), MHD_OPTION_END);
 }
 
-void HttpServer::Impl::on_connection(void* self, MHD_Connection* connection, void**,
+void HttpServer::Impl::on_connection(void* self, MHD_Connection* connection, void** seat,
                                      MHD_ConnectionNotificationCode code) {
-  Awaited& awaited = static_cast<Impl*>(self)->awaited;
+  Usher& usher = static_cast<Impl*>(self)->usher;
   if (code == MHD_CONNECTION_NOTIFY_STARTED)
-    awaited.add(connection);
+    *seat = &usher.admit(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
   else
-    awaited.remove(connection);
+    usher.leave(*static_cast<Seat*>(*seat));
+}
+
+void* HttpServer::Impl::on_request_line(void* self, const char*, MHD_Connection* connection) {
+  auto& impl = *static_cast<Impl*>(self);
+  impl.usher.enter(seat_of(connection), Phase::head);
+  impl.warn_of_old_tls(connection);
+  return nullptr;
+}
+
+void HttpServer::Impl::warn_of_old_tls(MHD_Connection* connection) {
+  const MHD_ConnectionInfo* tls = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_PROTOCOL);
+  if (tls == nullptr || tls->protocol >= GNUTLS_TLS1_2) return;
+  old_clients.tell(LogLevel::warning, "the client " + seat_of(connection).address + " uses TLS " +
+                                          (tls->protocol == GNUTLS_TLS1_1 ? "1.1" : "1.0") +
+                                          ", which is not safe; --tls-min-version 1.2 refuses it");
 }
 
 void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void** state, MHD_RequestTerminationCode) {
   auto& impl = *static_cast<Impl*>(self);
-  const std::unique_ptr<Incoming> incoming{static_cast<Incoming*>(*state)};
+  const std::unique_ptr<Incoming> incoming{static_cast<Incoming*>(std::exchange(*state, nullptr))};
   if (incoming != nullptr && incoming->answer) {
     impl.suspended.resume_others();  // its client may have gone before it was looked at
     impl.unsent.add(-1);
   }
-  impl.awaited.add(connection);  // for the next one
+  impl.usher.enter(seat_of(connection), Phase::idle);
 }
 
 // Called once with the headers, then with each part of the body, once more at its end, and again when the answer is
@@ -281,52 +283,91 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
                                         const char*, const char* data, std::size_t* size, void** state) {
   auto& impl = *static_cast<Impl*>(self);
   if (*state != nullptr) return impl.take(connection, *static_cast<Incoming*>(*state), data, *size);
-  auto incoming = std::make_unique<Incoming>();
-  HttpRequest& request = incoming->request;
+  *state = std::make_unique<Incoming>(impl.usher, seat_of(connection), impl.space).release();
+  auto& incoming = *static_cast<Incoming*>(*state);
+  HttpRequest& request = incoming.request;
   request.method = method;
   request.path = url;
   MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, &add_field, &request.query);
   MHD_get_connection_values(connection, MHD_HEADER_KIND, &add_field, &request.headers);
-  *state = incoming.release();
   const std::string_view length = request.header("Content-Length");
-  std::size_t announced = 0;
-  std::from_chars(length.data(), length.data() + length.size(), announced);
-  if (announced > impl.options.max_body) return impl.send(connection, {413, "the body is too long\n"});
+  std::from_chars(length.data(), length.data() + length.size(), incoming.announced);
+  if (incoming.announced > impl.options.max_body) return impl.send(connection, incoming, too_long());
+  impl.usher.enter(incoming.seat, Phase::body);
   return MHD_YES;
 }
 
 MHD_Result HttpServer::Impl::take(MHD_Connection* connection, Incoming& incoming, const char* data, std::size_t& size) {
-  std::string& body = incoming.request.body;
   if (incoming.answer) {
     suspended.resume_others();
-    return send(connection, guarded(incoming.request, incoming.answer));
+    return send(connection, incoming, spooled(incoming, guarded(incoming.request, incoming.answer)));
   }
-  if (size == 0) {
-    awaited.remove(connection);
-    if (incoming.too_long) return send(connection, {413, "the body is too long\n"});
-    if (ending) return send(connection, {503, "the server ends\n"});
-    begin(connection, incoming);
+  if (size > 0) {
+    receive(incoming, {data, std::exchange(size, 0)});
     return MHD_YES;
   }
-  incoming.too_long = incoming.too_long || body.size() + size > options.max_body;
-  if (!incoming.too_long) body.append(data, size);
-  size = 0;
+  if (incoming.refusal) return send(connection, incoming, *incoming.refusal);
+  if (ending) return send(connection, incoming, {503, "the server ends\n"});
+  begin(connection, incoming);
   return MHD_YES;
+}
+
+void HttpServer::Impl::receive(Incoming& incoming, std::string_view part) {
+  // Most bodies come in one part, and are spared the question.
+  if (incoming.received == 0 && part.size() != incoming.announced && options.wants_body)
+    incoming.is_wanted = options.wants_body(incoming.request);
+  incoming.received += part.size();
+  if (incoming.received > options.max_body) incoming.refusal = too_long();
+  if (incoming.is_wanted && !incoming.refusal) {
+    if (incoming.spool.append(part)) return usher.advance(incoming.seat, part.size());
+    incoming.refusal = no_room();
+  }
+  incoming.spool.clear();
+  usher.enter(incoming.seat, Phase::unwanted);
 }
 
 // The library leaves a suspended connection alone. Whoever resumes it, this thread looks at it after the return.
 void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
+  usher.enter(incoming.seat, Phase::handler);
   unsent.add(1);
   suspended.add(connection);
   const auto resume = [this, connection] { suspended.resume(connection); };
-  if (options.begin) incoming.answer = options.begin(incoming.request, resume);
-  if (incoming.answer) return;
-  const auto response = std::make_shared<HttpResponse>();
+  const std::size_t length = incoming.spool.size();
+  if (options.begin && length <= HttpServerOptions::kShortBody && incoming.spool.is_in_memory()) {
+    incoming.request.body = incoming.spool.take();
+    incoming.answer = options.begin(incoming.request, resume);
+    if (incoming.answer) return;
+  }
+  const auto response = std::make_shared<HttpResponse>(come_again("too many requests of this kind wait\n"));
   incoming.answer = [response] { return std::move(*response); };
-  workers.run([this, &request = incoming.request, response, resume] {
-    *response = guarded(request, [&] { return handler(request); });
+  const Load load = options.load ? options.load(incoming.request, length) : Load{};
+  Workers& lane = lanes[load.lane];
+  if (load.bytes > 0 && lane.waiting() > usher.capacity() / 2) return resume();  // the other seats are for others
+  lane.run(load.bytes, [this, &incoming, response, resume] {
+    *response = guarded(incoming.request, [&] { return handle(incoming); });
     resume();
   });
+}
+
+HttpResponse HttpServer::Impl::handle(Incoming& incoming) {
+  if (has_no_time_left) return {503, "the server ends\n"};
+  if (incoming.spool.size() > 0) incoming.request.body = incoming.spool.take();
+  HttpResponse response = handler(incoming.request);
+  std::string{}.swap(incoming.request.body);
+  return spooled(incoming, std::move(response));  // now, or long answers would pile up until they are sent
+}
+
+/// Moves a long body into the spool.
+HttpResponse HttpServer::Impl::spooled(Incoming& incoming, HttpResponse response) {
+  if (response.body.size() <= Spool::kSmall) return response;
+  if (!incoming.spool.append(std::exchange(response.body, {}))) return no_room();
+  incoming.is_answer_spooled = true;
+  return response;
+}
+
+HttpResponse HttpServer::Impl::no_room() {
+  troubles.tell(LogLevel::warning, "HTTP: no room for a long body: too many are under way, or $TMPDIR (/tmp) is full");
+  return come_again("there is no room for so long a body now\n");
 }
 
 HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAnswer& answer) const noexcept {
@@ -338,16 +379,20 @@ HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAns
   }
 }
 
-MHD_Result HttpServer::Impl::send(MHD_Connection* connection, const HttpResponse& response) const {
+MHD_Result HttpServer::Impl::send(MHD_Connection* connection, Incoming& incoming, const HttpResponse& response) {
+  usher.enter(incoming.seat, Phase::reader);
   if (options.answered) options.answered(response.status);
   // The library only reads it.
   const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> answer(
-      MHD_create_response_from_buffer(response.body.size(), const_cast<char*>(response.body.data()),
-                                      MHD_RESPMEM_MUST_COPY),
+      incoming.is_answer_spooled
+          ? MHD_create_response_from_callback(incoming.spool.size(), Spool::kSmall, &read_answer, &incoming, nullptr)
+          : MHD_create_response_from_buffer(response.body.size(), const_cast<char*>(response.body.data()),
+                                            MHD_RESPMEM_MUST_COPY),
       MHD_destroy_response);
   if (answer == nullptr) return MHD_NO;
   MHD_add_response_header(answer.get(), "Content-Type", response.content_type.c_str());
   MHD_add_response_header(answer.get(), "X-Content-Type-Options", "nosniff");
+  if (usher.has_long_queue()) MHD_add_response_header(answer.get(), "Connection", "close");
   for (const auto& [name, value] : response.headers) MHD_add_response_header(answer.get(), name.c_str(), value.c_str());
   return MHD_queue_response(connection, response.status, answer.get());
 }
@@ -357,14 +402,13 @@ void HttpServer::Impl::on_log(void* self, const char* format, va_list arguments)
   std::vsnprintf(line.data(), line.size(), format, arguments);
   std::string_view text{line.data()};
   while (text.ends_with('\n')) text.remove_suffix(1);
-  const auto& log = static_cast<const Impl*>(self)->log;
-  if (log) log(LogLevel::warning, "HTTP: " + std::string{text});
+  static_cast<Impl*>(self)->troubles.tell(LogLevel::warning, "HTTP: " + std::string{text});
 }
 
 HttpServer::HttpServer(const HttpServerOptions& options, Handler handler, LogSink log)
     : impl_(std::make_unique<Impl>(options, std::move(handler), std::move(log))) {}
 HttpServer::~HttpServer() = default;
 
-std::uint16_t HttpServer::port() const noexcept { return impl_->port; }
+std::uint16_t HttpServer::port() const noexcept { return impl_->listener.port(); }
 
 }  // namespace waybill::server

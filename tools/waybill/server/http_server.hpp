@@ -48,16 +48,32 @@ using LateAnswer = std::function<HttpResponse()>;
 /// this returns: then the late answer is asked for. An empty one: this request is not for it, and `ready` is forgotten.
 using BeginAnswer = std::function<LateAnswer(const HttpRequest&, std::function<void()> ready)>;
 
+/// What a request asks of the server. It waits only behind those of its own lane, as Workers says.
+struct Load {
+  std::string_view lane{};  ///< a literal
+  std::size_t bytes{0};     ///< that its handler may read or write; 0: few
+};
+
+enum class TlsVersion { v1_0, v1_1, v1_2, v1_3 };
+
 struct HttpServerOptions {
+  static constexpr std::size_t kShortBody = 64 << 10;  ///< bytes
+
   ListenAddress address{};
-  std::string certificate{};                        ///< PEM text, with its chain; empty: no TLS
-  std::string private_key{};                        ///< PEM text
+  std::string certificate{};  ///< PEM text, with its chain; empty: no TLS
+  std::string private_key{};  ///< PEM text
+  TlsVersion lowest_tls{TlsVersion::v1_0};
   std::size_t max_body{16 << 20};                   ///< bytes; a longer one is answered 413
-  unsigned max_connections{256};                    ///< one more waits for an end, or is closed
+  unsigned max_connections{512};                    ///< one more waits until one ends or gives way: seats.hpp
+  Duration head{std::chrono::seconds{9}};           ///< for the TLS handshake and a request's headers
   Duration idle{std::chrono::seconds{30}};          ///< a connection that says nothing for so long is closed
-  Duration longest{std::chrono::minutes{2}};        ///< for a request to come in, beyond `idle`
-  BeginAnswer begin{};                              ///< is asked first; may be empty
+  Duration longest{std::chrono::seconds{150}};      ///< for a body to come in, beyond `idle`
+  BeginAnswer begin{};                              ///< is asked first, with short bodies only; may be empty
   std::function<void(unsigned status)> answered{};  ///< called with each answer; may be empty
+  /// Is asked with the headers; false: the handler's answer does not depend on the body, which may be dropped. Like
+  /// `load` it must not wait or throw, and may be empty.
+  std::function<bool(const HttpRequest&)> wants_body{};
+  std::function<Load(const HttpRequest&, std::size_t body_bytes)> load{};
 };
 
 /// Answers requests while it lives. One thread serves all connections; handlers have threads of their own, as many as

@@ -18,27 +18,42 @@ Workers::~Workers() {
   for (std::thread& thread : threads_) thread.join();
 }
 
-void Workers::run(std::function<void()> job) {
-  {
-    const std::lock_guard lock{mutex_};
-    jobs_.push_back(std::move(job));
-    if (jobs_.size() > idle_ && threads_.size() < kMostThreads) threads_.emplace_back([this] { work(); });
+void Workers::run(std::size_t bytes, std::function<void()> job) {
+  const std::lock_guard lock{mutex_};
+  waiting_.push_back({bytes, std::move(job)});
+  admit();
+}
+
+std::size_t Workers::waiting() {
+  const std::lock_guard lock{mutex_};
+  return waiting_.size();
+}
+
+void Workers::admit() {
+  while (!waiting_.empty() && under_way_ < kMostThreads &&
+         (under_way_ < 2 || bytes_ + waiting_.front().bytes <= kMostBytes)) {
+    ++under_way_;
+    bytes_ += waiting_.front().bytes;
+    admitted_.push_back(std::move(waiting_.front()));
+    waiting_.pop_front();
+    if (threads_.size() < under_way_ && !ending_) threads_.emplace_back([this] { work(); });
+    changed_.notify_one();
   }
-  changed_.notify_one();
 }
 
 void Workers::work() {
   std::unique_lock lock{mutex_};
   for (;;) {
-    ++idle_;
-    changed_.wait(lock, [this] { return ending_ || !jobs_.empty(); });
-    --idle_;
-    if (jobs_.empty()) return;
-    const auto job = std::move(jobs_.front());
-    jobs_.pop_front();
+    changed_.wait(lock, [this] { return ending_ || !admitted_.empty(); });
+    if (admitted_.empty()) return;
+    const Job job = std::move(admitted_.front());
+    admitted_.pop_front();
     lock.unlock();
-    job();
+    job.call();
     lock.lock();
+    --under_way_;
+    bytes_ -= job.bytes;
+    admit();
   }
 }
 

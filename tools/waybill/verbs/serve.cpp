@@ -17,6 +17,7 @@
 #include "session.hpp"
 #include "store_file.hpp"
 #include "verb.hpp"
+#include "warnings.hpp"
 #include "waybill/relay_runner.hpp"
 
 namespace waybill::cli {
@@ -39,6 +40,7 @@ struct ServeArguments {
   std::string tokens;
   std::string certificate;
   std::string key;
+  std::string tls_min_version{"1.0"};
   std::size_t max_body{16 << 20};
   std::string audit;
   bool hide_payloads{false};
@@ -55,6 +57,7 @@ server::HttpServerOptions server_options(const ServeArguments& arguments) {
   server::HttpServerOptions options;
   options.address = server::ListenAddress::parse(arguments.listen);
   options.max_body = arguments.max_body;
+  options.lowest_tls = static_cast<server::TlsVersion>(arguments.tls_min_version.back() - '0');
   if (arguments.certificate.empty() != arguments.key.empty()) throw ConfigError("--certificate and --key go together");
   if (!arguments.certificate.empty()) {
     options.certificate = read_file(arguments.certificate);
@@ -66,10 +69,18 @@ server::HttpServerOptions server_options(const ServeArguments& arguments) {
 server::Access access_of(const ServeArguments& arguments, const server::HttpServerOptions& options) {
   if (!arguments.tokens.empty()) return server::Access::from_file(arguments.tokens);
   const std::string& host = options.address.host;
-  if (host != "127.0.0.1" && host != "::1" && host != "localhost")
+  if (!server::is_this_machine(host))
     throw ConfigError("others than this machine can reach " + host +
                       ": say who may ask with --tokens FILE, or listen on 127.0.0.1");
   return {};
+}
+
+void warn_of_open_secrets(const ServeArguments& arguments, const server::ListenAddress& address, const LogSink& log) {
+  warn_if_all_may_read(log, arguments.tokens);
+  warn_if_all_may_read(log, arguments.key);
+  if (!arguments.tokens.empty() && arguments.certificate.empty() && !server::is_this_machine(address.host))
+    log(LogLevel::warning, "without TLS, tokens and events can be read on their way to " + address.host +
+                               ": say --certificate and --key, or listen on 127.0.0.1 behind a proxy that speaks TLS");
 }
 
 /// As Context::table.
@@ -81,10 +92,12 @@ std::string table_of(const Url& store, const Session& session) {
 }
 
 /// Empty: it answers. Only the kind of an error, for those without a token; the log has the rest.
-std::string problem_of(server::StorePool& stores) {
+std::string problem_of(server::StorePool& stores, const server::Traffic& traffic) {
+  if (const auto code = traffic.refusal()) return "the store: " + std::string{to_string(*code)};
   try {
     Page one;
     one.limit = 1;
+    one.payloads = false;
     (void)stores.use([&one](IEventRepository& store) { return store.query({}, one); });
     return {};
   } catch (const StorageError& error) {
@@ -95,6 +108,7 @@ std::string problem_of(server::StorePool& stores) {
 int check(const ServeArguments& arguments, const Session& session) {
   server::HttpServerOptions options = server_options(arguments);
   (void)access_of(arguments, options);
+  warn_of_open_secrets(arguments, options.address, session.log());
   session.stores.check(session.store_url().to_string());
   options.address = {};  // the right one is in use when a running server asks
   const server::HttpServer trial{options, [](const server::HttpRequest&) { return server::HttpResponse{}; }, {}};
@@ -103,11 +117,12 @@ int check(const ServeArguments& arguments, const Session& session) {
 }
 
 void serve(const ServeArguments& arguments, const Session& session, Reload& reload) {
-  server::Traffic traffic;
+  server::Traffic traffic{session.log()};
   const auto open = [&] { return server::count_events(open_receiving(session), traffic); };
   server::HttpServerOptions options = server_options(arguments);
   options.answered = [&traffic](unsigned status) { traffic.answered(status); };
   server::Access access = access_of(arguments, options);
+  warn_of_open_secrets(arguments, options.address, session.log());
   api::Audit audit{arguments.audit, session.log()};
   std::binary_semaphore told_to_end{0};
   std::once_flag told;
@@ -123,7 +138,7 @@ void serve(const ServeArguments& arguments, const Session& session, Reload& relo
     traffic.write(page);
     figures.write(page);
   };
-  const server::WatchPages pages{{write, [&stores] { return problem_of(stores); }}, access};
+  const server::WatchPages pages{{write, [&] { return problem_of(stores, traffic); }}, access};
   const LogSink log = session.log();
   const api::Service service{
       {stores, appender, figures, !arguments.hide_payloads, audit, table_of(url, session), arguments.max_body},
@@ -132,9 +147,7 @@ void serve(const ServeArguments& arguments, const Session& session, Reload& relo
     const auto page = pages.answer(request);
     return page ? *page : service.answer(request);
   };
-  options.begin = [&service](const server::HttpRequest& request, std::function<void()> ready) {
-    return service.begin(request, std::move(ready));
-  };
+  service.advise(options);
   const server::HttpServer server{options, answer, log};
   Url own;
   own.scheme = options.certificate.empty() ? "http" : "https";
@@ -164,6 +177,11 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_option("--tokens", arguments->tokens, "who may ask: lines of ROLE NAME TOKEN")->type_name("FILE");
   app.add_option("--certificate", arguments->certificate, "PEM, with its chain: serve HTTPS")->type_name("FILE");
   app.add_option("--key", arguments->key, "the certificate's private key, PEM")->type_name("FILE");
+  app.add_option("--tls-min-version", arguments->tls_min_version,
+                 "the lowest version of TLS that clients may use; 1.2 is advised")
+      ->check(CLI::IsMember({"1.0", "1.1", "1.2", "1.3"}))
+      ->type_name("VERSION")
+      ->capture_default_str();
   add_count(app, "--max-body", arguments->max_body, "bytes of a request's body, also when unpacked", {1024, 1 << 30});
   app.add_option("--audit", arguments->audit,
                  "gets a line of JSON for each retry, cancel and archive; without it the log does")

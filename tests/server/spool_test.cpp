@@ -1,0 +1,29 @@
+#include "server/spool.hpp"
+
+#include "support/catch.hpp"
+
+namespace waybill::test {
+namespace {
+
+TEST_CASE("a spool gives back its bytes and its space, wherever it kept them") {
+  const auto memory = GENERATE(as<std::size_t>{}, 0, 30'000, 1'000'000);
+  server::SpoolSpace space{memory, 100'000};
+  server::Spool spool{space};
+  std::string whole;
+  for (char letter = 'a'; letter <= 'z'; ++letter) {
+    const std::string part(3000, letter);
+    REQUIRE(spool.append(part));
+    whole += part;
+  }
+  REQUIRE(spool.is_in_memory() == (memory > whole.size()));
+  std::string middle(4, ' ');
+  REQUIRE(spool.read(2998, middle));
+  REQUIRE(middle == "aabb");
+  REQUIRE_FALSE(server::Spool{space}.append(whole));
+  REQUIRE(spool.take() == whole);
+  REQUIRE(space.all == 0);
+  REQUIRE(space.in_memory == 0);
+}
+
+}  // namespace
+}  // namespace waybill::test

@@ -1,0 +1,116 @@
+#include "server/sockets.hpp"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <memory>
+
+#include "waybill/error.hpp"
+
+namespace waybill::server {
+namespace {
+
+constexpr int kBacklog = 4096;          // a client that finds the queue full tries again only after a second
+constexpr int kMostUnsent = 128 << 10;  // or the kernel keeps megabytes for each client that does not read
+
+using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
+
+AddressList resolve(const ListenAddress& address) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_PASSIVE;
+  addrinfo* found = nullptr;
+  const std::string port = std::to_string(address.port);
+  if (const int code = ::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found); code != 0)
+    throw ConfigError("can't listen on " + address.host + ": " + ::gai_strerror(code));
+  return {found, ::freeaddrinfo};
+}
+
+int listen_on(const ListenAddress& address) {
+  const AddressList list = resolve(address);
+  const int fd = ::socket(list->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int yes = 1;
+  if (fd >= 0 && ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
+      ::bind(fd, list->ai_addr, list->ai_addrlen) == 0 && ::listen(fd, kBacklog) == 0)
+    return fd;
+  const std::string why = std::strerror(errno);
+  if (fd >= 0) ::close(fd);
+  throw ConfigError("can't listen on " + address.host + " port " + std::to_string(address.port) + ": " + why);
+}
+
+std::uint16_t port_of(int fd) {
+  sockaddr_storage address{};
+  socklen_t length = sizeof address;
+  std::array<char, 8> port{};
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &length) != 0 ||
+      ::getnameinfo(reinterpret_cast<sockaddr*>(&address), length, nullptr, 0, port.data(), port.size(),
+                    NI_NUMERICSERV) != 0)
+    return 0;
+  return static_cast<std::uint16_t>(std::strtoul(port.data(), nullptr, 10));
+}
+
+/// All zero where the kernel does not tell.
+tcp_info tcp_info_of(int socket) {
+  tcp_info info{};
+  socklen_t length = sizeof info;
+  ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &length);
+  return info;
+}
+
+}  // namespace
+
+ListeningSocket::ListeningSocket(const ListenAddress& address) : descriptor_(listen_on(address)) {
+  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMostUnsent, sizeof kMostUnsent);  // is inherited
+}
+
+ListeningSocket::~ListeningSocket() { ::close(descriptor_); }
+
+std::uint16_t ListeningSocket::port() const noexcept { return port_of(descriptor_); }
+
+std::size_t queue_length(int listener) {
+  pollfd waiting{listener, POLLIN, 0};
+  if (::poll(&waiting, 1, 0) != 1) return 0;
+  return std::max(1U, tcp_info_of(listener).tcpi_unacked);  // which is what that field holds for a listener
+}
+
+// Nothing was sent yet, so this counts from the handshake.
+Duration time_in_queue(int socket) { return std::chrono::milliseconds{tcp_info_of(socket).tcpi_last_data_sent}; }
+
+std::string peer_of(int socket) {
+  sockaddr_storage address{};
+  socklen_t length = sizeof address;
+  std::array<char, NI_MAXHOST> host{};
+  if (::getpeername(socket, reinterpret_cast<sockaddr*>(&address), &length) == 0)
+    ::getnameinfo(reinterpret_cast<sockaddr*>(&address), length, host.data(), host.size(), nullptr, 0, NI_NUMERICHOST);
+  return host.data();
+}
+
+bool has_unread_bytes(int socket) {
+  int count = 0;
+  return ::ioctl(socket, FIONREAD, &count) == 0 && count > 0;
+}
+
+unsigned secure_descriptors(unsigned wanted) {
+  std::error_code without_proc;
+  const auto used =
+      static_cast<rlim_t>(std::distance(std::filesystem::directory_iterator{"/proc/self/fd", without_proc}, {}));
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= used + wanted) return wanted;
+  const rlimit raised{std::min(used + wanted, limit.rlim_max), limit.rlim_max};
+  if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+  return static_cast<unsigned>(limit.rlim_cur - std::min(used, limit.rlim_cur));
+}
+
+}  // namespace waybill::server

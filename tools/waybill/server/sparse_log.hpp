@@ -1,0 +1,42 @@
+#pragma once
+// Rate-limited logging, for what clients can cause as often as they like.
+
+#include <chrono>
+#include <mutex>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "waybill/telemetry.hpp"
+
+namespace waybill::server {
+
+/// Tells each line once a minute, and 64 lines a minute at most. Thread-safe.
+class SparseLog {
+ public:
+  /// The sink may be empty.
+  explicit SparseLog(LogSink sink) : sink_(std::move(sink)) {}
+
+  void tell(LogLevel level, const std::string& line) {
+    if (sink_ && is_news(line)) sink_(level, line);
+  }
+
+ private:
+  static constexpr std::size_t kMostLines = 64;
+
+  bool is_news(const std::string& line) {
+    const std::lock_guard lock{mutex_};
+    if (const auto now = std::chrono::steady_clock::now(); now >= forget_at_) {
+      told_.clear();
+      forget_at_ = now + std::chrono::minutes{1};
+    }
+    return told_.size() < kMostLines && told_.insert(line).second;
+  }
+
+  const LogSink sink_;
+  std::mutex mutex_;
+  std::set<std::string> told_;
+  std::chrono::steady_clock::time_point forget_at_{};
+};
+
+}  // namespace waybill::server

@@ -1,0 +1,78 @@
+#include "server/spool.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <system_error>
+#include <utility>
+
+namespace waybill::server {
+namespace {
+
+/// Not by O_TMPFILE, which the overlay file system of containers lacks on many kernels.
+int open_nameless_file() {
+  const char* folder = std::getenv("TMPDIR");
+  std::string name = std::string{folder != nullptr && *folder != '\0' ? folder : "/tmp"} + "/waybill-body.XXXXXX";
+  const int file = ::mkostemp(name.data(), O_CLOEXEC);
+  if (file >= 0) ::unlink(name.c_str());
+  return file;
+}
+
+/// A regular file takes less only when its disk is full.
+bool write_whole(int file, std::string_view bytes) {
+  return ::write(file, bytes.data(), bytes.size()) == std::ssize(bytes);
+}
+
+}  // namespace
+
+bool Spool::append(std::string_view bytes) {
+  size_ += bytes.size();
+  space_.all += bytes.size();
+  if (keep(bytes)) return true;
+  clear();
+  return false;
+}
+
+bool Spool::keep(std::string_view bytes) {
+  if (size_ > kSmall) {
+    if (space_.all > space_.most) return false;
+    if (file_ < 0 && space_.in_memory + bytes.size() > space_.most_in_memory) {
+      file_ = open_nameless_file();
+      if (file_ >= 0 && !write_whole(file_, take_memory())) return false;
+    }
+  }
+  if (file_ >= 0) return write_whole(file_, bytes);
+  memory_ += bytes;
+  space_.in_memory += bytes.size();
+  return true;
+}
+
+bool Spool::read(std::size_t offset, std::span<char> into) const {
+  if (file_ < 0) return memory_.copy(into.data(), into.size(), offset) == into.size();
+  return ::pread(file_, into.data(), into.size(), static_cast<off_t>(offset)) == std::ssize(into);
+}
+
+std::string Spool::take() {
+  std::string bytes = take_memory();
+  if (file_ >= 0) {
+    bytes.resize(size_);
+    if (!read(0, bytes)) throw std::system_error(errno, std::generic_category(), "reading a body's temporary file");
+  }
+  clear();
+  return bytes;
+}
+
+void Spool::clear() {
+  take_memory();
+  space_.all -= std::exchange(size_, 0);
+  if (file_ >= 0) ::close(std::exchange(file_, -1));
+}
+
+std::string Spool::take_memory() {
+  space_.in_memory -= memory_.size();
+  return std::exchange(memory_, {});
+}
+
+}  // namespace waybill::server
