@@ -84,6 +84,8 @@ class GrammarWalk {
     for (blanks(); !closers_.empty() && skip(closers_.back()); blanks()) closers_.pop_back();
     if (closers_.empty()) return at_ == text_.size() || wrong("something stands behind the value");
     if (!skip(',')) return wrong("a comma or the closing bracket is expected");
+    blanks();
+    if (next() == closers_.back()) return wrong("a comma stands before the closing bracket; remove it");
     return closers_.back() == ']' || key();
   }
 

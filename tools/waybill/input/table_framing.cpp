@@ -211,6 +211,7 @@ class TableFraming final : public IFraming {
     if ((opens_json(cell) && has_surplus()) || cell.starts_with("{\\\""))
       throw FormError(line_, heading.key + " is not quoted as CSV; put the cell in quotes and double the quotes in it");
     record.fault = heading.key + " is " + *fault;
+    if (!opens_json(cell)) record.fault += R"(; the cell must hold JSON, such as {"text":"..."})";
   }
 
   void add_cell(const Heading& heading, const std::string& cell, Record& record) {
