@@ -14,7 +14,8 @@ set(CPACK_DEBIAN_COMMAND_DESCRIPTION "transactional outbox and event delivery
  Keeps events beside the data they tell of, in SQLite, MySQL or MariaDB, and
  delivers each of them at least once: over HTTP, ZeroMQ or to a program.")
 set(CPACK_DEBIAN_COMMAND_PACKAGE_CONTROL_EXTRA "${PROJECT_SOURCE_DIR}/tools/packaging/debian/conffiles"
-  "${PROJECT_SOURCE_DIR}/tools/packaging/debian/postinst" "${PROJECT_SOURCE_DIR}/tools/packaging/debian/prerm")
+  "${PROJECT_SOURCE_DIR}/tools/packaging/debian/postinst" "${PROJECT_SOURCE_DIR}/tools/packaging/debian/prerm"
+  "${PROJECT_SOURCE_DIR}/tools/packaging/debian/postrm")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libwaybill-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION "transactional outbox and event delivery: headers and libraries
