@@ -6,16 +6,14 @@
 #include <charconv>
 
 #include "ascii.hpp"
-#include "secret.hpp"
 #include "utf8.hpp"
 #include "waybill/error.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill {
 namespace {
 
 constexpr std::size_t kMaxBytes = 4096;
-constexpr std::size_t kMaxShown = 300;  ///< characters of a URL in a message
-constexpr std::string_view kHidden = "***";
 
 bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }
 
@@ -30,19 +28,8 @@ bool is_utf8(std::string_view text) {
 
 /// Escapes only what parse() would read otherwise, so that text never grows over the limit by being printed.
 std::string encode(std::string_view text, std::string_view special) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
   std::string escaped;
-  escaped.reserve(text.size());
-  for (const char c : text) {
-    if (!is_control(c) && c != '%' && c != '#' && special.find(c) == std::string_view::npos) {
-      escaped += c;
-      continue;
-    }
-    const auto byte = static_cast<unsigned char>(c);
-    escaped += '%';
-    escaped += kHex[byte >> 4U];
-    escaped += kHex[byte & 15U];
-  }
+  percent_encode(text, PlainCharacters::all_but(std::string{special} + '#'), escaped);
   return escaped;
 }
 
@@ -189,66 +176,6 @@ std::string path_text(const Url& url) {
   return encode(url.path, "?");
 }
 
-std::string print(const Url& url, bool with_secrets) {
-  const auto secret = [&](std::string_view value, std::string_view special) {
-    return with_secrets ? encode(value, special) : std::string{kHidden};
-  };
-  std::string text = url.scheme + ":";
-  if (url.has_authority) {
-    text += "//" + encode(url.user, ":@/?");
-    if (url.password.has_value()) text += ":" + secret(*url.password, "@/?");
-    if (!url.user.empty() || url.password.has_value()) text += "@";
-    text += host_text(url);
-  }
-  text += path_text(url);
-  char mark = '?';
-  for (const auto& [key, value] : url.query) {
-    text += mark + encode(key, "&=");
-    const bool holds_url = value.find('@') != std::string::npos;  // a proxy's, with its password
-    const std::string& shown = holds_url && !with_secrets ? redact_url(value) : value;
-    if (!value.empty()) text += "=" + (is_secret_key(key) ? secret(value, "&") : encode(shown, "&"));
-    mark = '&';
-  }
-  return text;
-}
-
-/// True when the URL may be a mistyped one in which a password ended up elsewhere: `db:u:p@host`, `db://u:12/3@host` or
-/// `db://u:p@x/y@host`. Hiding too much is the smaller harm.
-bool may_hide_a_password(const Url& url) {
-  if (url.has_authority && !url.port.has_value() && !url.password.has_value()) return false;
-  const auto has_at = [](const std::string& text) { return text.find('@') != std::string::npos; };
-  return has_at(url.path) || std::any_of(url.query.begin(), url.query.end(), [&](const auto& entry) {
-           return has_at(entry.first) || has_at(entry.second);
-         });
-}
-
-using Mask = std::vector<bool>;
-
-void hide(Mask& hidden, std::size_t from, std::size_t to) {
-  std::fill(hidden.begin() + static_cast<std::ptrdiff_t>(from), hidden.begin() + static_cast<std::ptrdiff_t>(to), true);
-}
-
-/// Everything from behind the scheme to the last @: in a text that does not parse, nobody knows where a password ends.
-void hide_authority(std::string_view text, Mask& hidden) {
-  const std::size_t at = text.rfind('@');
-  if (at == std::string_view::npos) return;
-  const std::size_t colon = text.find(':');
-  std::size_t start = colon < at ? colon + 1 : 0;
-  while (start < at && text[start] == '/') ++start;
-  hide(hidden, start, at);
-}
-
-/// A key may start behind any ? or &, a value ends at & only: either may stand unescaped where it should not.
-void hide_secret_values(std::string_view text, Mask& hidden) {
-  constexpr std::string_view kMarks = "?&";
-  for (std::size_t mark = text.find_first_of(kMarks); mark < text.size(); mark = text.find_first_of(kMarks, mark + 1)) {
-    const std::size_t key_end = text.find_first_of("=?&", mark + 1);
-    if (key_end >= text.size() || text[key_end] != '=') continue;
-    if (is_secret_key(percent_decode(text.substr(mark + 1, key_end - mark - 1)).value_or("secret")))
-      hide(hidden, key_end + 1, std::min(text.find('&', key_end), text.size()));
-  }
-}
-
 }  // namespace
 
 Url Url::parse(std::string_view text) { return Parser{text}.parse(); }
@@ -258,9 +185,23 @@ const std::string* Url::option(std::string_view key) const noexcept {
   return found == query.end() ? nullptr : &found->second;
 }
 
-std::string Url::to_string() const { return print(*this, true); }
-
-std::string Url::redacted() const { return may_hide_a_password(*this) ? redact_url(to_string()) : print(*this, false); }
+std::string Url::to_string() const {
+  std::string text = scheme + ":";
+  if (has_authority) {
+    text += "//" + encode(user, ":@/?");
+    if (password.has_value()) text += ":" + encode(*password, "@/?");
+    if (!user.empty() || password.has_value()) text += "@";
+    text += host_text(*this);
+  }
+  text += path_text(*this);
+  char mark = '?';
+  for (const auto& [key, value] : query) {
+    text += mark + encode(key, "&=");
+    if (!value.empty()) text += "=" + encode(value, "&");
+    mark = '&';
+  }
+  return text;
+}
 
 std::optional<std::string> percent_decode(std::string_view text) {
   std::string plain;
@@ -278,20 +219,6 @@ std::optional<std::string> percent_decode(std::string_view text) {
     at += 2;
   }
   return plain;
-}
-
-std::string redact_url(std::string_view text) {
-  Mask hidden(text.size(), false);
-  hide_authority(text, hidden);
-  hide_secret_values(text, hidden);
-  std::string shown;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    if (!hidden[at])
-      shown += text[at];
-    else if (at == 0 || !hidden[at - 1])
-      shown += kHidden;
-  }
-  return utf8::for_message(shown, kMaxShown);
 }
 
 }  // namespace waybill

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "waybill/error.hpp"
+#include "waybill/redaction.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -23,6 +24,24 @@ void start_curl() {
 
 void require_readable(const std::string& file, const char* option) {
   if (!file.empty() && !std::ifstream(file)) throw ConfigError(std::string(option) + ": can't read '" + file + "'");
+}
+
+constexpr const char* kProxyForm =
+    "write [SCHEME://][USER:PASSWORD@]HOST[:PORT] with http, https, socks4, socks4a, socks5 or socks5h";
+
+/// Reads it as libcurl will for each request. The message leaves it out: a mistyped one has its password anywhere.
+void require_proxy(const std::string& proxy) {
+  if (proxy.empty()) return;
+  constexpr std::array<std::string_view, 7> kSchemes{"http",    "https",  "socks",  "socks4",
+                                                     "socks4a", "socks5", "socks5h"};
+  const std::unique_ptr<CURLU, void (*)(CURLU*)> url{curl_url(), curl_url_cleanup};
+  char* scheme = nullptr;
+  CURLUcode code = curl_url_set(url.get(), CURLUPART_URL, proxy.c_str(), CURLU_NON_SUPPORT_SCHEME | CURLU_GUESS_SCHEME);
+  if (code == CURLUE_OK) code = curl_url_get(url.get(), CURLUPART_SCHEME, &scheme, 0);
+  if (code == CURLUE_OK && std::find(kSchemes.begin(), kSchemes.end(), scheme) == kSchemes.end())
+    code = CURLUE_UNSUPPORTED_SCHEME;
+  curl_free(scheme);
+  if (code != CURLUE_OK) throw ConfigError(std::string("proxy: ") + curl_url_strerror(code) + "; " + kProxyForm);
 }
 
 struct CurlError {
@@ -114,7 +133,7 @@ class HttpClient::Transfer {
     const bool matters = ended.status < 200 || ended.status > 299;
     if (matters) ended.reason = repeats_ours() ? "(the answer repeats what was sent)" : printable(head_);
     ended.retry_after = header("Retry-After");
-    ended.location = header("Location");
+    if (matters) ended.location = location();
     return ended;
   }
 
@@ -175,9 +194,31 @@ class HttpClient::Transfer {
   [[nodiscard]] bool repeats_ours() const {
     const auto answer_has = [&](const std::string& sent) { return repeats(head_, sent); };
     return answer_has(request_.body) || answer_has(options_.token) ||
-           answer_has(options_.target.password.value_or("")) ||
+           answer_has(options_.target.password.value_or("")) || repeats_address(head_) ||
            std::any_of(options_.headers.begin(), options_.headers.end(),
                        [&](const std::string& header) { return answer_has(header.substr(header.find(':') + 1)); });
+  }
+
+  /// Pages for 404 and redirects to https name the address that was asked for, with what is secret in it.
+  [[nodiscard]] bool repeats_address(const std::string& answer) const {
+    const std::string target = options_.target.to_string();
+    std::vector<std::string_view> secrets = secrets_of_url(target);
+    secrets.emplace_back(options_.query);
+    const std::string plain = percent_decode(answer).value_or(answer);
+    for (std::string_view secret : secrets)
+      while (!secret.empty()) {  // piece by piece, as {topic} and the like were filled in
+        const std::string_view piece = secret.substr(0, secret.find_first_of("{&"));
+        if (repeats(answer, piece) || repeats(plain, piece)) return true;
+        secret.remove_prefix(std::min(secret.find_first_of("}&"), secret.size() - 1) + 1);
+      }
+    return false;
+  }
+
+  [[nodiscard]] std::string location() const {
+    std::string address = header("Location");
+    if (!repeats_address(address)) return address;
+    const std::size_t path = address.find_first_of("/?", address.find("://") + 3);
+    return from_first_url(address) == address ? address.substr(0, path) + "/***" : "***";
   }
 
   [[nodiscard]] std::string header(const char* name) const {
@@ -195,9 +236,14 @@ class HttpClient::Transfer {
   }
 
   void describe(CURLcode code, Ended& ended) const {
-    const std::string text = error_.front() == '\0' ? curl_easy_strerror(code) : error_.data();
+    const std::string text = error_.front() == '\0' ? curl_easy_strerror(code) : without_secrets(error_.data());
     if (code == CURLE_OPERATION_TIMEDOUT) {
       describe_timeout(text, ended);
+      return;
+    }
+    if (text.starts_with("Unsupported proxy")) {  // goes on with the proxy as it was written, password and all
+      ended.kind = Ended::Kind::away;
+      ended.reason = text.substr(0, text.find('\'')) + "'***'; in http_proxy, https_proxy or all_proxy " + kProxyForm;
       return;
     }
     long proxy_status = 0;
@@ -244,6 +290,7 @@ HttpClient::HttpClient(const HttpOptions& options) {
   require_readable(options.ca_file, "ca_file");
   require_readable(options.client_cert_file, "client_cert_file");
   require_readable(options.client_key_file, "client_key_file");
+  require_proxy(options.proxy);
   multi_ = std::make_unique<Multi>();
   curl_multi_setopt(multi_->handle, CURLMOPT_MAXCONNECTS, static_cast<long>(options.concurrency));
   for (std::size_t i = 0; i < options.concurrency; ++i) {

@@ -2,15 +2,15 @@
 
 #include <array>
 #include <charconv>
-#include <fstream>
 #include <sstream>
 
 #include "waybill/error.hpp"
+#include "waybill/text_file.hpp"
 
 namespace waybill::transports {
 namespace {
 
-constexpr std::array<OptionSpec, 23> kHttpOptions{{
+constexpr std::array<OptionSpec, 24> kHttpOptions{{
     {"mode", OptionType::choice, "binary",
      "CloudEvents: attributes in headers, one JSON object an event, or an array of them", "binary|structured|batch"},
     {"batch_events", OptionType::integer, "100", "mode=batch: at most so many events a request", "1..10000"},
@@ -19,6 +19,8 @@ constexpr std::array<OptionSpec, 23> kHttpOptions{{
     {"method", OptionType::choice, "POST", "the request's method", "POST|PUT|PATCH"},
     {"query", OptionType::text, "",
      "what stands behind the address's own ?, as name=value&…; may hold {topic} and the like"},
+    {"hide_path", OptionType::choice, "auto",
+     "*** for the path in logs, metrics and pages; auto: for those parts that look like a secret", "auto|yes|no"},
     {"header_file", OptionType::text, "", "file with further headers, one `Name: value` a line"},
     {"token_file", OptionType::text, "", "file with a bearer token"},
     {"sign_secret_file", OptionType::text, "",
@@ -47,8 +49,7 @@ constexpr std::array<OptionSpec, 23> kHttpOptions{{
 std::vector<std::string> lines_of(const std::string& path, const char* option) {
   std::vector<std::string> lines;
   if (path.empty()) return lines;
-  std::ifstream file(path);
-  if (!file) throw ConfigError(std::string(option) + ": can't read '" + path + "'");
+  std::istringstream file(read_text_file(path, option));
   for (std::string line; std::getline(file, line);) {
     const std::size_t first = line.find_first_not_of(" \t\r");
     if (first == std::string::npos || line[first] == '#') continue;
@@ -107,7 +108,7 @@ HttpOptions http_options(const Url& url) {
   const Options given(url, kHttpOptions);
   HttpOptions options;
   options.target = url;
-  options.target.query.clear();
+  std::erase_if(options.target.query, [](const auto& option) { return option.first != "hide_path"; });
   options.query = given.text("query");
   options.mode = mode_of(given.text("mode"));
   options.batch_events = static_cast<std::size_t>(given.integer("batch_events"));

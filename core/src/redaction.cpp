@@ -1,0 +1,238 @@
+#include "waybill/redaction.hpp"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "ascii.hpp"
+#include "secret.hpp"
+#include "utf8.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill {
+namespace {
+
+using Views = std::vector<std::string_view>;
+
+constexpr std::size_t kMaxShown = 300;  ///< characters of a URL in a message
+constexpr std::size_t kAbsent = std::string_view::npos;
+
+bool has_part(std::string_view text, std::string_view part) { return text.find(part) != kAbsent; }
+
+std::string_view up_to(std::string_view text, std::string_view marks) {
+  return text.substr(0, text.find_first_of(marks));
+}
+
+/// What follows `front`, with which the text begins, and the mark behind that.
+std::string_view behind_mark(std::string_view text, std::string_view front) {
+  return text.substr(std::min(front.size() + 1, text.size()));
+}
+
+Views pieces_between(std::string_view text, std::string_view marks) {
+  Views pieces;
+  for (; !text.empty(); text = behind_mark(text, pieces.back())) pieces.push_back(up_to(text, marks));
+  return pieces;
+}
+
+/// Any text, cut where a URL would be. All are views into it.
+struct UrlPieces {
+  explicit UrlPieces(std::string_view whole)
+      : text(whole), scheme(up_to(whole, ":")), rest(behind_mark(whole, scheme)) {
+    if (rest.starts_with("//")) {
+      has_authority = true;
+      std::string_view authority = up_to(rest.substr(2), "/?#");
+      rest.remove_prefix(2 + authority.size());
+      if (const std::size_t at = authority.rfind('@'); at != kAbsent) {
+        login = authority.substr(0, at);
+        authority.remove_prefix(at + 1);
+      }
+      host = authority.substr(0, authority.find(':', authority.starts_with('[') ? authority.find(']') : 0));
+      port = behind_mark(authority, host);
+      has_port = host.size() < authority.size();
+    }
+    path = up_to(rest, "?");
+    query = behind_mark(rest, path);
+  }
+
+  [[nodiscard]] bool is_web() const { return scheme == "http" || scheme == "https"; }
+  [[nodiscard]] bool has_bad_port() const {
+    return has_port && (port.empty() || port.size() > 5 || !std::all_of(port.begin(), port.end(), is_digit));
+  }
+
+  /// True when an @ behind the host may be the end of a password that was not escaped: `db:u:p@host`,
+  /// `db://u:12/3@host`, `db://u:p@x/y@host`. Hiding too much is then the smaller harm.
+  [[nodiscard]] bool may_be_mistyped() const {
+    if (!has_authority) return scheme != "sqlite" && scheme != "memory" && scheme != "exec";
+    if (has_bad_port() || has_part(scheme, "@")) return true;
+    if (!has_part(rest, "@")) return false;
+    if (!is_web()) return login.empty() ? !path.starts_with('/') || has_port : has_part(login, ":");
+    // Web addresses often hold one: /@me, /users/a@b.
+    const bool is_surely_host = has_part(host, ".") || host == "localhost" || host.starts_with('[');
+    const bool follows_closely = has_part(up_to(rest.substr(1), "/="), "@") && !rest.starts_with("/@");
+    return (has_port || has_part(login, ":")) && !is_surely_host && follows_closely;
+  }
+
+  std::string_view text;
+  std::string_view scheme;
+  std::string_view rest;   ///< behind scheme and authority
+  std::string_view login;  ///< user and password
+  std::string_view host;
+  std::string_view port;
+  std::string_view path;
+  std::string_view query;
+  bool has_authority{false};
+  bool has_port{false};
+};
+
+/// As tokens do and names don't: letters, digits and capitals are mixed, or go on for long without a new word.
+bool looks_random(std::string_view escaped) {
+  constexpr std::size_t kShortest = 16;
+  constexpr std::size_t kLongestWord = 19;
+  constexpr std::size_t kMostJumps = 3;
+  const std::string text = percent_decode(escaped).value_or(std::string{escaped});
+  std::size_t jumps = 0;
+  std::size_t word = 0;
+  for (std::size_t at = 0; at < text.size() && word <= kLongestWord; ++at) {
+    const char c = text[at];
+    const char before = word > 0 ? text[at - 1] : c;
+    const bool rises = is_lower(before) && is_alpha(c) && !is_lower(c);
+    const bool begins_word = rises && at + 2 < text.size() && is_lower(text[at + 1]) && is_lower(text[at + 2]);
+    const bool falls_late = word > 1 && is_lower(c) && is_alpha(before) && !is_lower(before);
+    if (is_alnum(c) && (is_digit(c) != is_digit(before) || (rises && !begins_word) || falls_late)) ++jumps;
+    if (begins_word) word = 0;
+    word = is_alnum(c) ? word + 1 : 0;
+  }
+  return text.size() >= kShortest && (jumps > kMostJumps || word > kLongestWord);
+}
+
+/// Everything from behind the scheme to the last @: nobody knows where the password ends.
+void add_possible_password(const UrlPieces& url, Views& secrets) {
+  const std::size_t at = url.text.rfind('@');
+  if (at == kAbsent) {
+    if (url.has_bad_port() && !url.port.empty() && url.port != "*") secrets.push_back(url.port);  // the @ is missing
+    return;
+  }
+  const std::size_t start = url.text.find_first_not_of('/', url.scheme.size() < at ? url.scheme.size() + 1 : 0);
+  if (start < at) secrets.push_back(url.text.substr(start, at - start));
+}
+
+void add_login(const UrlPieces& url, Views& secrets) {
+  const std::string_view user = up_to(url.login, ":");
+  const std::string_view password = behind_mark(url.login, user);
+  if (url.is_web() && !user.empty() && (password.empty() || looks_random(user)))
+    secrets.push_back(url.login);
+  else if (user.size() < url.login.size())
+    secrets.push_back(password);
+}
+
+/// A key may start behind any ? or &, a value ends at & only: either may stand unescaped where it should not.
+void add_secret_values(std::string_view text, Views& secrets) {
+  constexpr std::string_view kMarks = "?&";
+  for (std::size_t mark = text.find_first_of(kMarks); mark < text.size(); mark = text.find_first_of(kMarks, mark + 1)) {
+    const std::size_t key_end = text.find_first_of("=?&", mark + 1);
+    if (key_end >= text.size() || text[key_end] != '=') continue;
+    if (!is_secret_key(percent_decode(text.substr(mark + 1, key_end - mark - 1)).value_or("secret"))) continue;
+    if (const std::string_view value = up_to(text.substr(key_end + 1), "&"); !value.empty()) secrets.push_back(value);
+  }
+}
+
+/// The login of an option's own URL, as a proxy's. It may be escaped, lack its scheme, or hold an & that isn't escaped.
+void add_inner_login(std::string_view query, Views& secrets) {
+  const char* begin = nullptr;
+  for (const std::string_view option : pieces_between(query, "&")) {
+    const std::string_view key = up_to(option, "=");
+    const std::string_view value = behind_mark(option, key);
+    if (key.ends_with("_file") || key == "socket" || key == "query") continue;
+    const UrlPieces inner{value};
+    if (inner.has_bad_port()) add_possible_password(inner, secrets);
+    if (begin == nullptr && value.find_first_of(":@%") != kAbsent)
+      begin = value.data() + (inner.has_authority ? inner.scheme.size() + 3 : 0);
+    for (const std::size_t at : {option.rfind('@'), option.rfind("%40")})
+      if (begin != nullptr && at != kAbsent && option.data() + at > begin)
+        secrets.emplace_back(begin, option.data() + at);
+  }
+}
+
+void add_credentials(const UrlPieces& url, Views& secrets) {
+  if (url.may_be_mistyped())
+    add_possible_password(url, secrets);
+  else
+    add_login(url, secrets);
+  add_inner_login(url.query, secrets);
+  add_secret_values(url.text, secrets);
+}
+
+void add_secret_path(const UrlPieces& url, Views& secrets) {
+  if (!url.is_web() || url.path.size() < 2) return;
+  std::string_view wish = "auto";
+  for (const std::string_view option : pieces_between(url.query, "&"))
+    if (const std::string_view key = up_to(option, "="); key == "hide_path") wish = behind_mark(option, key);
+  if (wish == "no") return;
+  if (wish != "auto") secrets.push_back(url.path.substr(1));  // a mistyped yes, too
+  for (const std::string_view segment : pieces_between(url.path, "/"))
+    if (looks_random(segment)) secrets.push_back(segment);
+}
+
+/// Of the words of exec:, which may be URLs or USER:PASSWORD@HOST.
+void add_arguments(std::string_view command, Views& secrets) {
+  for (const std::string_view word : pieces_between(command, " ")) {
+    if (!has_part(up_to(word, "@"), ":")) continue;
+    const UrlPieces url{has_part(word, "://") ? from_first_url(word) : word};
+    add_credentials(url, secrets);
+    add_secret_path(url, secrets);
+  }
+}
+
+std::string with_stars(std::string_view text, Views secrets) {
+  std::sort(secrets.begin(), secrets.end(), [](std::string_view a, std::string_view b) { return a.data() < b.data(); });
+  std::string shown;
+  std::size_t done = 0;
+  for (const std::string_view secret : secrets) {
+    const auto begin = static_cast<std::size_t>(secret.data() - text.data());
+    if (begin > done || shown.empty()) shown.append(text.substr(done, begin - done)).append("***");
+    done = std::max(done, begin + secret.size());
+  }
+  return shown.append(text.substr(done));
+}
+
+}  // namespace
+
+std::vector<std::string_view> secrets_of_url(std::string_view text) {
+  const UrlPieces url{text};
+  Views secrets;
+  add_credentials(url, secrets);
+  add_secret_path(url, secrets);
+  if (url.scheme == "exec") add_arguments(url.path, secrets);
+  return secrets;
+}
+
+std::string_view from_first_url(std::string_view text) {
+  std::size_t begin = text.find("://");
+  if (begin == kAbsent) return {};
+  while (begin > 0 && (is_alnum(text[begin - 1]) || text[begin - 1] == '+')) --begin;
+  return text.substr(begin);
+}
+
+std::string without_secrets(std::string_view message) {
+  Views secrets;
+  for (std::string_view left = from_first_url(message); !left.empty();) {
+    std::string_view url = up_to(left, " ");
+    // A quotation mark ends the URL, as in JSON, unless it may stand in a password.
+    url = url.substr(0, url.find('"', url.rfind('@') + 1));
+    add_credentials(UrlPieces{url.substr(0, url.find_last_not_of("'\"`).,:;") + 1)}, secrets);
+    left = from_first_url(left.substr(url.size()));
+  }
+  // No secret is the placeholder of advice, as in zmq+pub://HOST:PORT.
+  std::erase_if(secrets, [](std::string_view one) { return one.starts_with("PORT"); });
+  return with_stars(message, std::move(secrets));
+}
+
+std::string redact_url(std::string_view text) {
+  return utf8::for_message(with_stars(text, secrets_of_url(text)), kMaxShown);
+}
+
+std::string Url::redacted() const {
+  const std::string text = to_string();
+  return with_stars(text, secrets_of_url(text));
+}
+
+}  // namespace waybill

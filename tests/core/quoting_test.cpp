@@ -1,0 +1,106 @@
+// Text stays text: what is written for a place is read back there as it was, and secrets are not written.
+
+#include "waybill/quoting.hpp"
+
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "support/generators.hpp"
+#include "support/property.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/redaction.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::test {
+namespace {
+
+constexpr std::array kSteering{U'\n', U'\r', U'\x1b', U'\x7f', U'\x9b', U'\x200f', U'\x2028', U'\x202e', U'\x2066'};
+
+std::string steering_character() {
+  std::array<char, 16> json{};
+  std::snprintf(json.data(), json.size(), R"("\u%04x")", static_cast<unsigned>(*rc::gen::elementOf(kSteering)));
+  return nlohmann::json::parse(json.data()).get<std::string>();
+}
+
+TEST_CASE("a printable line is valid text that steers nothing") {
+  CHECK(printable_line("订单 é \xFF שלום") == "订单 é ? שלום");
+  check_property("lines and shell words", [] {
+    const std::string steering = steering_character();
+    const std::string text = *any_bytes() + steering + *any_text(0, 8);
+    for (const std::string& line : {printable_line(text), shell_word(text)}) {
+      RC_ASSERT(utf8_length(line).has_value());
+      RC_ASSERT(line.find(steering) == std::string::npos);
+      RC_ASSERT(printable_line(line) == line);
+    }
+  });
+}
+
+TEST_CASE("printable JSON keeps its meaning") {
+  check_property("read back", [] {
+    const std::string text = *any_text(0, 8) + steering_character() + *any_text(0, 8);
+    const std::string json = printable_json(nlohmann::json(text).dump());
+    RC_ASSERT(printable_line(json) == json);
+    RC_ASSERT(nlohmann::json::parse(json).get<std::string>() == text);
+  });
+}
+
+TEST_CASE("percent-encoded text holds no delimiter and decodes to itself") {
+  check_property("read back", [] {
+    const std::string text = *any_bytes() + *text_of("/?#%41\r\n", 0, 8);
+    for (const PlainCharacters& plain : {PlainCharacters(""), PlainCharacters::all_but("/?#")}) {
+      std::string encoded;
+      percent_encode(text, plain, encoded);
+      RC_ASSERT(encoded.find_first_of("/?#\r\n") == std::string::npos);
+      RC_ASSERT(percent_decode(encoded).value_or("none") == text);
+    }
+  });
+}
+
+TEST_CASE("a URL without a secret is shown as it is") {
+  for (const char* url :
+       {"http://127.0.0.1:8080/@me/hook", "http://app:8080/users/a@b.example/hook", "https://a.example/x@y",
+        "sqlite:/var/lib/relay@shop/a.db", "exec:mail ops@a.example", "zmq+pub+ipc:///run/a@b", "zmq+pub://*:5556",
+        "mysql://u@h:3306/db?password_file=/run/relay@a.service/pw", "http://[::1]:80/OrderPaidNotificationHandler",
+        "http://h/order-paid-notifications-v2/ORDER_PAID_2026_11_30/{topic}", "http://h/?proxy=http://p:3128",
+        "http://h/a1b2c3d4e5f6a7b8c9?hide_path=no"}) {
+    CHECK(redact_url(url) == url);
+    CHECK(Url::parse(url).redacted() == url);
+  }
+}
+
+TEST_CASE("only the secrets of a URL are hidden") {
+  const std::vector<std::pair<std::string, std::string>> cases{
+      {"http://u:QZ@h:1/@me", "http://u:***@h:1/@me"},
+      {"https://QZ@h/", "https://***@h/"},
+      {"https://QZ:@h/", "https://***@h/"},
+      {"http://u:12/QZ@h/x", "http://***@h/x"},
+      {"mysql://u:QZ/db", "mysql://u:***/db"},
+      {"http://h:1/x?proxy=http://u:QZ@p:2&mode=batch", "http://h:1/x?proxy=http://***@p:2&mode=batch"},
+      {"http://h:1/x?proxy=u:Q&Z@p:2", "http://h:1/x?proxy=***@p:2"},
+      {"http://h:1/x?proxy=http%3A%2F%2Fu%3AQZ%40p", "http://h:1/x?proxy=***%40p"},
+      {"https://h/services/T01/B02/XXXXXXXXXXXXXXXXXXXXXXXX", "https://h/services/T01/B02/***"},
+      {"https://h/hook/550e8400-e29b-41d4-a716-446655440000/{topic}", "https://h/hook/***/{topic}"},
+      {"https://h/catch/QZ?hide_path=yes", "https://h/***?hide_path=yes"},
+      {"exec:curl -d @- https://u:QZ@h/a1b2c3d4e5f6a7b8c9", "exec:curl -d @- https://u:***@h/***"}};
+  for (const auto& [url, shown] : cases) {
+    CHECK(redact_url(url) == shown);
+    CHECK(without_secrets("route '" + shown + "': down") == "route '" + shown + "': down");
+  }
+}
+
+TEST_CASE("no message tells the password of a URL in it") {
+  CHECK(without_secrets("write zmq+pub://HOST:PORT, or ask a@b") == "write zmq+pub://HOST:PORT, or ask a@b");
+  check_property(
+      "escaped or not",
+      [] {
+        const auto start = *rc::gen::element<std::string>("mysql://u:", "a=http://h:1/x?proxy=http://u:");
+        const std::string told = without_secrets("bad '" + start + *text_of("QZ1@:/?#&=%'\"", 0, 8) + "@p/x': why");
+        RC_LOG() << told;
+        RC_ASSERT(told.find_first_of("QZ") == std::string::npos);
+        RC_ASSERT(told.ends_with("why"));
+      },
+      10);
+}
+
+}  // namespace
+}  // namespace waybill::test
