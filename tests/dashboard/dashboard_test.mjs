@@ -205,6 +205,19 @@ test("the keyboard is enough", async () => {
   await close(page);
 });
 
+test("awkward numbers and aggregates open, and no mark turns text round", async () => {
+  const odd = (event_no, aggregate_type, aggregate_id) => event(0, { event_no, aggregate_type, aggregate_id });
+  put([odd("..", "a/b", "c"), odd("\u202egnp.exe", "a/b", "c"), odd(".", "a", "b/c")]);
+  const page = await open("#/events");
+  await page.getByRole("link", { name: "..", exact: true }).click();
+  await see(page, "button", "Copy as command");
+  await picture(page, "awkward");
+  await page.getByRole("link", { name: "a/b/c" }).click();
+  await see(page, ".events tr", "gnp.exe");
+  assert.deepEqual(await page.locator(".events tbody a").allTextContents(), ["\ufffdgnp.exe", ".."]);
+  await close(page);
+});
+
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {
   const page = await open("");
   const old = await open("");

@@ -2,6 +2,7 @@
 
 import { ApiError, ask, session, token } from "./api.js";
 import { confirmChange } from "./change.js";
+import { asCommand, asCurl, asSql } from "./copies.js";
 import { h } from "./dom.js";
 import { alike } from "./events.js";
 import { moment, relative, serverTime, span, tick } from "./format.js";
@@ -67,31 +68,25 @@ const kPlain = [
 
 function facts(event) {
   const item = (name, value) => h("div", {}, h("dt", {}, t(name)), h("dd", { class: "code" }, value));
-  const aggregate = `${event.aggregate_type}/${event.aggregate_id}`;
+  const { aggregate_type, aggregate_id } = event;
   const given = (name) => event[name] !== null && event[name] !== undefined && event[name] !== "";
   return h(
     "dl",
     { class: "facts" },
-    item("aggregate", alike({ aggregate }, aggregate)),
+    item("aggregate", alike({ aggregate_type, aggregate_id }, `${aggregate_type}/${aggregate_id}`)),
     kLinked.filter(given).map((name) => item(name, alike({ [name]: event[name] }, event[name]))),
     item("tries", `${event.retry_count}/${event.max_retry_count}`),
     kPlain.filter(given).map((name) => item(name, String(event[name]))),
   );
 }
 
-const inShell = (text) => `'${text.replaceAll("'", `'\\''`)}'`;
-const inSql = (text) => `'${text.replaceAll("'", "''")}'`;
-
-/** Commands that look at the event: harmless wherever they are pasted. The token itself is never copied. */
 const kCopies = {
   number: (event) => event.event_no,
   payload: (event) =>
     typeof event.event_payload === "string" ? event.event_payload : JSON.stringify(event.event_payload, null, 2),
-  curl(event) {
-    const address = new URL(`api/v1/events/${encodeURIComponent(event.event_no)}`, document.baseURI);
-    return `curl ${token.get() ? '-H "Authorization: Bearer $WAYBILL_TOKEN" ' : ""}${inShell(address.href)}`;
-  },
-  sql: (event) => `SELECT * FROM ${session.table} WHERE event_no = ${inSql(event.event_no)};`,
+  command: (event) => asCommand(event.event_no),
+  curl: (event) => asCurl(event.event_no, document.baseURI, Boolean(token.get())),
+  sql: (event) => asSql(event.event_no, session.table),
 };
 
 /** Pages without HTTPS have no clipboard, but for this machine's own. */
@@ -124,8 +119,8 @@ function tools(event, done) {
       { type: "button", onclick: () => confirmChange(verb, { event_no: [event.event_no] }, done) },
       t(`${verb}_one`),
     );
-  const can = { number: true, payload: event.event_payload !== undefined, curl: true, sql: session.table !== null };
-  const copies = Object.entries(kCopies).filter(([name]) => can[name]);
+  const lacks = { payload: event.event_payload === undefined, sql: session.table === null };
+  const copies = Object.entries(kCopies).filter(([name]) => !lacks[name]);
   return h(
     "div",
     { class: "buttons" },
@@ -166,7 +161,7 @@ export function eventView(number, done) {
       if (isFinal) return tick(element); // the payload may be large
       let event;
       try {
-        event = await ask(`events/${encodeURIComponent(number)}`, { signal });
+        event = await ask("event", { query: { event_no: number }, signal });
       } catch (error) {
         if (!(error instanceof ApiError) || error.status !== 404) throw error;
         shown = "";

@@ -27,10 +27,10 @@ function createdIn({ age, from, until }) {
 
 /** The API's filter of what the address says; without what is empty. */
 function filterOf(values) {
-  const { aggregate = "", age, from, until, after, order, ...filter } = values;
-  const slash = aggregate.indexOf("/");
-  filter.aggregate_type = slash < 0 ? aggregate : aggregate.slice(0, slash);
-  filter.aggregate_id = slash < 0 ? "" : aggregate.slice(slash + 1);
+  const { age, from, until, after, order, ...filter } = values;
+  // TYPE/ and /ID leave the other half open.
+  const half = /^([^/]*)\/$|^\/([^/]*)$/.exec(filter.aggregate ?? "");
+  if (half) Object.assign(filter, { aggregate: "", aggregate_type: half[1], aggregate_id: half[2] });
   const all = Object.entries({ ...filter, ...createdIn({ age, from, until }) });
   return Object.fromEntries(all.filter(([, value]) => value));
 }
@@ -49,12 +49,20 @@ function choice(name, options, value, none) {
 }
 
 function filterForm(page, values) {
+  // An event's link names type and id apart, as either may hold a slash. They hold until their field is changed.
+  const { aggregate_type, aggregate_id } = values;
+  const linked = aggregate_type && aggregate_id && `${aggregate_type}/${aggregate_id}`;
+  const shown = linked ? { ...values, aggregate: linked } : values;
+  const entriesOf = ([name, value]) => {
+    if (value !== shown[name]) return [[name, value.trim()]];
+    return name === "aggregate" && linked ? Object.entries({ aggregate_type, aggregate_id }) : [[name, value]];
+  };
   const text = (name) =>
     field(
       name,
       h("input", {
         type: "search",
-        value: values[name],
+        value: shown[name],
         spellcheck: "false",
         autocapitalize: "off",
         autocomplete: "off",
@@ -62,9 +70,7 @@ function filterForm(page, values) {
     );
   const time = (name) => field(name, h("input", { type: "datetime-local", value: values[name] }));
   const go = () => {
-    const given = [...new FormData(form)]
-      .filter(([, value]) => value.trim() !== "")
-      .map(([name, value]) => [name, value.trim()]);
+    const given = [...new FormData(form)].flatMap(entriesOf).filter(([, value]) => value !== "");
     location.hash = toAddress(page, Object.fromEntries(given));
   };
   const form = h(

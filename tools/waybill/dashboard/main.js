@@ -1,7 +1,7 @@
 // The page: which view is open, who asks, and the loop that keeps it true.
 
 import { ApiError, ask, openSession, session, takeTokenFromAddress, token } from "./api.js";
-import { h, setText } from "./dom.js";
+import { h, setText, visible } from "./dom.js";
 import { eventView } from "./event.js";
 import { eventsView } from "./events.js";
 import { clockTime } from "./format.js";
@@ -49,7 +49,7 @@ function viewOfAddress() {
 function show(next) {
   view?.close?.();
   view = next;
-  document.title = `${view.title} · Waybill`;
+  document.title = `${visible(view.title)} · Waybill`;
   // What had the focus has it again, if it is still there: a filter's field, a setting.
   const focused = document.activeElement.id;
   drawHeader({ redraw: open, leave });

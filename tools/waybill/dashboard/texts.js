@@ -176,6 +176,7 @@ const kTexts = {
   id: ["Row id", "行 ID"],
   copy_number: ["Copy number", "复制编号"],
   copy_payload: ["Copy payload", "复制内容"],
+  copy_command: ["Copy as command", "复制为命令"],
   copy_curl: ["Copy as curl", "复制为 curl"],
   copy_sql: ["Copy as SQL", "复制为 SQL"],
   copied: ["Copied.", "已复制。"],
