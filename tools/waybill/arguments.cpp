@@ -2,6 +2,8 @@
 
 #include <charconv>
 
+#include "time_spellings.hpp"
+
 namespace waybill::cli {
 
 CLI::Option* add_duration(CLI::App& app, const std::string& names, Duration& target, const std::string& help,
@@ -47,16 +49,20 @@ CLI::Option* add_time(CLI::App& app, const std::string& names, std::string& targ
   return app.add_option(names, target, help)->type_name("TIME")->check(check_time);
 }
 
-std::string check_time(const std::string& text) {
-  if (parse_time(text) || parse_duration(text)) return {};
-  return "'" + text + "' is no time; write it like 2026-11-30T17:38:00Z, or like 2h for two hours ago";
+CLI::Option* add_operands(CLI::App& app, const std::string& name, std::vector<std::string>& target,
+                          const std::string& help) {
+  // Where CLI11 allows extra arguments it reads [a,b] as a and b. So all are expected, and take_all() counts none.
+  constexpr int kAny = CLI::detail::expected_max_vector_size;
+  return add_list(app, name, target, help)->expected(kAny, kAny);
 }
 
-Timestamp resolve_time(const std::string& text, Timestamp now) {
-  if (const auto time = parse_time(text)) return *time;
-  const Duration ago = parse_duration(text).value_or(Duration{0});
-  // A million days reach further back than the calendar of any store.
-  return ago > now.time_since_epoch() ? Timestamp{} : now - ago;
+std::string check_time(const std::string& text) {
+  if (read_time(text, Timestamp{})) return {};
+  return "'" + text +
+         "' is no time; write it like 2026-11-30T17:38:00Z, 2026-11-30 17:38 or 2026-11-30 (UTC), or like 2h for two "
+         "hours ago";
 }
+
+Timestamp resolve_time(const std::string& text, Timestamp now) { return read_time(text, now).value_or(now); }
 
 }  // namespace waybill::cli

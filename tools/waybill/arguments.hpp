@@ -31,7 +31,10 @@ CLI::Option* add_count(CLI::App& app, const std::string& names, std::size_t& tar
 /// A text that may be given several times, one value each time.
 CLI::Option* add_list(CLI::App& app, const std::string& names, std::vector<std::string>& target,
                       const std::string& help);
-/// A point in time: RFC 3339, or a duration that means "so long ago". Read it with resolve_time().
+/// Any number of arguments without a flag, each just as it was written.
+CLI::Option* add_operands(CLI::App& app, const std::string& name, std::vector<std::string>& target,
+                          const std::string& help);
+/// A point in time, in any spelling of read_time(). Read it with resolve_time().
 CLI::Option* add_time(CLI::App& app, const std::string& names, std::string& target, const std::string& help);
 
 /// What is wrong with `text` as such a point in time; empty: nothing.

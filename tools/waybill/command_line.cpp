@@ -4,6 +4,7 @@
 
 #include "session.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/redaction.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -13,16 +14,21 @@ std::vector<std::string>& kept_arguments() {
   return arguments;
 }
 
+}  // namespace
+
+void take_arguments(std::span<char*> arguments) {
+  kept_arguments().assign(arguments.begin(), arguments.end());
+  for (char* argument : arguments)
+    for (const std::string_view secret : secrets_of_url(from_first_url(argument)))
+      std::fill_n(argument + (secret.data() - argument), secret.size(), '*');
+}
+
+const std::vector<std::string>& own_arguments() { return kept_arguments(); }
+
 bool is_among_arguments(std::string_view value) {
   return std::any_of(own_arguments().begin(), own_arguments().end(),
                      [&](const std::string& argument) { return argument.ends_with(value); });
 }
-
-}  // namespace
-
-void take_arguments(std::span<char*> arguments) { kept_arguments().assign(arguments.begin(), arguments.end()); }
-
-const std::vector<std::string>& own_arguments() { return kept_arguments(); }
 
 std::string command_for(const Session& session, std::string_view verb) {
   std::string command = "waybill " + std::string{verb};

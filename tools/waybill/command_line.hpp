@@ -15,6 +15,8 @@ class Session;
 void take_arguments(std::span<char*> arguments);
 /// As they were given, the program's name first.
 [[nodiscard]] const std::vector<std::string>& own_arguments();
+/// False for a value that came from the configuration file.
+[[nodiscard]] bool is_among_arguments(std::string_view value);
 
 /// `waybill VERB --store URL`, with --config where there is one: quoted for the shell, without the password.
 [[nodiscard]] std::string command_for(const Session& session, std::string_view verb);

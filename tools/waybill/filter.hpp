@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "waybill/event_repository.hpp"
@@ -20,6 +21,8 @@ struct FilterOptions {
   std::string type;
   std::string channel;
   std::string aggregate;
+  std::string aggregate_type;
+  std::string aggregate_id;
   std::string trace;
   std::string since;
   std::string until;
@@ -29,14 +32,21 @@ struct FilterOptions {
   /// True when any of them was given.
   [[nodiscard]] bool any() const;
   /// Throws ConfigError for statuses that can't be asked for together.
-  [[nodiscard]] EventFilter filter(Timestamp now) const;
+  [[nodiscard]] EventFilter filter(IEventRepository& store) const;
 };
 
 void add_filter_options(CLI::App& app, FilterOptions& options);
 
-/// The statuses of the table, and dead, due and expired: questions people ask as if these were some, too.
-[[nodiscard]] std::vector<std::string> status_names();
-/// `names` are of status_names(). Throws ConfigError for those that can't be asked for together.
-void apply_statuses(const std::vector<std::string>& names, EventFilter& filter);
+/// Each text has one or more, with commas between them, in any letter case: statuses of the table, or dead, due or
+/// expired, which people ask for as if they were some. Throws ConfigError for others, and for those that can't be
+/// asked for together.
+void apply_statuses(const std::vector<std::string>& texts, EventFilter& filter);
+
+/// TYPE or TYPE/ID. Either may hold slashes: the type is the shortest one with which the store has such an event.
+/// Throws ConfigError when the filter names type or id already.
+void apply_aggregate(const std::string& text, IEventQueries& store, EventFilter& filter);
+
+/// "did you mean …" where one of `known` is near, else all of them.
+[[nodiscard]] std::string name_advice(std::string_view name, const std::vector<std::string>& known);
 
 }  // namespace waybill::cli

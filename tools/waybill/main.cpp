@@ -14,6 +14,7 @@
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "warnings.hpp"
 #include "waybill/options.hpp"
 
 namespace waybill::cli {
@@ -82,13 +83,16 @@ void occupy_standard_descriptors() {
 }
 
 /// An error told in the verb's way; returns the exit status.
-int fail(const Verb& verb, const Session& session, int status, const std::string& message) {
+int fail(const Verb& verb, const Session& session, int status, const std::string& message,
+         const std::string& advice = {}) {
   if (verb.monitoring) {
     print_line("WAYBILL UNKNOWN - " + safe_text(message));
     std::fflush(stdout);
     return 3;
   }
-  session.complain(verb.name, message);
+  const bool one_line = session.common.log_format == "json";
+  session.complain(verb.name, one_line && !advice.empty() ? message + "\n  " + advice : message);
+  if (!one_line && !advice.empty()) std::fprintf(stderr, "  %s\n", safe_text(advice).c_str());
   return status;
 }
 
@@ -97,15 +101,15 @@ std::string advice_for(const StorageError& error, const Session& session) {
     case ErrorCode::schema:
       // A newer schema, say, wants something else; the message says what.
       if (std::string_view(error.what()).find("`waybill init`") == std::string_view::npos) break;
-      return "\n  run: waybill init --store " + session.store_name();
+      return "run: " + command_for(session, "init");
     case ErrorCode::busy:
-      return "\n  somebody else holds the lock; try again (on SQLite a longer busy_timeout in the URL helps)";
+      return "somebody else holds the lock; try again (on SQLite a longer busy_timeout in the URL helps)";
     case ErrorCode::outcome_unknown:
-      return "\n  whether it was done is not known; look before doing it again";
+      return "whether it was done is not known; look before doing it again";
     case ErrorCode::full:
-      return "\n  make room (waybill archive, waybill purge, the disk itself) and try again";
+      return "make room (waybill archive, waybill purge, the disk itself) and try again";
     case ErrorCode::corrupt:
-      return "\n  run: waybill doctor --store " + session.store_name();
+      return "run: " + command_for(session, "doctor");
     case ErrorCode::unavailable:
     case ErrorCode::denied:
     case ErrorCode::invalid:
@@ -116,10 +120,11 @@ std::string advice_for(const StorageError& error, const Session& session) {
 
 /// What CLI11 did not know, said with the nearest name.
 std::string describe_extras(const CLI::App& app) {
-  const auto extras = app.remaining();
+  auto extras = app.remaining();
+  std::erase(extras, "--");
   if (extras.empty()) return "unexpected arguments";
   const auto flag = std::find_if(extras.begin(), extras.end(), [](const std::string& e) { return e.starts_with("-"); });
-  if (flag == extras.end()) return "unexpected argument '" + extras.front() + "'";
+  if (flag == extras.end()) return "unexpected argument '" + redact_url(extras.front()) + "'";
   const std::string name = flag->substr(0, flag->find('='));
   const std::string near =
       nearest_name(name.substr(std::min(name.find_first_not_of('-'), name.size())), option_names(app));
@@ -172,13 +177,14 @@ int run_verb(const Verb& verb, std::vector<std::string> arguments) {
   Session& session = *made.session;
   if (const auto status = read_options(verb, session, *made.app, std::move(arguments))) return *status;
   try {
+    warn_of_settings(session);
     const int status = made.action();
     finish_output();
     return status;
   } catch (const ConfigError& error) {
     return fail(verb, session, kUsage, error.what());
   } catch (const StorageError& error) {
-    return fail(verb, session, kFailed, error.what() + (verb.monitoring ? std::string{} : advice_for(error, session)));
+    return fail(verb, session, kFailed, error.what(), advice_for(error, session));
   } catch (const std::exception& error) {
     return fail(verb, session, kFailed, error.what());
   }
@@ -188,7 +194,7 @@ int unknown_verb(const std::string& name) {
   const std::string near = nearest_name(name, verb_names());
   std::string advice = near.empty() ? "`waybill help` lists them" : "did you mean '" + near + "'?";
   if (name.starts_with("-")) advice = "flags stand behind the verb, as in: waybill stats --store sqlite:events.db";
-  std::fprintf(stderr, "waybill: no verb '%s'; %s\n", name.c_str(), advice.c_str());
+  std::fprintf(stderr, "waybill: no verb '%s'; %s\n", safe_text(name).c_str(), advice.c_str());
   return kUsage;
 }
 
@@ -241,7 +247,7 @@ int main(int argc, char** argv) {
     const std::vector<std::string>& arguments = waybill::cli::own_arguments();
     return waybill::cli::run({arguments.begin() + 1, arguments.end()});
   } catch (const std::exception& error) {
-    std::fprintf(stderr, "waybill: %s\n", error.what());
+    std::fprintf(stderr, "waybill: %s\n", waybill::cli::safe_text(error.what()).c_str());
     return waybill::cli::kFailed;
   }
 }

@@ -9,6 +9,14 @@ namespace {
 
 constexpr std::size_t kQueryRows = 500;
 
+/// As find(), but reads the payload only of an event in the archive, where query() doesn't look.
+std::optional<Event> state_of(IEventQueries& store, const std::string& event_no) {
+  EventFilter filter;
+  filter.event_no = event_no;
+  std::vector<Event> found = store.query(filter, {.limit = 1, .after_id = {}, .payloads = false});
+  return found.empty() ? store.find(event_no) : std::move(found.front());
+}
+
 }  // namespace
 
 std::size_t ManualChange::apply_once(const EventFilter& filter, std::size_t limit) {
@@ -20,7 +28,7 @@ std::size_t ManualChange::apply_once(const EventFilter& filter, std::size_t limi
 std::string ManualChange::take_back(Event event) {
   if (!options_.dry_run) {
     (void)store_.expired(1);  // starts that lease again
-    event = store_.find(event.event_no).value_or(event);
+    event = state_of(store_, event.event_no).value_or(event);
   }
   const Timestamp now = store_.now();
   const Duration left = length_if_ahead(event, now).value_or(event.lock_until.value_or(now) - now);
@@ -35,7 +43,7 @@ std::string ManualChange::take_back(Event event) {
 std::string ManualChange::one(const std::string& event_no) {
   EventFilter filter;
   filter.event_no = event_no;
-  const auto event = store_.find(event_no);
+  const auto event = state_of(store_, event_no);
   if (!event) return "there is no such event";
   if (event->archived) return "it is in the archive";
   if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
@@ -45,7 +53,7 @@ std::string ManualChange::one(const std::string& event_no) {
   }
   if (options_.dry_run || apply_once(filter, 1) == 1) return {};
   // A row of an adopted table that is still unfit stays dead.
-  if (const auto still = store_.find(event_no); still && is_dead(*still) && still->fail_reason)
+  if (const auto still = state_of(store_, event_no); still && is_dead(*still) && still->fail_reason)
     return "it stays dead: " + *still->fail_reason;
   return "it changed meanwhile, try again";
 }
@@ -74,6 +82,7 @@ std::size_t ManualChange::count(EventFilter filter, std::size_t limit) {
   if (statuses.empty()) return 0;
   filter.statuses = statuses;
   Page page;
+  page.payloads = false;
   std::size_t total = 0;
   while (total < limit) {
     page.limit = std::min(kQueryRows, limit - total);

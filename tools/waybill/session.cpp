@@ -8,6 +8,10 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "text.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/redaction.hpp"
+
 namespace waybill::cli {
 namespace {
 
@@ -24,20 +28,30 @@ spdlog::level::level_enum spdlog_level(LogLevel level) {
 }
 
 std::string json_line(std::chrono::system_clock::time_point time, std::string_view level, std::string_view message) {
-  const nlohmann::ordered_json object{
-      {"time", format_time(std::chrono::floor<Duration>(time))}, {"level", level}, {"message", message}};
-  return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+  const nlohmann::ordered_json object{{"time", format_time(std::chrono::floor<Duration>(time))},
+                                      {"level", level},
+                                      {"message", without_secrets(message)}};
+  return printable_json(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)) + "\n";
 }
 
-class JsonLines final : public spdlog::formatter {
+std::string text_line(std::chrono::system_clock::time_point time, std::string_view level, std::string_view message) {
+  return format_time(std::chrono::floor<Duration>(time)) + " " + std::string{level} + " " + safe_text(message) + "\n";
+}
+
+class LogLines final : public spdlog::formatter {
  public:
+  explicit LogLines(bool json) : json_(json) {}
+
   void format(const spdlog::details::log_msg& line, spdlog::memory_buf_t& out) override {
     const auto level = spdlog::level::to_string_view(line.level);
-    const std::string text =
-        json_line(line.time, {level.data(), level.size()}, {line.payload.data(), line.payload.size()});
+    const std::string text = (json_ ? json_line : text_line)(line.time, {level.data(), level.size()},
+                                                             {line.payload.data(), line.payload.size()});
     out.append(text.data(), text.data() + text.size());
   }
-  [[nodiscard]] std::unique_ptr<spdlog::formatter> clone() const override { return std::make_unique<JsonLines>(); }
+  [[nodiscard]] std::unique_ptr<spdlog::formatter> clone() const override { return std::make_unique<LogLines>(json_); }
+
+ private:
+  bool json_;
 };
 
 }  // namespace
@@ -104,10 +118,7 @@ LogSink Session::log() const {
   auto level = spdlog::level::from_str(common.log_level);
   if (common.quiet) level = std::max(level, spdlog::level::warn);
   logger->set_level(level);
-  if (common.log_format == "json")
-    logger->set_formatter(std::make_unique<JsonLines>());
-  else
-    logger->set_pattern("%Y-%m-%dT%H:%M:%S.%fZ %l %v", spdlog::pattern_time_type::utc);
+  logger->set_formatter(std::make_unique<LogLines>(common.log_format == "json"));
   logger->flush_on(spdlog::level::info);
   return [logger](LogLevel line_level, std::string_view line) { logger->log(spdlog_level(line_level), "{}", line); };
 }
@@ -122,7 +133,7 @@ void Session::complain(std::string_view verb, const std::string& message) const 
 
 void Session::write_line(std::string_view level, const std::string& text) const {
   const std::string line =
-      common.log_format == "json" ? json_line(std::chrono::system_clock::now(), level, text) : text + "\n";
+      common.log_format == "json" ? json_line(std::chrono::system_clock::now(), level, text) : safe_text(text) + "\n";
   std::fputs(line.c_str(), stderr);
 }
 

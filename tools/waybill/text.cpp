@@ -1,5 +1,7 @@
 #include "text.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -8,6 +10,8 @@
 #include <utility>
 
 #include "waybill/limits.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/redaction.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -22,20 +26,6 @@ std::size_t character_bytes(char lead) {
 
 std::size_t width_of(std::string_view text) { return utf8_length(text).value_or(text.size()); }
 
-/// C0, DEL, and C1 (U+0080 to U+009F), which some terminals obey as well.
-bool is_control(std::string_view character) {
-  const auto first = static_cast<unsigned char>(character[0]);
-  if (character.size() == 2 && first == 0xC2) return static_cast<unsigned char>(character[1]) < 0xA0;
-  return first < 0x20 || first == 0x7F;
-}
-
-std::string ascii_only(std::string_view text) {
-  std::string safe{text};
-  std::replace_if(
-      safe.begin(), safe.end(), [](char c) { return c < 0x20 || c >= 0x7F; }, '?');
-  return safe;
-}
-
 }  // namespace
 
 void print(std::string_view text) { std::fwrite(text.data(), 1, text.size(), stdout); }
@@ -43,6 +33,11 @@ void print(std::string_view text) { std::fwrite(text.data(), 1, text.size(), std
 void print_line(std::string_view text) {
   print(text);
   print("\n");
+}
+
+void print_json_line(std::string_view json) {
+  static const bool at_terminal = ::isatty(STDOUT_FILENO) == 1;
+  at_terminal ? print_line(printable_json(json)) : print_line(json);
 }
 
 void finish_output() {
@@ -53,15 +48,19 @@ void finish_output() {
                              (errno == 0 ? std::string{} : ": " + std::generic_category().message(errno)));
 }
 
-std::string safe_text(std::string_view text) {
-  if (!utf8_length(text)) return ascii_only(text);
-  std::string safe;
-  for (std::size_t at = 0; at < text.size();) {
-    const std::string_view character = text.substr(at, character_bytes(text[at]));
-    safe += is_control(character) ? std::string_view{"?"} : character;
-    at += character.size();
-  }
-  return safe;
+std::string safe_text(std::string_view text) { return printable_line(without_secrets(text)); }
+
+std::string shown_number(std::string_view number) {
+  const bool is_visible = printable_line(number) == number && !number.starts_with(' ') && !number.ends_with(' ');
+  return is_visible ? std::string{number} : shell_word(number);
+}
+
+std::string folded(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  std::string word{text.substr(0, text.find_last_not_of(" \t") + 1)};
+  for (char& c : word)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return word;
 }
 
 std::string cut_text(std::string_view text, std::size_t width) {
@@ -103,7 +102,7 @@ Table::Table(std::vector<Column> columns) : columns_(std::move(columns)) {
 
 void Table::add(std::vector<std::string> cells) {
   for (std::size_t index = 0; index < cells.size(); ++index) {
-    cells[index] = cut_text(safe_text(cells[index]), columns_[index].max_width);
+    cells[index] = cut_text(printable_line(cells[index]), columns_[index].max_width);
     widths_[index] = std::max(widths_[index], width_of(cells[index]));
   }
   rows_.push_back(std::move(cells));

@@ -13,11 +13,17 @@ namespace waybill::cli {
 /// Writes to standard output. Errors are kept there and found by finish_output().
 void print(std::string_view text);
 void print_line(std::string_view text);
+/// A line of JSON: byte for byte, but a terminal gets escapes for what would steer it.
+void print_json_line(std::string_view json);
 /// Flushes. Throws std::runtime_error when something printed did not get out (full disk).
 void finish_output();
 
-/// Control characters replaced by '?': a stored text can't steer the terminal. Bytes that are not UTF-8, too.
+/// A message as it may leave the program: one printable line, without the secrets of URLs.
 [[nodiscard]] std::string safe_text(std::string_view text);
+/// An event's number as it is; as a word of the shell where a terminal would not show all of it.
+[[nodiscard]] std::string shown_number(std::string_view number);
+/// In lower case (ASCII), without the blanks around it: a word that people type in many ways.
+[[nodiscard]] std::string folded(std::string_view text);
 /// At most `width` characters; cut text ends in "…".
 [[nodiscard]] std::string cut_text(std::string_view text, std::size_t width);
 /// `3d4h`, `12m5s`, `0s`: the two largest units, for people.

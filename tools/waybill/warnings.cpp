@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <array>
 
+#include "command_line.hpp"
+#include "session.hpp"
 #include "waybill/error.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/redaction.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
@@ -52,6 +55,16 @@ void warn_of_url(const LogSink& log, std::string_view text) {
     log(LogLevel::warning, std::string{name} + " in '" + shown +
                                "' is taken as text: only http: and https: fill in {topic}, {event_type} and "
                                "{routing_key}");
+}
+
+void warn_of_settings(const Session& session) {
+  const CommonOptions& common = session.common;
+  const LogSink log = session.log();
+  warn_of_url(log, common.store);
+  const auto has_secret = [](const RouteArgument& route) { return !secrets_of_url(route.url).empty(); };
+  if ((!secrets_of_url(common.store).empty() && !is_among_arguments(common.store)) ||
+      std::any_of(common.routes.begin(), common.routes.end(), has_secret))
+    warn_if_all_may_read(log, common.config);
 }
 
 }  // namespace waybill::cli

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "waybill/error.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::cli::api {
@@ -35,7 +36,7 @@ bool Audit::append(const std::string& line) {
 
 void Audit::tell(const Operation& operation) noexcept {
   try {
-    const std::string line = line_of(operation);
+    const std::string line = printable_json(line_of(operation));
     const std::lock_guard lock(mutex_);
     const bool written = !file_.empty() && append(line + "\n");
     if (written || !log_) return;

@@ -8,7 +8,6 @@
 #include "../arguments.hpp"
 #include "../filter.hpp"
 #include "waybill/error.hpp"
-#include "waybill/options.hpp"
 
 namespace waybill::cli::api {
 namespace {
@@ -41,6 +40,7 @@ std::string set_retries(EventFilter& filter, const std::string& text, Timestamp)
 }
 
 constexpr std::string_view kStatus = "status";
+constexpr std::string_view kAggregate = "aggregate";
 constexpr auto kConditions = std::to_array<Condition>({
     {"event_no", set_text<&EventFilter::event_no>},
     {"aggregate_type", set_text<&EventFilter::aggregate_type>},
@@ -58,35 +58,21 @@ constexpr auto kConditions = std::to_array<Condition>({
   throw ConfigError("parameter " + std::string{name} + ": " + problem);
 }
 
-/// "did you mean …" where one is near, else all of them.
-std::string advice(std::string_view name, const std::vector<std::string>& known) {
-  if (known.empty()) return "none is known here";
-  if (const std::string near = nearest_name(name, known); !near.empty()) return "did you mean '" + near + "'?";
-  std::string text = "say one of ";
-  for (const std::string& one : known) text += (&one == &known.front() ? "" : ", ") + one;
-  return text;
-}
-
 const std::string* find(const Fields& parameters, std::string_view name) {
   const auto found = std::find_if(parameters.begin(), parameters.end(), [&](const auto& p) { return p.first == name; });
   return found == parameters.end() ? nullptr : &found->second;
 }
 
 /// Repeated, separated by commas, or both.
-std::vector<std::string> read_statuses(const Fields& parameters) {
-  const std::vector<std::string> known = status_names();
-  std::vector<std::string> statuses;
-  for (const auto& [name, text] : parameters) {
-    if (name != kStatus) continue;
-    for (std::size_t begin = 0; begin <= text.size();) {
-      const std::size_t end = std::min(text.find(',', begin), text.size());
-      statuses.push_back(text.substr(begin, end - begin));
-      if (std::find(known.begin(), known.end(), statuses.back()) == known.end())
-        refuse(kStatus, "there is no '" + statuses.back() + "'; " + advice(statuses.back(), known));
-      begin = end + 1;
-    }
+void read_statuses(const Fields& parameters, EventFilter& filter) {
+  std::vector<std::string> texts;
+  for (const auto& [name, text] : parameters)
+    if (name == kStatus) texts.push_back(text);
+  try {
+    apply_statuses(texts, filter);
+  } catch (const ConfigError& error) {
+    refuse(kStatus, error.what());
   }
-  return statuses;
 }
 
 }  // namespace
@@ -95,12 +81,13 @@ void check_names(const Fields& parameters, std::initializer_list<std::string_vie
   std::vector<std::string> known(own.begin(), own.end());
   if (with_filter) {
     known.emplace_back(kStatus);
+    known.emplace_back(kAggregate);
     for (const Condition& condition : kConditions) known.emplace_back(condition.name);
   }
   for (const auto& parameter : parameters) {
     const auto& [name, text] = parameter;
     if (std::find(known.begin(), known.end(), name) == known.end())
-      throw ConfigError("unknown parameter '" + name + "'; " + advice(name, known));
+      throw ConfigError("unknown parameter '" + name + "'; " + name_advice(name, known));
     if (text.empty()) refuse(name, "must not be empty; leave it out");  // or `topic=$UNSET` cancels every topic
     if (name != kStatus && find(parameters, name) != &text) refuse(name, "stands there twice");
   }
@@ -109,11 +96,13 @@ void check_names(const Fields& parameters, std::initializer_list<std::string_vie
 EventFilter read_filter(const Fields& parameters, const Context& context) {
   const Timestamp now = context.stores.use([](IEventRepository& store) { return store.now(); });
   EventFilter filter;
-  apply_statuses(read_statuses(parameters), filter);
+  read_statuses(parameters, filter);
   for (const Condition& condition : kConditions)
     if (const std::string* text = find(parameters, condition.name))
       if (const std::string problem = condition.set(filter, *text, now); !problem.empty())
         refuse(condition.name, problem);
+  if (const std::string* text = find(parameters, kAggregate))
+    context.stores.use([&](IEventRepository& store) { return apply_aggregate(*text, store, filter), true; });
   return filter;
 }
 

@@ -16,7 +16,7 @@ using server::Fields;
 /// Refuses what is neither in `own` nor, with_filter, a condition of read_filter(); what is empty; what stands twice.
 void check_names(const Fields& parameters, std::initializer_list<std::string_view> own, bool with_filter = false);
 
-/// The conditions among the parameters: named as the columns, and status, created_from, created_until,
+/// The conditions among the parameters: named as the columns, and status, aggregate, created_from, created_until,
 /// min_retry_count. Durations count from the store's now.
 [[nodiscard]] EventFilter read_filter(const Fields& parameters, const Context& context);
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "command_line.hpp"
 #include "routes.hpp"
 #include "session.hpp"
 #include "text.hpp"
@@ -59,7 +60,7 @@ Finding progress_finding(IEventRepository& store) {
   filter.statuses = {Status::in_progress};
   std::size_t stuck = 0;
   std::string owner;
-  for (const Event& event : store.query(filter, {})) {
+  for (const Event& event : store.query(filter, {.after_id = {}, .payloads = false})) {
     if (!event.last_publish_time || store.now() - *event.last_publish_time < kLongDelivery) continue;
     ++stuck;
     owner = event.locked_by.value_or("nobody");
@@ -101,8 +102,7 @@ constexpr Check kChecks[] = {{"backlog", backlog_finding},
 /// A check that can't run, or a store that can't be opened.
 Finding failure(const char* name, const StorageError& error, const Session& session) {
   const bool init_helps = std::string_view(error.what()).find("`waybill init`") != std::string_view::npos;
-  return {Level::error, name, error.what(),
-          init_helps ? "waybill init --store " + session.store_name() : std::string{}};
+  return {Level::error, name, error.what(), init_helps ? command_for(session, "init") : std::string{}};
 }
 
 std::vector<Finding> examine(IEventRepository& store, const Session& session) {
@@ -121,11 +121,11 @@ std::vector<Finding> examine(IEventRepository& store, const Session& session) {
 
 void print_json(const std::vector<Finding>& findings) {
   for (const Finding& finding : findings)
-    print_line(nlohmann::ordered_json{{"level", level_name(finding.level)},
-                                      {"name", finding.name},
-                                      {"detail", finding.detail},
-                                      {"advice", finding.advice}}
-                   .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    print_json_line(nlohmann::ordered_json{{"level", level_name(finding.level)},
+                                           {"name", finding.name},
+                                           {"detail", finding.detail},
+                                           {"advice", finding.advice}}
+                        .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 void print_table(const std::vector<Finding>& findings) {

@@ -24,6 +24,7 @@ Examples:
   waybill list --store sqlite:events.db --status pending --older-than 5m)";
 
 constexpr std::size_t kPageRows = 500;
+constexpr std::size_t kPayloadRows = 25;  ///< each may bring a megabyte
 
 struct ListOptions {
   FilterOptions filter;
@@ -45,14 +46,15 @@ class Lister {
 
   int run() {
     const auto repository = session_.open(OpenMode::read_only);
-    const EventFilter filter = options_.filter.filter(repository->now());
+    const EventFilter filter = options_.filter.filter(*repository);
     Page page;
+    page.payloads = session_.common.json && !options_.no_payload;
     page.newest_first = options_.newest;
     if (!options_.after.empty()) page.after_id = static_cast<std::int64_t>(std::stoull(options_.after));
     std::size_t left = options_.limit == 0 ? SIZE_MAX : options_.limit;
     bool more = true;
     while (left > 0 && more) {
-      page.limit = std::min(kPageRows, left);
+      page.limit = std::min(page.payloads ? kPayloadRows : kPageRows, left);
       const std::vector<Event> events = repository->query(filter, page);
       more = events.size() == page.limit;
       if (events.empty()) break;
@@ -71,10 +73,10 @@ class Lister {
   void show(const std::vector<Event>& events) {
     for (const Event& event : events) {
       if (session_.common.json)
-        print_line(to_json(event, !options_.no_payload));
+        print_json_line(to_json(event, !options_.no_payload));
       else
-        table_.add({std::to_string(static_cast<std::uint64_t>(event.id)), event.event_no, status_text(event),
-                    std::to_string(event.retry_count), event.event_type,
+        table_.add({std::to_string(static_cast<std::uint64_t>(event.id)), shown_number(event.event_no),
+                    status_text(event), std::to_string(event.retry_count), event.event_type,
                     event.aggregate_type + "/" + event.aggregate_id,
                     event.publish_channel + ":" + event.topic.value_or(""), format_short(event.create_time),
                     event.fail_reason.value_or("")});
@@ -85,7 +87,7 @@ class Lister {
   const ListOptions& options_;
   const Session& session_;
   Table table_{{{"ID", 0, true},
-                {"EVENT NO", 40},
+                {"EVENT NO", 0},
                 {"STATUS", 0},
                 {"FAILED", 0, true},
                 {"TYPE", 30},

@@ -93,7 +93,7 @@ void require_choice(const ManualOptions& options) {
 void ManualJob::by_number(const std::string& number) {
   const std::string why = change_.one(number);
   ++(why.empty() ? changed_ : failed_);
-  if (!why.empty()) std::fprintf(stderr, "waybill %s: %s: %s\n", manual_.verb, safe_text(number).c_str(), why.c_str());
+  if (!why.empty()) session_.complain(manual_.verb, shown_number(number) + ": " + why);
 }
 
 /// What can match at most. A relay may fail a requeued event again at once, and "repeat until none is left" would then
@@ -107,7 +107,7 @@ std::size_t ManualJob::upper_bound() {
 }
 
 void ManualJob::by_filter() {
-  const EventFilter filter = options_.filter.filter(repository_->now());
+  const EventFilter filter = options_.filter.filter(*repository_);
   const std::size_t limit = options_.dry_run ? SIZE_MAX : upper_bound();
   changed_ = change_.matching(filter, limit, [this](std::size_t changed) { show_progress(changed); });
 }
@@ -131,7 +131,7 @@ int ManualJob::run() {
 
 Action define(CLI::App& app, Session& session, const Manual& manual, const char* examples) {
   const auto options = std::make_shared<ManualOptions>();
-  app.add_option("EVENT_NO", options->numbers, "numbers of events");
+  add_operands(app, "EVENT_NO", options->numbers, "numbers of events");
   add_filter_options(app, options->filter);
   app.add_flag("--all", options->all, "every event, when no number or filter is given");
   app.add_flag("--dry-run", options->dry_run, "only say how many");

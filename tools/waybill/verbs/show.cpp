@@ -2,15 +2,16 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "command_line.hpp"
 #include "routes.hpp"
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/lifecycle.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::cli {
@@ -39,7 +40,7 @@ std::string in_progress_sentence(const Event& event, Timestamp now) {
          ": the next relay takes it back, which counts as a failure, and tries again";
 }
 
-std::string failed_sentence(const Event& event, Timestamp now, const std::string& store) {
+std::string failed_sentence(const Event& event, Timestamp now, const Session& session) {
   const std::string count = std::to_string(event.retry_count) + " of " + times(event.max_retry_count);
   if (!is_dead(event)) {
     return "failed " + count + ", next attempt at " + format_time(*event.next_retry_time) +
@@ -48,7 +49,7 @@ std::string failed_sentence(const Event& event, Timestamp now, const std::string
   const std::string why = event.retry_count >= event.max_retry_count
                               ? "failed " + count + ", the budget is used up"
                               : "the destination refused it for good (failed " + count + ")";
-  return "dead: " + why + "; `waybill retry --store " + store + " " + event.event_no +
+  return "dead: " + why + "; `" + command_for(session, "retry") + " " + shell_operand(event.event_no) +
          "` gives it a fresh start, `waybill cancel` gives it up";
 }
 
@@ -63,7 +64,7 @@ std::string ahead_sentence(const Event& event, Duration length) {
 }
 
 /// Where the event is and what happens next.
-std::string whereabouts(const Event& event, Timestamp now, const std::string& store) {
+std::string whereabouts(const Event& event, Timestamp now, const Session& session) {
   if (const auto length = length_if_ahead(event, now)) return ahead_sentence(event, *length);
   const std::string archived = event.archived ? "; moved to the archive" : "";
   switch (event.publish_status) {
@@ -77,7 +78,7 @@ std::string whereabouts(const Event& event, Timestamp now, const std::string& st
       return "succeeded: delivered at " + (event.published_time ? format_time(*event.published_time) : "?") +
              (event.retry_count > 0 ? " after it had failed " + times(event.retry_count) : "") + archived;
     case Status::failed:
-      return failed_sentence(event, now, store);
+      return failed_sentence(event, now, session);
     case Status::cancelled:
       break;
   }
@@ -107,19 +108,18 @@ void print_field(std::string_view name, const nlohmann::ordered_json& value) {
   if (value.is_null()) return;
   std::string padded{name};
   padded.resize(std::max<std::size_t>(padded.size(), 18), ' ');
-  print_line(padded + safe_text(value.is_string() ? value.get<std::string>() : value.dump()));
+  print_line(padded + printable_line(value.is_string() ? value.get<std::string>() : value.dump()));
 }
 
 int run(const ShowOptions& options, const Session& session) {
   const auto repository = session.open(OpenMode::read_only);
   const auto event = repository->find(options.event_no);
   if (!event) {
-    std::fprintf(stderr, "waybill show: no event '%s' in %s\n", safe_text(options.event_no).c_str(),
-                 session.store_name().c_str());
+    session.complain("show", "no event '" + options.event_no + "' in " + session.store_name());
     return kFailed;
   }
   if (session.common.json) {
-    print_line(to_json(*event));
+    print_json_line(to_json(*event));
     return kDone;
   }
   // The codec names the columns; one place knows them all.
@@ -128,6 +128,7 @@ int run(const ShowOptions& options, const Session& session) {
   if (plain.event_headers && !is_valid_json(*plain.event_headers)) plain.event_headers.reset();
   auto columns = nlohmann::ordered_json::parse(to_json(plain, false));
   if (event->event_headers && !plain.event_headers) columns["event_headers"] = *event->event_headers;
+  columns["event_no"] = shown_number(event->event_no);
   for (const auto& [name, value] : columns.items()) print_field(name, value);
   if (options.payload)
     print_field("event_payload", to_payload_line(*event));
@@ -135,10 +136,10 @@ int run(const ShowOptions& options, const Session& session) {
     print_field("event_payload", counted(event->event_payload.size(), "byte") + ", --payload shows it");
   const std::vector<Attempt> attempts = repository->attempts(event->id);
   if (!attempts.empty()) print_line("\nfailed deliveries");
-  for (const Attempt& attempt : attempts) print_line("  " + safe_text(attempt_line(attempt)));
-  std::string sentence = whereabouts(*event, repository->now(), session.store_name());
+  for (const Attempt& attempt : attempts) print_line("  " + printable_line(attempt_line(attempt)));
+  std::string sentence = whereabouts(*event, repository->now(), session);
   if (event->publish_status == Status::succeeded) sentence += destination(*event, *repository, session.transports);
-  print_line("\n" + safe_text(sentence));
+  print_line("\n" + printable_line(sentence));
   return kDone;
 }
 

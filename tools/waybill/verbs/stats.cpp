@@ -142,7 +142,7 @@ Action define_stats(CLI::App& app, Session& session) {
       return static_cast<int>(kDone);
     }
     const StoreCounts answer = ask(*options, session);
-    session.common.json ? print_line(to_json(answer).dump()) : print_table(answer);
+    session.common.json ? print_json_line(to_json(answer).dump()) : print_table(answer);
     return static_cast<int>(kDone);
   };
 }

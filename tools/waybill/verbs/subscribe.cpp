@@ -9,6 +9,7 @@
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "warnings.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/subscriber.hpp"
 
@@ -75,6 +76,7 @@ class SubscribeJob {
  public:
   SubscribeJob(const SubscribeOptions& options, const Session& session)
       : options_(options), session_(session), state_(options.state) {
+    warn_of_url(session.log(), options.url);
     SubscriberOptions wanted;
     wanted.topics = options.topics;
     wanted.bookmark = state_.read();
@@ -103,7 +105,7 @@ class SubscribeJob {
 
  private:
   void print_event(const ReceivedEvent& event) {
-    print_line(to_cloudevent(event));
+    print_json_line(to_cloudevent(event));
     if (options_.count != 0 && ++printed_ >= options_.count) subscriber_->stop();
   }
 

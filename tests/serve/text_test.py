@@ -1,0 +1,210 @@
+"""Text stays text: commands to copy find their event, logs can't be forged, secrets stay in, filters take what people
+type."""
+
+import contextlib
+import json
+import os
+import random
+import re
+import shutil
+import sqlite3
+import subprocess
+import unittest
+from pathlib import Path
+from urllib.parse import urlencode, urlsplit
+
+from server import TESTS, WAYBILL, Server, Shop, World, event, eventually, free_port, mysql_servers, stop
+
+from interop.world import Application  # isort: skip
+
+AWKWARD = ["a", "A", "a ", " a", "[a]", "[a,A]", "{}", "%%", ".", "..", "-1", "--all", "--", "it's", 'a"b', "a\\",
+           "\\'; SELECT 1; -- ", "$(touch ran)", "`touch ran`", "a;touch ran", "*", "~", "!!", "a/../b?c=d&e#f", "%2E+",
+           "a\nb", "a\n", "-\t%s\r", "\x1b[2J\x9b", "\u202egnp.exe", "订单é😀", "http://u:p@h/" + "x" * 51]
+STEERING = re.compile("[\0-\t\v-\x1f\x7f-\x9f\u202e]")
+SECRET = "Xq7Zw9Kv3Lm5Np8Rs2Tu4Yb6"
+COPY = """
+import { asCommand, asCurl, asSql } from "./dashboard/copies.js";
+const [numbers, base] = JSON.parse(process.argv[1]);
+console.log(JSON.stringify(numbers.map((n) => [asSql(n, "biz_outbox_event"), asCurl(n, base, false), asCommand(n)])));
+"""
+
+
+def lines(events):
+    return "".join(json.dumps(one) + "\n" for one in events)
+
+
+class InWorld(unittest.TestCase):
+    def setUp(self):
+        self.world = World()
+        self.addCleanup(self.world.close)
+
+    def output(self, *command, stdin="", **environment):
+        path = f"{Path(WAYBILL).parent}:{os.environ['PATH']}"
+        done = subprocess.run(command, cwd=self.world.folder, input=stdin.encode(), capture_output=True, timeout=250,
+                              env={**os.environ, "PATH": path, "no_proxy": "*", **environment})
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout.decode()
+
+    def listed(self, *words, **more):
+        text = self.world.waybill("list", "--json", *words, **more).stdout
+        return [json.loads(line)["event_no"] for line in text.split("\n")[:-1]]
+
+
+class Copies(InWorld):
+    def copy_and_paste(self, store, clients, by_command):
+        """Each command is a process, so only the numbers `by_command` go that way."""
+        seed = int(os.environ.get("WAYBILL_TEST_SEED", "1"))
+        print("seed", seed)
+        chance = random.Random(seed)
+        numbers = AWKWARD + [f"{at}{''.join(chance.sample(AWKWARD[:-1], 3))}" for at in range(4)]
+        self.world.waybill("init", store=store)
+        self.world.waybill("put", store=store, stdin=lines(event(at, at, event_no=n) for at, n in enumerate(numbers)))
+        log = self.world.waybill("relay", "--to", "exec:false?other=reject", "--drain", store=store).stderr
+        self.assertNotRegex(log + self.world.waybill("list", store=store).stdout, STEERING)
+        server = Server(self.world, store=store)
+        shutil.copytree(TESTS.parent / "tools/waybill/dashboard", self.world.folder / "dashboard", dirs_exist_ok=True)
+        (self.world.folder / "package.json").write_text('{"type":"module"}')
+        sql, curl, show = zip(
+            *json.loads(self.output("node", "--input-type=module", "-e", COPY, json.dumps([numbers, server.url]))),
+            strict=True)
+        self.assertNotRegex("".join(sql + curl + show), STEERING)
+        for client in clients:
+            found = self.output(*client("\n".join(sql).replace("SELECT *", "SELECT aggregate_id")))
+            self.assertEqual(re.findall(r"\d+", found), [str(at) for at in range(len(numbers))])
+        answers = self.output("sh", "-ec", "curl " + " ".join(one.removeprefix("curl ") for one in curl))
+        self.assertEqual([json.loads(line)["event_no"] for line in answers.split("\n")[:-1]], numbers)
+        stop(server.process)
+        environment = {"WAYBILL_STORE": store, "WAYBILL_MYSQL_PASSWORD": urlsplit(store).password or ""}
+        for at in range(len(numbers))[by_command]:
+            shell = "bash" if at % 2 or numbers[at].endswith("\n") else "sh"
+            shown = self.output(shell, "-c", show[at], **environment)
+            self.assertRegex(shown, rf"aggregate_id +{at}\n")
+            self.assertNotRegex(shown, STEERING)
+            advice = re.search("`(waybill retry [^`]*)`", shown)[1]
+            self.assertEqual(self.output(shell, "-c", advice, **environment), "1 event requeued\n")
+        self.assertEqual(self.listed("--status", "pending", store=store), numbers[by_command])
+        self.assertFalse((self.world.folder / "ran").exists())
+
+    def test_each_copy_finds_just_its_event_on_sqlite(self):
+        file = "it's $(touch ran) a@b.db"
+        self.copy_and_paste(f"sqlite:{file}", [lambda sql: ["sqlite3", file, sql]], slice(None))
+
+    def test_each_copy_finds_just_its_event_on_mysql_whatever_the_session(self):
+        sessions = ["", "SET NAMES latin1;", "SET NAMES utf8mb3; SET sql_mode='ANSI,NO_BACKSLASH_ESCAPES';"]
+        for url in mysql_servers():
+            with Shop(url, "text") as shop:
+                clients = [lambda sql, first=first, shop=shop: shop.client(first + sql, shop.name) for first in sessions]
+                self.copy_and_paste(shop.url, clients, slice(2, None, 14))
+
+    def test_advice_makes_the_store_that_was_meant(self):
+        for verb in ("doctor", "list"):
+            file = f"{verb} $(touch ran);'.db"
+            done = self.world.waybill(verb, store=f"sqlite:{file}?synchronous=full&indexes=lean", status=None)
+            self.output("sh", "-c", re.search("waybill init --store .*", done.stdout + done.stderr)[0])
+            self.assertTrue((self.world.folder / file).exists())
+
+
+class Lines(InWorld):
+    def relay_until_error(self, url, **environment):
+        """All that others may see of a relay whose destination fails: ps, log and store."""
+        self.world.put([event(1)])
+        log = self.world.folder / "relay.log"
+        with log.open("w") as stream:
+            relay = self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db", f"--to=order.*={url}",
+                                     stderr=stream, env={**os.environ, "no_proxy": "", "NO_PROXY": "", **environment})
+        eventually(lambda: " warning " in log.read_text())
+        arguments = Path(f"/proc/{relay.pid}/cmdline").read_text()
+        stop(relay)
+        return arguments + log.read_text() + self.output("sqlite3", "events.db", ".dump")
+
+    def test_a_mistyped_proxy_keeps_its_password(self):
+        address, proxy = f"http://127.0.0.1:{free_port()}/@me", f"htp://u:{SECRET} @127.0.0.1:x"
+        refusal = self.world.waybill("relay", "--to", f"{address}?proxy={proxy}", "--drain", status=2).stderr
+        seen = self.relay_until_error(address, http_proxy=proxy)
+        self.assertIn("proxy: ", refusal)
+        self.assertIn("http_proxy", seen)
+        self.assertNotIn(SECRET, refusal + seen)
+
+    def test_secrets_of_an_address_stay_in_although_the_receiver_repeats_them(self):
+        port = free_port()
+        receiver = Application(port, lambda _: (301, {"Location": "https://127.0.0.1/sesame/order.paid"}))
+        self.addCleanup(receiver.close)
+        seen = self.relay_until_error(f"http://u:{SECRET}@127.0.0.1:{port}/sesame/{{topic}}?hide_path=yes", no_proxy="*")
+        self.assertIn("301 to https://127.0.0.1/***", seen)
+        self.assertNotRegex(seen, f"{SECRET}|sesame")
+
+    def test_a_misplaced_url_keeps_its_password(self):
+        url = f"mysql://u:{SECRET}@127.0.0.1/db"
+        for words in ([url], ["list", url], ["list", "--limit", url], ["check", "--config", url]):
+            done = self.world.waybill(*words, status=None)
+            self.assertIn("u:***@", done.stdout + done.stderr)
+
+    def test_an_event_forges_no_line_of_the_log(self):
+        for form in ("text", "json"):
+            self.world.put([event(1, form, event_no=f"{form}\nforged\x1b[2J\x9b\u202e")])
+            log = self.world.waybill("relay", "--to", "exec:false?other=reject", "--drain", "--log-format", form).stderr
+            self.assertIn("forged", log)
+            self.assertNotIn("\nforged", log)
+            self.assertNotRegex(log, STEERING)
+
+    def test_open_files_and_placeholders_that_stay_text_are_warned_of(self):
+        address = f"http://127.0.0.1:{free_port()}/{SECRET}?token_file=my token"
+        for name, text in {"my token": SECRET, "c.toml": f'[[route]]\nto = "{address}"'}.items():
+            (self.world.folder / name).write_text(text)
+            (self.world.folder / name).chmod(0o644)
+        cures = re.findall("chmod .*", self.world.waybill("relay", "--config", "c.toml", "--check").stderr)
+        self.assertEqual(len(cures), 2)
+        self.output("sh", "-ec", "\n".join(cures))
+        self.assertNotIn("warning", self.world.waybill("relay", "--config", "c.toml", "--check").stderr)
+        self.assertIn("warning {tpoic}", self.world.waybill("relay", "--to", "exec:true {tpoic}", "--drain").stderr)
+
+
+class Filters(InWorld):
+    def asked(self, server, **query):
+        """The numbers; None when it is refused."""
+        with contextlib.closing(server.connect()) as connection:
+            connection.request("GET", "/api/v1/events?" + urlencode(query))
+            answer = connection.getresponse()
+            return None if answer.status == 400 else [one["event_no"] for one in json.load(answer)["events"]]
+
+    def test_times_in_usual_spellings(self):
+        times = ["29T23:59:59.9", "30T00:00:00", "30T17:37:59.9", "30T17:38:00"]
+        self.world.put([event(at, create_time=f"2020-11-{time}Z") for at, time in enumerate(times)])
+        server = Server(self.world)
+        days = ["2020-11-30", "2020/11/30", "20201130", "30.11.2020", "30 Nov 2020", "November 30, 2020", "2020年11月30日"]
+        moments = [f"{day} 17:38" for day in days] + [
+            "2020-11-30T17:38", "2020-11-30 17:37:59,95", "2020-11-30 17:38:00 UTC", "2020-12-01 01:38:00+08",
+            "2020-11-30 12:08:00 -0530", "2020-12-01T01:38:00 08:00", "20201130T173800Z", "Nov 30, 2020 5:38 PM",
+            "Mon, 30 Nov 2020 17:38:00 GMT", "Mon Nov 30 17:38:00 UTC 2020", "1606757880", "1606757880000"]
+        unclear = ["01/02/2020", "20-11-30", "30.11.20", "2020-02-30", "2020-11-30 17:38 CST", "2020-11-30 25:00", "5",
+                   "1M", "2020-11-301"]
+        for texts, numbers in ((days, ["E1", "E2", "E3"]), (moments, ["E3"]), (["Today", "2h ago"], []), (unclear, None)):
+            for text in texts:
+                self.assertEqual(self.asked(server, created_from=text), numbers, text)
+        printed = re.findall(r"2020\S+ \S+", self.world.waybill("list").stdout)[-1]
+        self.assertEqual(self.listed("--since", printed, TZ="EST5"), ["E3"])
+
+    def test_statuses_in_any_case_and_aggregates_with_slashes(self):
+        aggregates = [("shop/order", "1"), ("shop/order", "2/3"), ("a", "b/c"), ("a/b", "c")]
+        self.world.put([event(at, key, aggregate_type=kind) for at, (kind, key) in enumerate(aggregates)])
+        self.world.waybill("cancel", "--aggregate-type", "a/b", "--aggregate-id", "c")
+        server = Server(self.world)
+        for name, text, numbers in [("status", "FAILED, Canceled,in-progress", ["E3"]), ("aggregate", "a/b/c", ["E2"]),
+                                    ("aggregate", "shop/order/2/3", ["E1"]), ("aggregate", "shop/order", ["E0", "E1"])]:
+            self.assertEqual(self.listed(f"--{name}", text), numbers)
+            self.assertEqual(self.asked(server, **{name: text}), numbers)
+        self.world.waybill("cancel", "--status", ",", status=2)
+
+    def test_a_list_of_large_payloads_is_not_held_at_once(self):
+        self.world.put(event(at) for at in range(51))
+        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as file, file:
+            file.execute("UPDATE biz_outbox_event SET event_payload = ?", [json.dumps("x" * 100_000)])
+        lister = self.world.start(WAYBILL, "list", "--store", "sqlite:events.db", "--json", "--limit", 0,
+                                  stdout=subprocess.PIPE)
+        lister.stdout.readline()  # it waits at the full pipe, with what it has read so far
+        self.world.waybill("cancel", "E50")
+        self.assertIn("cancelled by hand", lister.stdout.readlines()[-1].replace("xx", ""))
+
+
+if __name__ == "__main__":
+    unittest.main()
