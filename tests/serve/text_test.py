@@ -53,10 +53,10 @@ class InWorld(unittest.TestCase):
 class Copies(InWorld):
     def copy_and_paste(self, store, clients, by_command):
         """Each command is a process, so only the numbers `by_command` go that way."""
-        seed = int(os.environ.get("WAYBILL_TEST_SEED", "1"))
+        seed = int(os.environ.get("WAYBILL_TEST_SEED", random.getrandbits(32)))
         print("seed", seed)
         chance = random.Random(seed)
-        numbers = AWKWARD + [f"{at}{''.join(chance.sample(AWKWARD[:-1], 3))}" for at in range(4)]
+        numbers = AWKWARD + [f"{at}{''.join(chance.sample(AWKWARD[:-1], 3))}x" for at in range(4)]
         self.world.waybill("init", store=store)
         self.world.waybill("put", store=store, stdin=lines(event(at, at, event_no=n) for at, n in enumerate(numbers)))
         log = self.world.waybill("relay", "--to", "exec:false?other=reject", "--drain", store=store).stderr
@@ -139,10 +139,16 @@ class Lines(InWorld):
             done = self.world.waybill(*words, status=None)
             self.assertIn("u:***@", done.stdout + done.stderr)
 
-    def test_an_event_forges_no_line_of_the_log(self):
+    def test_a_row_of_an_adopted_table_forges_no_line_of_the_log(self):
         for form in ("text", "json"):
-            self.world.put([event(1, form, event_no=f"{form}\nforged\x1b[2J\x9b\u202e")])
-            log = self.world.waybill("relay", "--to", "exec:false?other=reject", "--drain", "--log-format", form).stderr
+            self.output("sqlite3", form, """
+                CREATE TABLE domain_event_outbox (id INTEGER PRIMARY KEY, event_id TEXT, aggregate_type TEXT,
+                    aggregate_id TEXT, event_name TEXT, payload TEXT, status INTEGER DEFAULT 0, create_time DATETIME,
+                    update_time DATETIME);
+                INSERT INTO domain_event_outbox (event_id) VALUES ('a\nforged\x1b[2J\x9b\u202e')""")
+            store = f"sqlite:{form}?table=domain_event_outbox"
+            self.world.waybill("init", store=store)
+            log = self.world.waybill("relay", "--to", "stdout:", "--drain", "--log-format", form, store=store).stderr
             self.assertIn("forged", log)
             self.assertNotIn("\nforged", log)
             self.assertNotRegex(log, STEERING)

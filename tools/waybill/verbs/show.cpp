@@ -2,7 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <nlohmann/json.hpp>
+#include <cstdint>
 
 #include "command_line.hpp"
 #include "routes.hpp"
@@ -10,6 +10,7 @@
 #include "text.hpp"
 #include "verb.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/json.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/wait.hpp"
@@ -104,11 +105,23 @@ std::string attempt_line(const Attempt& attempt) {
   return line + ": " + attempt.reason;
 }
 
-void print_field(std::string_view name, const nlohmann::ordered_json& value) {
-  if (value.is_null()) return;
+void print_field(std::string_view name, std::string_view value) {
   std::string padded{name};
   padded.resize(std::max<std::size_t>(padded.size(), 18), ' ');
-  print_line(padded + printable_line(value.is_string() ? value.get<std::string>() : value.dump()));
+  print_line(padded + printable_line(value));
+}
+
+/// The codec names the columns; one place knows them all.
+void print_columns(const Event& event) {
+  const std::string columns = to_json(event, false);
+  for (const auto& [name, value] : json_fields(columns, SIZE_MAX)) {
+    if (name == "event_no")
+      print_field(name, shown_number(event.event_no));
+    else if (value.starts_with('"'))
+      print_field(name, json_unquote(value));
+    else if (value != "null")
+      print_field(name, value);
+  }
 }
 
 int run(const ShowOptions& options, const Session& session) {
@@ -122,14 +135,7 @@ int run(const ShowOptions& options, const Session& session) {
     print_json_line(to_json(*event));
     return kDone;
   }
-  // The codec names the columns; one place knows them all.
-  Event plain = *event;
-  // The table takes JSON that this parser does not.
-  if (plain.event_headers && !is_valid_json(*plain.event_headers)) plain.event_headers.reset();
-  auto columns = nlohmann::ordered_json::parse(to_json(plain, false));
-  if (event->event_headers && !plain.event_headers) columns["event_headers"] = *event->event_headers;
-  columns["event_no"] = shown_number(event->event_no);
-  for (const auto& [name, value] : columns.items()) print_field(name, value);
+  print_columns(*event);
   if (options.payload)
     print_field("event_payload", to_payload_line(*event));
   else
