@@ -1,15 +1,20 @@
 waybill_library(backends SOURCES
   src/builtin.cpp
   src/open.cpp
-  src/common/adopted_store.cpp
+  src/common/adopted_schema.cpp
   src/common/adopted_sql.cpp
+  src/common/adopted_store.cpp
   src/common/adopted_table.cpp
   src/common/adopted_values.cpp
+  src/common/books.cpp
   src/common/clock_watch.cpp
   src/common/new_event_cursor.cpp
+  src/common/questions.cpp
   src/common/requests.cpp
   src/common/rollup.cpp
+  src/common/schema.cpp
   src/common/sql_template.cpp
+  src/common/statements.cpp
   src/memory/memory_repository.cpp)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)
@@ -19,21 +24,18 @@ if(WAYBILL_WITH_SQLITE)
     find_package(SQLiteCpp REQUIRED)
   endif()
   target_sources(waybill_backends PRIVATE
-    src/sqlite/sqlite_adopted.cpp
     src/sqlite/sqlite_buffer.cpp
+    src/sqlite/sqlite_claim.cpp
     src/sqlite/sqlite_clock.cpp
     src/sqlite/sqlite_connection.cpp
-    src/sqlite/sqlite_claim.cpp
+    src/sqlite/sqlite_delivery.cpp
     src/sqlite/sqlite_diagnose.cpp
     src/sqlite/sqlite_errors.cpp
-    src/sqlite/sqlite_inbox.cpp
     src/sqlite/sqlite_losses.cpp
     src/sqlite/sqlite_mark.cpp
     src/sqlite/sqlite_options.cpp
-    src/sqlite/sqlite_origin.cpp
     src/sqlite/sqlite_outbox.cpp
     src/sqlite/sqlite_pace.cpp
-    src/sqlite/sqlite_published.cpp
     src/sqlite/sqlite_quarantine.cpp
     src/sqlite/sqlite_queries.cpp
     src/sqlite/sqlite_repository.cpp
@@ -41,7 +43,8 @@ if(WAYBILL_WITH_SQLITE)
     src/sqlite/sqlite_rollup.cpp
     src/sqlite/sqlite_schema.cpp
     src/sqlite/sqlite_statement.cpp
-    src/sqlite/sqlite_transact.cpp
+    src/sqlite/sqlite_store.cpp
+    src/sqlite/sqlite_table.cpp
     src/sqlite/sqlite_types.cpp
     src/sqlite/sqlite_upkeep.cpp
     src/sqlite/sqlite_wakeup.cpp
@@ -56,23 +59,25 @@ if(WAYBILL_WITH_MYSQL)
   find_package(PkgConfig REQUIRED)
   pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET mysqlclient libmariadb)
   target_sources(waybill_backends PRIVATE
-    src/mysql/mysql_adopted.cpp
     src/mysql/mysql_claim.cpp
     src/mysql/mysql_clock.cpp
     src/mysql/mysql_connection.cpp
+    src/mysql/mysql_delivery.cpp
     src/mysql/mysql_diagnose.cpp
+    src/mysql/mysql_digits.cpp
     src/mysql/mysql_errors.cpp
     src/mysql/mysql_list.cpp
     src/mysql/mysql_options.cpp
-    src/mysql/mysql_origin.cpp
     src/mysql/mysql_outbox.cpp
-    src/mysql/mysql_published.cpp
     src/mysql/mysql_queries.cpp
     src/mysql/mysql_repository.cpp
     src/mysql/mysql_rollup.cpp
     src/mysql/mysql_schema.cpp
-    src/mysql/mysql_settle.cpp
+    src/mysql/mysql_setup.cpp
     src/mysql/mysql_statement.cpp
+    src/mysql/mysql_store.cpp
+    src/mysql/mysql_table.cpp
+    src/mysql/mysql_tls.cpp
     src/mysql/mysql_upkeep.cpp
     src/mysql/mysql_writer.cpp)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)

@@ -6,10 +6,10 @@
 #include <array>
 #include <random>
 
+#include "../../backends/src/sqlite/sqlite_pace.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
 #include "support/seed.hpp"
-#include "waybill/backends/sqlite_pace.hpp"
 
 namespace waybill::test {
 namespace {

@@ -55,7 +55,7 @@ void consume(StoreFile& file) {
 void look_behind(StoreFile& file, IEventRepository& store, const StatementTrace& trace) {
   const auto looked = [&] {
     for (const std::string& text : trace.texts())
-      if (holds(text, "INSERT INTO `waybill_delivery` {values} > ?3")) return true;
+      if (holds(text, "INSERT INTO `waybill_delivery` {values} > ?2")) return true;
     return false;
   };
   for (int i = 0; i < 200 && !looked(); ++i) {
@@ -287,7 +287,7 @@ TEST_CASE(
     for (const std::string& step : plan_of(database, text)) {
       INFO(step);
       CHECK(step.find("SCAN") == std::string::npos);
-      const bool behind = holds(text, "> ?3") && step.find("SEARCH t USING INTEGER PRIMARY KEY") == 0;
+      const bool behind = holds(text, "> ?2") && step.find("SEARCH t USING INTEGER PRIMARY KEY") == 0;
       by_index |= behind || step.find("SEARCH t USING INDEX idx_shop_state") == 0 ||
                   step.find("SEARCH d USING INDEX idx_waybill_delivery_") == 0;
     }

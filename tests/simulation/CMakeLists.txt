@@ -39,7 +39,7 @@ endif()
 # The same simulation on an engine with deliberate faults: copies of these sources, linked in front of the libraries.
 set(core_sources breaker.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
-  sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_repository.cpp sqlite/sqlite_statement.cpp
+  sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
   sqlite/sqlite_writer.cpp)
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)

@@ -131,4 +131,5 @@ def least(keep, show=lambda e: e.id):
 def change(name, keep, sqlite, mysql, show=lambda e: e.id, **more):
     """SQLite changes a row at a time, MySQL a list."""
     case(name, rows(lambda e: e.id == ONE and keep(e), show), sqlite=[ONE, *sqlite], **more)
-    case(name.replace("_row", "_rows"), rows(lambda e: e.id in SOME and keep(e), show), mysql=mysql, **more)
+    listed = name + "s" if name.endswith("_row") else name
+    case(listed, rows(lambda e: e.id in SOME and keep(e), show), mysql=mysql, **more)

@@ -112,7 +112,7 @@ case("restart_wait", rows(lambda e: (e.id, e.publish_status, e.next_retry_time) 
 
 change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
 change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
-change("delete_row", lambda e: True, [], [99])
+change("delete_rows", lambda e: True, [], [99])
 change("archive_copy", lambda e: True, [NOW], [])
 case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),
      sqlite=[NOW, SOME_JSON])
@@ -311,7 +311,7 @@ def shown(w):
 BY_KEY = {"order": "t.id"}
 case("adopted_register", unregistered(0, 7), sqlite=[NOW, 2], names=BY_KEY)
 case("adopted_register", unregistered(0), mysql=[2], names=BY_KEY)
-case("adopted_register_behind", unregistered(ONE, 7), sqlite=[NOW, 2, ONE], names=BY_KEY)
+case("adopted_register_behind", unregistered(ONE, 7), sqlite=[NOW, ONE, 2], names=BY_KEY)
 case("adopted_register_behind", unregistered(ONE), mysql=[ONE, 2], names=BY_KEY)
 case("adopted_newest_key", lambda w: [max((t.id for t in w.archive if t.id != 7), default=0)], sqlite=[])
 case("adopted_done", rows(lambda e: e.publish_status == DONE and e.update_time != NOW), [NOW, 99])

@@ -277,4 +277,5 @@ def check_adopted(sources):
                               "only a table's own files know whether it is adopted: ask backends::Table")
 
 
-CHECKS = (check_includes, check_size, check_functions, check_language, check_ambient, check_test_names, check_markup)
+CHECKS = (check_includes, check_size, check_functions, check_language, check_ambient, check_test_names, check_markup,
+          check_adopted)

@@ -5,12 +5,26 @@
 #include <array>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
+
+#include "waybill/table_model.hpp"
 
 namespace waybill::backends {
 
 inline constexpr std::array<std::string_view, 6> kTimes{"next_retry_time", "lock_until",  "last_publish_time",
                                                         "published_time",  "create_time", "update_time"};
+
+/// What biz_outbox_event has beside it, and what biz_message_event has; other adopted tables have none of it.
+inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kMessageTables{
+    {{"biz_outbox_event_archive", "biz_message_event_archive"},
+     {"biz_event_stat", "biz_message_stat"},
+     {"waybill_stat_day", "waybill_message_stat_day"}}};
+
+/// Not a table of that name that a [table] section describes otherwise.
+[[nodiscard]] inline bool is_message_table(const TableModel& model) {
+  return model == *known_table("biz_message_event");
+}
 
 inline constexpr std::size_t kKeptChars = 255;  ///< of a text in MySQL's delivery table
 

@@ -6,7 +6,6 @@
 
 #include "common/adopted_columns.hpp"
 #include "common/adopted_table.hpp"
-#include "common/message_tables.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {

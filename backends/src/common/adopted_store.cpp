@@ -4,6 +4,8 @@
 #include <iterator>
 #include <limits>
 
+#include "common/adopted_columns.hpp"
+#include "common/event_row.hpp"
 #include "common/findings.hpp"
 
 namespace waybill::backends {
@@ -19,14 +21,59 @@ constexpr std::chrono::seconds kLongestRest{5};
 constexpr std::chrono::seconds kKeepDone{5};  ///< while a lost COMMIT may be looked up, and hints followed
 constexpr std::size_t kMostTidied = 5000;
 
-std::vector<std::int64_t> delivery_ids(const std::vector<Event>& events) {
-  std::vector<std::int64_t> ids;
-  ids.reserve(events.size());
-  for (const Event& event : events) ids.push_back(event.id);
-  return ids;
+/// A row of adopted_flawed.
+Event read_flawed(const Statement& row) {
+  Event event;
+  event.id = row.integer(0);
+  event.event_no = row.text(1);
+  event.event_type = row.text(2);
+  event.publish_channel = row.text(3);
+  event.topic = row.optional_text(4);
+  event.fail_reason = row.optional_text(5);
+  event.publish_status = Status::failed;
+  return event;
+}
+/// A row of adopted_bad_rows, in words.
+std::string read_bad_rows(const Statement& row) {
+  const std::string which = row.integer(1) == 1 ? "the row" : std::to_string(row.integer(1)) + " rows, as that";
+  return std::string(row.text(0)) + " in " + which + " with key " + row.optional_text(2).value_or("NULL");
 }
 
 }  // namespace
+
+AdoptedStore::AdoptedStore(const Driver& driver, AdoptedTable table, bool writable)
+    : Table({.name = table.model().table,
+             .archive = table.has_archive(),
+             .bounded = false,  // the rows are the user's
+             .other_writers = false,
+             .search_writes = true,
+             .signed_ids = table.has_signed_ids()}),
+      table_(std::move(table)),
+      rows_(driver, table_.delivery_texts()),
+      upkeep_(driver, table_.upkeep_texts()) {
+  // Prepared once, so that a column that can't be written is told now.
+  if (writable) (void)rows_.get_list(text("adopted_show"), 1);
+}
+
+Statements& AdoptedStore::view(View which) {
+  if (!views_.contains(which)) views_.try_emplace(which, rows_.driver(), table_.view_texts(which));
+  return views_.at(which);
+}
+
+Statements& AdoptedStore::require(Use use) {
+  table_.require(use);
+  return upkeep_;
+}
+
+std::string_view AdoptedStore::text(std::string_view name) {
+  std::string& kept = texts_[name];
+  if (kept.empty()) kept = table_.render(rows_.text(name));
+  return kept;
+}
+
+void AdoptedStore::run_on(std::string_view name, std::span<const std::int64_t> ids) {
+  in_parts(ids, [&](auto part) { rows_.get_list(text(name), part.size()).add_list(part).run(); });
+}
 
 void AdoptedStore::check_at_start(const LogSink& log) {
   if (const auto status = unknown_status()) table_.refuse_status(*status);
@@ -52,20 +99,26 @@ std::vector<Finding> AdoptedStore::findings() {
 
 Finding AdoptedStore::row_finding(std::int64_t among) {
   std::string told;
-  for (const std::string& one : bad_rows(among)) told.append(told.empty() ? "" : "; ").append(one);
+  for (const std::string& one : rows_of(named("adopted_bad_rows").add(among), read_bad_rows))
+    told.append(told.empty() ? "" : "; ").append(one);
   if (told.empty()) return {Finding::Level::ok, "rows", "each unfinished row can be an event", {}};
   return {Finding::Level::warning, "rows", table_.name() + " has rows that can't be delivered: " + told,
           "mend them, then `waybill retry` those that are dead"};
 }
 
-std::vector<AppendResult> AdoptedStore::append(std::span<const NewEvent> events, Timestamp now) {
+std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
+  if (append_text_.empty()) append_text_ = table_.append_text();
+  const Timestamp time = now();
   std::vector<AppendResult> results;
-  for (const NewEvent& event : events) {
-    bool inserted = insert(event, now);
+  for (const NewEvent& event : batch.events) {
+    Statement& row = rows_.get(append_text_);
+    for (const AdoptedTable::Value& value : table_.appended(event, time))
+      std::visit([&](const auto& one) { row.add(one); }, value);
+    bool inserted = insert(row, event);
     std::optional<Event> stored = find(event.event_no);
     // Only now: an event may move to the archive until its number can be inserted.
     if (std::optional<Event> archived; inserted && stored && (archived = find_archived(event.event_no))) {
-      remove(std::vector{std::to_string(static_cast<std::uint64_t>(stored->id))});
+      rows_.remove(text("adopted_delete"), std::vector{std::to_string(static_cast<std::uint64_t>(stored->id))});
       stored = std::move(archived);
       inserted = false;
     }
@@ -75,16 +128,24 @@ std::vector<AppendResult> AdoptedStore::append(std::span<const NewEvent> events,
 }
 
 std::optional<Event> AdoptedStore::find(std::string_view event_no) {
-  for (const auto& [view, parameter] : table_.places_of(event_no))
-    if (std::optional<Event> event = look(view, parameter)) return event;
+  for (const auto& [which, parameter] : table_.places_of(event_no))
+    if (std::optional<Event> event = first_event(view(which).named("adopted_find").add(parameter))) return event;
   return find_archived(event_no);
 }
 
 std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
-  if (!table_.has_archive()) return std::nullopt;
-  std::optional<Event> event = look(View::archived, event_no);
+  if (!traits().archive) return std::nullopt;
+  std::optional<Event> event = first_event(view(View::archived).named("adopted_find").add(event_no));
   if (event) event->archived = true;
   return event;
+}
+
+ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
+  const bool more = bring_in(request.limit, request.ordering == Ordering::aggregate);
+  std::vector<Event> dead = std::exchange(registered_, false) ? give_up_flawed() : std::vector<Event>{};
+  ClaimResult result = finished(scan(), more);
+  result.dead = std::move(dead);
+  return result;
 }
 
 bool AdoptedStore::bring_in(std::size_t most, bool ordered) {
@@ -95,7 +156,8 @@ bool AdoptedStore::bring_in(std::size_t most, bool ordered) {
   // A key of 2^63 or more is negative here.
   if (newest <= newest_ && (newest < 0) == (newest_ < 0)) return false;
   if (ordered) return look_at_all(most);
-  const std::size_t found = register_behind(newest_, chunk_);
+  Statement& behind = named("adopted_register_behind").add_now();
+  const std::size_t found = (traits().signed_ids ? behind.add(newest_) : behind.add_id(newest_)).add(chunk_).run();
   registered_ = found != 0;
   if (found == chunk_) {
     complete_ = false;
@@ -126,48 +188,51 @@ bool AdoptedStore::look_at_all(std::size_t most) {
   return false;
 }
 
-std::vector<Event> AdoptedStore::to_change(EventFilter filter, Command command, std::size_t limit, const Ask& ask) {
+std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command command, std::size_t limit,
+                                                  const Ask& ask) {
   tidy();
   if (register_all(kMost) != 0) give_up_flawed();
   // A number that is NULL or bytes in its row is found by find() only.
-  std::optional<Event> named;
+  std::optional<Event> numbered;
   if (filter.event_no && ask(filter, Page{1, false, std::nullopt}).empty()) {
-    named = find(*std::exchange(filter.event_no, std::nullopt));
-    if (!named) return {};
-    filter.aggregate_id = filter.aggregate_id.value_or(named->aggregate_id);
+    numbered = find(*std::exchange(filter.event_no, std::nullopt));
+    if (!numbered) return {};
+    filter.aggregate_id = filter.aggregate_id.value_or(numbered->aggregate_id);
   }
   std::vector<Event> chosen;
   Page page;
   page.payloads = false;
   for (bool more = true; more && chosen.size() < limit;) {
-    page.limit = named ? kFewest : limit - chosen.size();
+    page.limit = numbered ? kFewest : limit - chosen.size();
     std::vector<Event> events = ask(filter, page);
     more = events.size() == page.limit;
     if (more) page.after_id = events.back().id;
-    if (named) std::erase_if(events, [&](const Event& event) { return event.id != named->id; });
+    if (numbered) std::erase_if(events, [&](const Event& event) { return event.id != numbered->id; });
     if (command == Command::requeue) {
-      refresh(delivery_ids(events));
+      run_on("adopted_refresh", ids_of(events));
       for (const Event& unfit : give_up_flawed())
         std::erase_if(events, [&](const Event& event) { return event.id == unfit.id; });
     }
     std::move(events.begin(), events.end(), std::back_inserter(chosen));
   }
-  return chosen;
+  return ids_of(chosen);
 }
 
 std::vector<Event> AdoptedStore::give_up_flawed() {
   if (!table_.may_have_flaws()) return {};
-  std::vector<Event> dead = flawed();
+  std::vector<Event> dead = rows_of(named("adopted_flawed"), read_flawed);
   if (dead.empty()) return dead;
-  const std::vector<std::int64_t> ids = delivery_ids(dead);
-  give_up(ids);
+  const std::vector<std::int64_t> ids = ids_of(dead);
+  in_parts(ids,
+           [&](auto part) { rows_.get_list(text("adopted_give_up"), part.size()).add_now().add_list(part).run(); });
   show(ids);
   return dead;
 }
 
+/// Forgets what was delivered a while ago, and what was given up and changed by hand since.
 void AdoptedStore::tidy() {
-  forget(done(kKeepDone, kMostTidied));
-  forget(stale(kMostTidied));
+  forget(integers(named("adopted_done").add(now() - kKeepDone, kMostTidied)));
+  forget(integers(named("adopted_stale").add(kMostTidied)));
 }
 
 /// A claimed event without a payload has no row that may be delivered: it is forgotten.
@@ -193,9 +258,16 @@ void AdoptedStore::show_settled(std::span<const Settlement> settlements, std::sp
   show(ids);
 }
 
-std::size_t AdoptedStore::purge(Timestamp before, std::size_t limit) {
-  table_.require_finished_time();
-  return remove_finished(before, limit);
+std::vector<MissingPart> AdoptedStore::needed(std::vector<MissingPart> parts) const {
+  const TableModel& model = table_.model();
+  const auto is_beside = [&](const std::string& table) {
+    return is_message_table(model) && std::any_of(kMessageTables.begin(), kMessageTables.end(),
+                                                  [&](const auto& names) { return names.second == table; });
+  };
+  std::erase_if(parts, [&](const MissingPart& part) {
+    return part.table != model.table && part.table != model.delivery_table && !is_beside(part.table);
+  });
+  return parts;
 }
 
 }  // namespace waybill::backends

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "common/adopted_columns.hpp"
-#include "common/message_tables.hpp"
+#include "common/requests.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
 
@@ -171,12 +171,10 @@ std::vector<AdoptedTable::Value> AdoptedTable::appended(const NewEvent& event, T
 AppendResult AdoptedTable::judged(bool inserted, const std::optional<Event>& stored, const NewEvent& event) const {
   if (!stored) throw StorageError(ErrorCode::invalid, event.event_no + ": the row can't be read; is it filtered out?");
   if (inserted) return {AppendStatus::inserted, stored->id, {}};
-  std::string difference = this->difference(*stored, event);
-  const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;
-  return {status, stored->id, std::move(difference)};
+  return repetition_of(*stored, as_kept(*stored, event));
 }
 
-std::string AdoptedTable::difference(const Event& stored, NewEvent event) const {
+NewEvent AdoptedTable::as_kept(const Event& stored, NewEvent event) const {
   const auto keep = [&](const char* name, auto& field, const auto& other) {
     if (!has(name)) field = other;
   };
@@ -189,7 +187,7 @@ std::string AdoptedTable::difference(const Event& stored, NewEvent event) const 
   keep("topic", event.topic, stored.topic);
   keep("routing_key", event.routing_key, stored.routing_key);
   keep("event_headers", event.event_headers, stored.event_headers);
-  return content_difference(stored, event);
+  return event;
 }
 
 std::string AdoptedTable::finished_time() const {
@@ -200,16 +198,6 @@ std::string AdoptedTable::finished_time() const {
   for (const char* time : {"update_time", "published_time", "last_publish_time", "create_time"})
     if (has(time)) return time_of(time);
   return {};
-}
-
-void AdoptedTable::require_served(const TableModel& model, const std::optional<std::string>& served) {
-  if (!served)
-    throw StorageError(ErrorCode::schema, "table '" + model.table + "' has no " + model.delivery_table +
-                                              " beside it; create it with `waybill init`");
-  if (*served != model.table)
-    throw StorageError(ErrorCode::schema, "table '" + model.table + "': " + model.delivery_table +
-                                              " belongs to table '" + *served +
-                                              "'; give this one a delivery_table of another name");
 }
 
 void AdoptedTable::refuse_status(std::string_view value) const {
@@ -224,26 +212,17 @@ void AdoptedTable::require_finished_time() const {
                                                "published_time, or remove old rows yourself");
 }
 
-void AdoptedTable::require_daily_counts() const {
-  if (!has_archive())
-    throw StorageError(
-        ErrorCode::invalid,
-        "the daily counts are those of biz_outbox_event and biz_message_event; `waybill stats` counts " + name());
-}
-
-void AdoptedTable::refuse_replay() const {
-  throw StorageError(ErrorCode::invalid, name() +
-                                             " does not keep the order in which its events were published, so "
-                                             "they can't be replayed; biz_outbox_event does");
-}
-
-void AdoptedTable::require_archive() const {
-  if (!has_archive())
+void AdoptedTable::require(Table::Use use) const {
+  if (use == Table::Use::replay)
+    throw StorageError(ErrorCode::invalid, name() +
+                                               " does not keep the order in which its events were published, so "
+                                               "they can't be replayed; biz_outbox_event does");
+  if (has_archive()) return;
+  if (use == Table::Use::archive)
     throw StorageError(ErrorCode::invalid, name() + " has no archive; `waybill purge` removes its old finished rows");
-}
-
-std::string AdoptedTable::note_sql(const TableModel& model) {
-  return "INSERT INTO waybill_note (name, value)\nVALUES ('" + note_of(model) + "', '" + model.table + "')";
+  throw StorageError(
+      ErrorCode::invalid,
+      "the daily counts are those of biz_outbox_event and biz_message_event; `waybill stats` counts " + name());
 }
 
 std::vector<Finding> AdoptedTable::findings() const {

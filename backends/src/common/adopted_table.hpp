@@ -10,13 +10,11 @@
 #include <variant>
 #include <vector>
 
-#include "common/sql_template.hpp"
+#include "common/table.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/table_model.hpp"
 
 namespace waybill::backends {
-
-enum class Dialect { sqlite, mysql };
 
 /// What the database says of a table.
 struct TableFacts {
@@ -76,14 +74,12 @@ class AdoptedTable {
 
   /// The texts of the outbox, on the delivery table.
   [[nodiscard]] TableTexts delivery_texts() const;
-  /// Which rows a question is about. `listed`: those that have an id, which without key_is_id() are the registered.
-  /// `one`: with a number as its parameter; `archived`: the same in the archive; `keyed`: with a key.
-  enum class View { all, unfinished, listed, listed_unfinished, one, archived, keyed };
   /// Where the event of this number may be, the likeliest first: views with their parameters, which may be any bytes.
   [[nodiscard]] std::vector<std::pair<View, std::string>> places_of(std::string_view event_no) const;
   /// The columns' types allow a row that can't be an event.
   [[nodiscard]] bool may_have_flaws() const { return parts_.at("flaw") != "NULL"; }
-  /// The texts of the outbox that only read, on the table and the delivery table together.
+  /// The texts of the outbox that only read, on the table and the delivery table together. Without key_is_id() only
+  /// registered rows have an id.
   [[nodiscard]] TableTexts view_texts(View view) const;
   /// The texts of the outbox that look after finished events, on the table itself and what is beside it; for
   /// has_archive(). Its counters are there for every table.
@@ -95,19 +91,12 @@ class AdoptedTable {
   [[nodiscard]] std::string render_delivery(std::string_view text) const;
   /// The same for a table that is known to have a whole-number key `id`.
   [[nodiscard]] static std::string render_delivery(std::string_view text, const TableModel& model);
-  /// The note that says which table a delivery table serves.
-  [[nodiscard]] static std::string note_of(const TableModel& model) { return "table of " + model.delivery_table; }
-  [[nodiscard]] static std::string note_sql(const TableModel& model);  ///< for `init --print-sql`
-  /// Throws StorageError `schema` unless that note names this table. nullopt: there is no such note.
-  static void require_served(const TableModel& model, const std::optional<std::string>& served);
   /// A row has a status that the model says nothing of.
   [[noreturn]] void refuse_status(std::string_view value) const;
   /// Throws StorageError `invalid` when no column tells when a row was finished.
   void require_finished_time() const;
-  /// These throw StorageError `invalid` unless has_archive().
-  void require_archive() const;
-  void require_daily_counts() const;
-  [[noreturn]] void refuse_replay() const;
+  /// Throws StorageError `invalid` unless it can be used so.
+  void require(Table::Use use) const;
 
   /// What `doctor` says, and the log when a store is opened: does an index serve the search for new rows?
   [[nodiscard]] std::vector<Finding> findings() const;
@@ -116,7 +105,7 @@ class AdoptedTable {
   using Names = std::map<std::string, std::string, std::less<>>;
 
   [[nodiscard]] static std::vector<std::pair<std::string_view, Value>> fields_of(const NewEvent& event, Timestamp now);
-  [[nodiscard]] std::string difference(const Event& stored, NewEvent event) const;
+  [[nodiscard]] NewEvent as_kept(const Event& stored, NewEvent event) const;
   void find_key();
   void check_columns() const;
   void check_status() const;

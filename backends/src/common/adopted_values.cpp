@@ -1,5 +1,5 @@
 // What an adopted table's values are to an event, and which can be nothing to one. No expression here may fail,
-// whatever a row holds: it would fail for all rows of its statement. SQLite's waybill_…() are in sqlite_adopted.cpp.
+// whatever a row holds: it would fail for all rows of its statement. SQLite's waybill_…() are in sqlite_table.cpp.
 
 #include <algorithm>
 #include <array>
@@ -66,7 +66,7 @@ std::optional<std::string> text_of_bytes(std::string_view bytes) {
   return uuid;
 }
 
-std::vector<std::pair<AdoptedTable::View, std::string>> AdoptedTable::places_of(std::string_view event_no) const {
+std::vector<std::pair<View, std::string>> AdoptedTable::places_of(std::string_view event_no) const {
   std::vector<std::pair<View, std::string>> places;
   const auto add = [&](View view, const Column& theirs, std::string_view text) {
     places.emplace_back(view, text);

@@ -26,13 +26,6 @@ struct StoredWait {
   Wait wait;
 };
 
-/// Of a row of the statement `waits`.
-template <class Row>
-[[nodiscard]] StoredWait read_wait(const Row& row, Status status) {
-  return {{row.time(0), row.integer(1), row.integer(2)},
-          {status, row.time(0), row.optional_time(3), row.optional_time(4), row.integer(5) != 0}};
-}
-
 /// The waits, as a store knows them.
 class WaitRows {
  public:

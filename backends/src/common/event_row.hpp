@@ -1,15 +1,12 @@
 #pragma once
-// A row of kEventColumns as an event, one of `attempts` as an attempt, whatever the database: `Row` is a statement on a
-// row, with integer(), text(), time() and their optional forms by column.
+// A row of kEventColumns as an event, whatever the database.
 
-#include <cstdint>
-
-#include "waybill/event_repository.hpp"
+#include "common/statement.hpp"
+#include "waybill/event.hpp"
 
 namespace waybill::backends {
 
-template <class Row>
-[[nodiscard]] Event read_event(const Row& row) {
+[[nodiscard]] inline Event read_event(const Statement& row) {
   const auto small = [&](int column) { return static_cast<std::int32_t>(row.integer(column)); };
   Event event;
   event.id = row.integer(0);
@@ -42,16 +39,16 @@ template <class Row>
   return event;
 }
 
-template <class Row>
-[[nodiscard]] Attempt read_attempt(const Row& row) {
-  Attempt attempt;
-  attempt.time = row.time(0);
-  for (const Command command : {Command::fail, Command::reject, Command::expire})
-    if (row.text(1) == to_string(command)) attempt.outcome = command;
-  attempt.route = row.text(2);
-  attempt.took = Duration{row.integer(3)};
-  attempt.reason = row.text(4);
-  return attempt;
+[[nodiscard]] inline std::vector<std::int64_t> ids_of(const std::vector<Event>& events) {
+  std::vector<std::int64_t> ids;
+  ids.reserve(events.size());
+  for (const Event& event : events) ids.push_back(event.id);
+  return ids;
+}
+
+[[nodiscard]] inline std::optional<Event> first_event(Statement& statement) {
+  const Query row(statement);
+  return row->next() ? std::optional(read_event(*row)) : std::nullopt;
 }
 
 }  // namespace waybill::backends

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "common/missing_part.hpp"
+#include "common/schema.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event_repository.hpp"
 
@@ -20,6 +20,25 @@ template <class Check>
             error.code() == ErrorCode::schema ? "run `waybill init`: it makes what is missing"
                                               : "mend that, then run `waybill doctor` again"};
   }
+}
+
+[[nodiscard]] inline Finding schema_finding(Statements& statements) {
+  return {Finding::Level::ok, "schema", "version " + std::to_string(schema_version(statements)), {}};
+}
+
+/// `leaked`: the statement `count_expired` with its parameters.
+[[nodiscard]] inline Finding lease_finding(Statements& statements, Statement& leaked) {
+  using Level = Finding::Level;
+  const std::int64_t leaseless = statements.integer(statements.text("count_leaseless"));
+  if (leaseless != 0)
+    return {Level::error, "leases",
+            std::to_string(leaseless) + " events are in progress without a lease: set by a foreign program",
+            "set lock_until of these rows to a past time; a relay then takes them back"};
+  const std::int64_t expired = first_integer(leaked).value_or(0);
+  if (expired == 0) return {Level::ok, "leases", "none has leaked", {}};
+  return {Level::warning, "leases",
+          std::to_string(expired) + " leases ran out over 5 minutes ago and nobody took the events back",
+          "start a relay: it recovers them"};
 }
 
 [[nodiscard]] inline Finding index_finding(const std::vector<MissingPart>& missing) {

@@ -25,6 +25,16 @@ void require_sensible(const PublishedRequest& request) {
   if (request.limit == 0) throw StorageError(ErrorCode::invalid, "replay: the limit must be at least 1");
 }
 
+AppendResult repetition_of(const Event& stored, const NewEvent& event) {
+  std::string difference = content_difference(stored, event);
+  const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;
+  return {status, stored.id, std::move(difference)};
+}
+
+bool is_about_all(const StatsRequest& request) {
+  return !request.event_type && !request.topic && !request.created_from && !request.created_until;
+}
+
 void note_held(const PublishedRequest& request, std::string_view publish_channel,
                const std::optional<std::string>& topic, const Position& position, PublishedPage& page) {
   if (!accepts(request.routes, publish_channel, topic)) return;

@@ -18,6 +18,10 @@ void require_sensible(const ClaimRequest& request);
 void require_sensible(std::span<const Settlement> settlements);
 /// Throws StorageError `invalid` for a limit of 0.
 void require_sensible(const PublishedRequest& request);
+/// What becomes of an appended event whose number is that of `stored`.
+[[nodiscard]] AppendResult repetition_of(const Event& stored, const NewEvent& event);
+/// No condition is set.
+[[nodiscard]] bool is_about_all(const StatsRequest& request);
 /// An event that the request's owner holds: published, maybe, but not settled yet.
 void note_held(const PublishedRequest& request, std::string_view publish_channel,
                const std::optional<std::string>& topic, const Position& position, PublishedPage& page);

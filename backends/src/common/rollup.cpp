@@ -2,32 +2,63 @@
 
 #include <algorithm>
 
+#include "waybill/lifecycle.hpp"
+
 namespace waybill::backends {
 namespace {
 
-std::vector<StatChange> changes_of(const std::map<StatKey, StatRow>& stored,
-                                   const std::map<StatKey, std::uint64_t>& found) {
-  std::map<StatKey, std::uint64_t> events = found;
-  for (const auto& [key, row] : stored) events[key] += row.purged;
+StatKey key_at(const Statement& row, int column) {
+  return {std::string(row.text(column)), static_cast<Status>(row.integer(column + 1))};
+}
+
+DailyCount count_at(const Statement& row) {
+  return {day_at(row), std::string(row.text(1)), static_cast<Status>(row.integer(2)), row.count(3)};
+}
+
+std::vector<StatChange> changes_of(Statements& statements, DaySearch& search, Day day) {
+  struct Counts {
+    std::uint64_t stored{0};
+    std::uint64_t found{0};  ///< purged, or in the store
+  };
+  std::map<StatKey, Counts> all;
+  for (const Query rows(statements.named("stat_of_day").add(day_number(day))); rows->next();)
+    all[key_at(*rows, 0)] = {rows->count(2), rows->count(3)};
+  // What else than a status a foreign program may have written is not counted, as in stats().
+  for (const Query rows(search.counting(day)); rows->next();)
+    if (rows->count(1) < kAllStatuses.size()) all[key_at(*rows, 0)].found += rows->count(2);
   std::vector<StatChange> changes;
-  for (const auto& [key, count] : events) {
-    const auto before = stored.find(key);
-    if (count != (before == stored.end() ? 0 : before->second.events)) changes.push_back({key, count});
-  }
+  for (const auto& [key, counts] : all)
+    if (counts.found != counts.stored) changes.push_back({key, counts.found});
   return changes;
+}
+
+void book_purged(Statements& statements, const char* table, std::int64_t cursor, std::span<const std::int64_t> ids) {
+  Statement& groups = statements.get_list(statements.text("purge_counts"), ids.size(), table).add_list(ids);
+  const auto read = [](const Statement& row) { return std::pair{count_at(row), row.integer(4)}; };
+  for (const auto& [group, highest_id] : rows_of(groups, read)) {
+    const auto& [day, type, status, events] = group;
+    statements.named("book_purged").add(day_number(day), type, status, events).add_now().run();
+    // A day that has events from behind the cursor was perhaps not counted yet.
+    if (statements.driver().id_before(cursor, highest_id)) statements.named("queue_day").add(day_number(day)).run();
+  }
 }
 
 }  // namespace
 
-RollupPlan plan_rollup(RollupTables& tables, std::int64_t cursor, std::size_t limit) {
+std::set<Day> days_of(Statement& statement) {
+  const std::vector<Day> days = rows_of(statement, day_at);
+  return {days.begin(), days.end()};
+}
+
+RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor, std::size_t limit) {
   RollupPlan plan;
-  plan.queued = tables.queued_days();
+  plan.queued = days_of(statements.named("queued_days"));
   plan.left = plan.queued;
-  plan.cursor = tables.add_new_days(cursor, plan.left);
-  tables.add_changed_days(plan.left);
+  plan.cursor = search.add_new_days(cursor, plan.left);
+  plan.left.merge(days_of(statements.named("changed_days")));
   while (!plan.left.empty() && plan.counted.size() < limit) {
     const Day day = *plan.left.begin();
-    plan.counted.emplace(day, changes_of(tables.stored(day), tables.found(day)));
+    plan.counted.emplace(day, changes_of(statements, search, day));
     plan.left.erase(day);
   }
   return plan;
@@ -41,24 +72,39 @@ bool changes_nothing(const RollupPlan& plan, std::int64_t cursor) {
   return none_written && plan.cursor == cursor && std::all_of(plan.left.begin(), plan.left.end(), is_queued);
 }
 
-RollupResult write_rollup(RollupTables& tables, const RollupPlan& plan) {
+RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
   RollupResult result;
   for (const auto& [day, changes] : plan.counted) {
-    for (const StatChange& change : changes) tables.write(day, change);
-    if (plan.queued.count(day) != 0) tables.unqueue(day);
+    for (const StatChange& change : changes) {
+      Statement& row = statements.named(change.events == 0 ? "drop_stat" : "set_stat");
+      row.add(day_number(day), change.key.first, change.key.second);
+      if (change.events != 0) row.add(change.events).add_now();
+      row.run();
+    }
+    if (plan.queued.count(day) != 0) statements.named("unqueue_day").add(day_number(day)).run();
     if (!changes.empty()) ++result.days;
   }
   for (const Day day : plan.left)
-    if (plan.queued.count(day) == 0) tables.queue(day);
+    if (plan.queued.count(day) == 0) statements.named("queue_day").add(day_number(day)).run();
   result.more = !plan.left.empty();
   return result;
 }
 
-void book_purged(RollupTables& tables, std::int64_t cursor, std::span<const PurgedGroup> groups) {
-  for (const PurgedGroup& group : groups) {
-    tables.book(group);
-    if (group.highest_id > cursor) tables.queue(group.day);
-  }
+std::vector<DailyCount> daily_counts_of(Statement& statement) { return rows_of(statement, count_at); }
+
+void note_gone(Statements& statements, std::span<const std::int64_t> ids) {
+  if (!statements.texts().is_outbox()) return;  // the only one that is replayed
+  in_parts(ids,
+           [&](auto part) { statements.get_list(statements.text("note_gone"), part.size()).add_list(part).run(); });
+}
+
+void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, std::span<const std::int64_t> ids) {
+  const bool archived = table == EventTable::archive;
+  in_parts(ids, [&](std::span<const std::int64_t> part) {
+    if (!archived) note_gone(statements, part);
+    book_purged(statements, archived ? kArchiveTable : kMainTable, cursor, part);
+    statements.remove(statements.text(archived ? "purge_archived" : "delete_rows"), part);
+  });
 }
 
 }  // namespace waybill::backends

@@ -1,58 +1,42 @@
 #pragma once
-// The daily counts of an SQL store: which days are counted again, and what of them is written. The rule is told in
-// daily_stats.hpp.
+// The daily counts of an SQL store: which days are counted again, and what of them is written; events that leave stay
+// in them. The rule is told in daily_stats.hpp. All within a transaction.
 
-#include <cstdint>
 #include <map>
 #include <set>
-#include <span>
-#include <string>
-#include <utility>
-#include <vector>
 
+#include "common/statements.hpp"
 #include "waybill/daily_stats.hpp"
 
 namespace waybill::backends {
 
+/// For {table}.
+inline constexpr const char* kMainTable = "biz_outbox_event";
+inline constexpr const char* kArchiveTable = "biz_outbox_event_archive";
+enum class EventTable { main, archive };
+
 /// Type and status.
 using StatKey = std::pair<std::string, Status>;
-
-struct StatRow {
-  std::uint64_t events{0};  ///< event_count
-  std::uint64_t purged{0};  ///< the part of it that is no longer in the store
-};
 
 struct StatChange {
   StatKey key;
   std::uint64_t events{0};  ///< 0: the row goes
 };
 
-/// Events about to be purged, all of one day, type and status.
-struct PurgedGroup {
-  Day day;
-  StatKey key;
-  std::uint64_t events{0};
-  std::int64_t highest_id{0};
-};
+/// Days are numbers since 1970 in parameters and rows.
+[[nodiscard]] inline std::int64_t day_number(Day day) { return day.time_since_epoch().count(); }
+[[nodiscard]] inline Day day_at(const Statement& row) { return Day{std::chrono::days{row.integer(0)}}; }
+[[nodiscard]] std::set<Day> days_of(Statement& statement);
 
-/// The statements of one store. Within a transaction.
-class RollupTables {
+/// How a dialect finds the events of days.
+class DaySearch {
  public:
-  virtual ~RollupTables() = default;
-
-  /// Adds the days of events with an id above `cursor`, archived or not; returns the next cursor.
+  virtual ~DaySearch() = default;
+  /// Adds the days of events with an id above `cursor`, archived or not, and what else may be new; returns the next
+  /// cursor.
   virtual std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) = 0;
-  /// Adds the days whose unfinished events are not as they were counted.
-  virtual void add_changed_days(std::set<Day>& days) = 0;
-  virtual std::set<Day> queued_days() = 0;
-  virtual std::map<StatKey, StatRow> stored(Day day) = 0;
-  /// Events in the store, archived or not.
-  virtual std::map<StatKey, std::uint64_t> found(Day day) = 0;
-
-  virtual void write(Day day, const StatChange& change) = 0;
-  virtual void queue(Day day) = 0;
-  virtual void unqueue(Day day) = 0;
-  virtual void book(const PurgedGroup& group) = 0;
+  /// The statement `count_day` with its parameters.
+  virtual Statement& counting(Day day) = 0;
 };
 
 /// What a rollup has found out.
@@ -64,13 +48,17 @@ struct RollupPlan {
 };
 
 /// Reads only.
-[[nodiscard]] RollupPlan plan_rollup(RollupTables& tables, std::int64_t cursor, std::size_t limit);
+[[nodiscard]] RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor, std::size_t limit);
 /// There is nothing to write.
 [[nodiscard]] bool changes_nothing(const RollupPlan& plan, std::int64_t cursor);
 /// The cursor is the caller's to keep.
-RollupResult write_rollup(RollupTables& tables, const RollupPlan& plan);
-/// What is purged stays in its day's numbers. Days that have events from behind the cursor were perhaps not counted
-/// yet.
-void book_purged(RollupTables& tables, std::int64_t cursor, std::span<const PurgedGroup> groups);
+RollupResult write_rollup(Statements& statements, const RollupPlan& plan);
+/// Of the statement `daily_stats`.
+[[nodiscard]] std::vector<DailyCount> daily_counts_of(Statement& statement);
+
+/// Before finished events leave the outbox: a replay tells who asks for them.
+void note_gone(Statements& statements, std::span<const std::int64_t> ids);
+/// Removes finished events for good; they stay in their days' numbers. `cursor` is the rollup's.
+void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, std::span<const std::int64_t> ids);
 
 }  // namespace waybill::backends

@@ -64,15 +64,20 @@ std::string without_hints(std::string text) {
 
 }  // namespace
 
+std::string TableTexts::name_of(std::string_view in_texts) const {
+  for (const auto& [from, to] : names)
+    if (from == in_texts) return to;
+  return std::string(in_texts);
+}
+
 std::string TableTexts::listed_columns(bool payloads) const {
   return payloads ? columns : with_word(columns, "event_payload", "''", true);
 }
 
-std::string TableTexts::render(std::string_view text, std::initializer_list<Substitution> extra) const {
+std::string TableTexts::render(std::string_view text, std::vector<Substitution> extra) const {
   if (is_outbox()) return render_sql(text, extra);
-  std::vector<Substitution> all(extra);
-  all.emplace_back("columns", columns);
-  std::string rendered = render_sql(text, all);
+  extra.emplace_back("columns", columns);
+  std::string rendered = render_sql(text, extra);
   if (!has_indexes) rendered = without_hints(std::move(rendered));
   for (const auto& [theirs, ours] : names) rendered = with_word(rendered, theirs, ours, true);
   rendered = with_word(rendered, "idx_outbox_", "idx_" + table + "_", false);

@@ -33,14 +33,12 @@ struct TableTexts {
   std::vector<std::pair<std::string, std::string>> names{};
 
   [[nodiscard]] bool is_outbox() const { return table == "biz_outbox_event"; }
+  /// What stands for a column, or for a further table.
+  [[nodiscard]] std::string name_of(std::string_view in_texts) const;
   /// `columns`; without `payloads`, the payload is not read and comes back empty.
   [[nodiscard]] std::string listed_columns(bool payloads) const;
-  /// Each table has counters of its own in the books.
-  [[nodiscard]] std::string counter(std::string_view name) const {
-    return std::string(name) + (is_outbox() ? "" : " " + table);
-  }
   /// render_sql(), then on this table: its name, and its indexes' where their names are the database's (idx_outbox_…).
-  [[nodiscard]] std::string render(std::string_view text, std::initializer_list<Substitution> extra = {}) const;
+  [[nodiscard]] std::string render(std::string_view text, std::vector<Substitution> extra = {}) const;
 };
 
 }  // namespace waybill::backends

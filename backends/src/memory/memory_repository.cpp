@@ -133,9 +133,7 @@ std::vector<AppendResult> MemoryRepository::append(std::span<const NewEvent> eve
     const auto earlier = in_batch.find(event.event_no);
     const Event* stored = earlier != in_batch.end() ? &rows[earlier->second] : db_->find(event.event_no);
     if (stored != nullptr) {
-      std::string difference = content_difference(*stored, event);
-      const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;
-      results.push_back({status, stored->id, std::move(difference)});
+      results.push_back(backends::repetition_of(*stored, event));
       continue;
     }
     const std::int64_t id = db_->last_id + static_cast<std::int64_t>(rows.size()) + 1;

@@ -88,10 +88,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
     result_.more = true;
     look_again_ = {};
   }
-  if (left() > 0 && !result_.more) {
-    const Query due(statements_.get(texts::next_due));
-    if (due->next()) result_.next_due = due->optional_time(0);
-  }
+  if (left() > 0 && !result_.more) result_.next_due = first_time(statements_.get(texts::next_due));
   if (looking_) rest_from_looking();
   std::sort(result_.events.begin(), result_.events.end(),
             [](const Event& a, const Event& b) { return id_before(a.id, b.id); });
@@ -107,7 +104,7 @@ void ClaimScanner::rest_from_looking() {
 
 ClaimScanner::Signs ClaimScanner::signs() {
   Statement& look = statements_.get(texts::claimable_signs, fresh().data(), {{"fresh", fresh()}});
-  const Query row(look.add(claimed_at_).add(claimed_at_));
+  const Query row(look.add(claimed_at_, claimed_at_));
   Signs signs{};
   if (row->next())
     for (std::size_t column = 0; column < signs.size(); ++column)
@@ -131,7 +128,7 @@ std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
 void ClaimScanner::take(std::vector<Event> events, Timestamp now) {
   if (events.empty()) return;
   Statement& rows = statements_.get_list(texts::claim_rows, events.size());
-  rows.add(request_->owner).add(now + request_->lease).add(now).add(now);
+  rows.add(request_->owner, now + request_->lease, now, now);
   rows.add_list(events, [](const Event& event) { return event.id; });
   if (rows.run() != events.size())
     throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run CHECK TABLE");
@@ -156,7 +153,7 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_timed(Source source, con
       statements_.get(source == Source::retries ? texts::look_retries : texts::look_scheduled,
                       midway ? since.data() : order.data(), {{"lean", kLean}, {"order", order}, {"since", since}});
   if (midway) look.add(from.time);
-  return read_candidates(look.add(from.time).add_id(from.id).add(static_cast<std::int64_t>(most)));
+  return read_candidates(look.add(from.time).add_id(from.id).add(most));
 }
 
 void ClaimScanner::take_timed(Source source, std::size_t most) {
@@ -233,14 +230,14 @@ std::size_t ClaimScanner::take_fresh(const std::vector<Candidate>& fresh) {
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_new(std::int64_t after, std::int64_t until, std::size_t most) {
   Statement& look = statements_.get(texts::look_new, kLean.data(),
                                     {{"lean", kLean}, {"fresh", fresh()}, {"kept", "AND deleted = 0"}});
-  add_range(look, after, until).add(static_cast<std::int64_t>(most));
+  add_range(look, after, until).add(most);
   return with_released(read_candidates(look), after, until, most);
 }
 
 /// The same where nothing but the id matters; some may be deleted, which the lock finds out.
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_ids(std::int64_t after, std::size_t most) {
   Statement& look = statements_.get(texts::look_new, kId.data(), {{"lean", kId}, {"fresh", fresh()}, {"kept", ""}});
-  const Query rows(add_range(look, after, kNoEnd).add(static_cast<std::int64_t>(most)));
+  const Query rows(add_range(look, after, kNoEnd).add(most));
   std::vector<Candidate> candidates;
   while (rows->next()) candidates.push_back(Candidate{.id = rows->integer(0)});
   return candidates;
@@ -264,7 +261,7 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::with_released(std::vector<Can
   for (std::size_t run = 0; run < released_.size(); ++run) {
     const std::string_view tries = run + 1 == kMostRuns ? kSoOftenOrMore : kSoOften;
     Statement& look = statements_.get(texts::look_released, tries.data(), {{"lean", kLean}, {"tries", tries}});
-    add_range(look.add(released_[run]), after, until).add(static_cast<std::int64_t>(most));
+    add_range(look.add(released_[run]), after, until).add(most);
     std::vector<Candidate> found = read_candidates(look);
     std::move(found.begin(), found.end(), std::back_inserter(fresh));
   }
@@ -304,7 +301,7 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 
 std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
   Statement& look = statements_.get(texts::aggregate_run, kLean.data(), {{"lean", kLean}});
-  look.add_id(event_id).add_id(until).add(static_cast<std::int64_t>(most));
+  look.add_id(event_id).add_id(until).add(most);
   return take_candidates(read_candidates(look), most, 0).taken;
 }
 
@@ -344,7 +341,7 @@ ClaimScanner::Fronts ClaimScanner::read_fronts(const std::vector<Candidate>& can
   }
   for (const auto& [type, ids] : by_type) {
     Statement& look = statements_.get_list(texts::unsettled, ids.size());
-    look.add(type).add_list(ids, [](std::string_view id) { return id; });
+    look.add(type).add_list(ids);
     const Query rows(look.add_id(last));
     while (rows->next())
       fronts[{std::string(type), std::string(rows->text(0))}].events.emplace_back(rows->integer(1),
@@ -366,7 +363,7 @@ std::unordered_set<std::int64_t> ClaimScanner::standing_blockers(const std::vect
   std::sort(ids.begin(), ids.end());
   ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
   Statement& look = statements_.get_list(texts::unsettled_rows, ids.size());
-  const Query rows(look.add_list(ids, [](std::int64_t id) { return id; }));
+  const Query rows(look.add_list(ids));
   while (rows->next())
     if (taken_.count(rows->integer(0)) == 0 && (request_->dead_head == DeadHead::block || rows->integer(1) == 0))
       standing.insert(rows->integer(0));
@@ -398,7 +395,7 @@ bool ClaimScanner::advance(Front& front, std::optional<std::int64_t> id) const {
 std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most) {
   if (chosen.empty()) return 0;
   Statement& lock = statements_.get_list(texts::lock_rows, chosen.size());
-  lock.add_list(chosen, [](const Candidate* one) { return one->id; }).add(static_cast<std::int64_t>(most));
+  lock.add_list(chosen, [](const Candidate* one) { return one->id; }).add(most);
   std::vector<Event> locked = read_locked(lock);
   if (request_->ordering == Ordering::aggregate) {
     std::unordered_set<std::int64_t> got;

@@ -40,14 +40,15 @@ namespace waybill::mysql {
 class ClaimScanner final : private backends::NewEventCursor::Rows {
  public:
   /// `seed_index`: idx_status_retry_time has retry_count as third column (seed 000).
-  ClaimScanner(Connection& connection, bool seed_index)
-      : connection_(connection), statements_(connection.statements()), seed_index_(seed_index) {}
+  ClaimScanner(Connection& connection, Statements& statements, bool seed_index)
+      : connection_(connection), statements_(statements), seed_index_(seed_index) {}
 
   [[nodiscard]] ClaimResult claim(const ClaimRequest& request);
-  [[nodiscard]] bool wants_hints() const noexcept {
-    return cursor_.engaged() && terms_.ordering() == Ordering::aggregate;
+  /// Their aggregates may move.
+  void hint(std::span<const Settlement> settled) {
+    if (!cursor_.engaged() || terms_.ordering() != Ordering::aggregate) return;
+    for (const Settlement& one : settled) cursor_.hint(one.token.id);
   }
-  void hint(std::int64_t event_id) { cursor_.hint(event_id); }
   /// Something in front of the cursors may have changed: look again from the start.
   void start_over() noexcept;
   /// Numbers that change when there may be something to claim that the last claim did not see.

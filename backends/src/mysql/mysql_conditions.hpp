@@ -30,8 +30,9 @@ class Conditions {
     if (value) add(text, *value);
   }
   [[nodiscard]] const std::string& sql() const { return sql_; }
-  void bind(Statement& statement) const {
+  Statement& bind(Statement& statement) const {
     for (const Value& value : values_) std::visit([&](const auto& one) { add_to(statement, one); }, value);
+    return statement;
   }
 
  private:

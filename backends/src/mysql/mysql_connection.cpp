@@ -39,7 +39,7 @@ Timestamp ServerClock::now(Statements& statements) {
 }
 
 Connection::Connection(const MysqlOptions& options)
-    : clock_(options.clock), handle_(mysql_init(nullptr)), statements_(handle_.get()) {
+    : clock_(options.clock), handle_(mysql_init(nullptr)), statements_(driver_of(handle_.get())) {
   if (handle_ == nullptr) throw StorageError(ErrorCode::unavailable, "connect: out of memory");
   connect(options);
   (void)::fcntl(handle_->net.fd, F_SETFD, FD_CLOEXEC);  // no program that this one starts inherits the login

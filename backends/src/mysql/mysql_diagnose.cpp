@@ -3,7 +3,7 @@
 #include <limits>
 
 #include "common/findings.hpp"
-#include "mysql/mysql_repository.hpp"
+#include "mysql/mysql_queries.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_setup.hpp"
 #include "waybill_sql_mysql.hpp"
@@ -26,10 +26,6 @@ Finding server_finding(Connection& connection) {
           connection.server_version() + ", client library " + mysql_get_client_info() +
               (kMariadbConnector ? " (MariaDB Connector/C)" : ""),
           {}};
-}
-
-Finding schema_finding(Statements& statements) {
-  return {Level::ok, "schema", "version " + number(schema_version(statements)), {}};
 }
 
 /// Ordered claims of biz_outbox_event; the seed's own index will do, slowly.
@@ -80,7 +76,7 @@ Finding transaction_finding(Statements& statements) {
 }
 
 Finding charset_finding(Statements& statements, const std::string& table) {
-  const Query row(statements.get(texts::table_collation).add(std::string_view(table)));
+  const Query row(statements.get(texts::table_collation).add(table));
   const std::string collation = row->next() ? std::string(row->text(0)) : std::string{};
   if (collation.rfind("utf8mb4", 0) == 0) return {Level::ok, "charset", collation, {}};
   return {Level::error, "charset", collation + " can't hold every character",
@@ -96,19 +92,6 @@ Finding clock_finding(Timestamp server) {
   if (std::chrono::abs(offset) < kClockSlack) return {Level::ok, "clock", seen, {}};
   return {Level::warning, "clock", seen,
           "set the clocks; leases and due times follow the server's, so nothing is lost by it"};
-}
-
-Finding lease_finding(Statements& statements) {
-  const std::int64_t leaseless = statements.integer(texts::count_leaseless);
-  if (leaseless != 0)
-    return {Level::error, "leases",
-            number(leaseless) + " events are in progress without a lease: set by a foreign program",
-            "set lock_until of these rows to a past time; a relay then takes them back"};
-  const std::int64_t expired = statements.integer(texts::count_expired);
-  if (expired == 0) return {Level::ok, "leases", "none has leaked", {}};
-  return {Level::warning, "leases",
-          number(expired) + " leases ran out over 5 minutes ago and nobody took the events back",
-          "start a relay: it recovers them"};
 }
 
 Finding row_finding(Statements& statements) {
@@ -129,11 +112,10 @@ Finding row_finding(Statements& statements) {
 
 // The claim must walk its index in order: a sort would lock every candidate, a scan would read every finished row.
 Finding plan_finding(Statements& statements, const std::string& table, bool seed_index) {
-  Statement plan =
+  const auto plan =
       statements.prepare("EXPLAIN FORMAT=TRADITIONAL " + std::string(texts::look_new),
                          {{"lean", "id"}, {"kept", ""}, {"fresh", seed_index ? "AND retry_count = 0" : ""}});
-  plan.add(std::int64_t{0}).add(std::numeric_limits<std::int64_t>::max()).add(std::int64_t{100});
-  const Query row(plan);
+  const Query row(plan->add(0, std::numeric_limits<std::int64_t>::max(), 100));
   if (!row->next()) return {Level::error, "claim-plan", "the server gave no plan", "run CHECK TABLE " + table};
   constexpr int kColumns = 12;  // of EXPLAIN; MariaDB has two fewer
   const int columns = row->columns();
@@ -141,8 +123,8 @@ Finding plan_finding(Statements& statements, const std::string& table, bool seed
   const std::string extra(row->text(columns - 1));
   // A number from the one server, a text from the other.
   const int rows_column = columns == kColumns ? 9 : 8;
-  const std::string rows =
-      row->is_text(rows_column) ? std::string(row->text(rows_column)) : number(row->integer(rows_column));
+  const std::string rows = row->type(rows_column) == Statement::Type::text ? std::string(row->text(rows_column))
+                                                                           : number(row->integer(rows_column));
   const std::string seen = "key " + key + ", rows " + rows + (extra.empty() ? "" : ", " + extra);
   if (key == "idx_status_retry_time" && extra.find("filesort") == std::string::npos)
     return {Level::ok, "claim-plan", seen, {}};
@@ -151,30 +133,28 @@ Finding plan_finding(Statements& statements, const std::string& table, bool seed
 
 }  // namespace
 
-std::vector<Finding> MysqlRepository::diagnose() {
-  return read("doctor", [&] {
-    Statements& all = statements();
-    const backends::AdoptedTable* adopted_table = adopted() ? &adopted()->table() : nullptr;
-    const std::string table = adopted_table ? adopted_table->model().delivery_table : "biz_outbox_event";
-    const bool seed_index = adopted_table == nullptr && claim_index_is_the_seeds(session_->connection);
-    std::vector<Finding> findings{server_finding(session_->connection),
-                                  schema_finding(all),
-                                  checked("indexes", [&] { return index_finding(missing_parts(all, adopted_table)); }),
-                                  checked("claim-plan", [&] { return plan_finding(all, table, seed_index); }),
-                                  checked("charset", [&] { return charset_finding(all, table); }),
-                                  checked("session", [&] { return session_finding(all); }),
-                                  checked("clock", [&] { return clock_finding(session_->connection.now()); }),
-                                  checked("transactions", [&] { return transaction_finding(all); }),
-                                  checked("leases", [&] { return lease_finding(all); })};
-    if (adopted_table == nullptr)
-      findings.insert(findings.end(), {checked("rows", [&] { return row_finding(all); }),
-                                       checked("order-index", [&] { return order_finding(all); }),
-                                       checked("replay-index", [&] { return replay_finding(all); })});
-    else
-      for (Finding& finding : adopted()->findings()) findings.push_back(std::move(finding));
-    for (Finding& finding : setup_findings(session_->connection, options_)) findings.push_back(std::move(finding));
-    return findings;
-  });
+std::vector<Finding> outbox_findings(Statements& statements) {
+  return {checked("rows", [&] { return row_finding(statements); }),
+          checked("order-index", [&] { return order_finding(statements); }),
+          checked("replay-index", [&] { return replay_finding(statements); })};
+}
+
+std::vector<Finding> findings_of(Store& store) {
+  Statements& all = store.rows();
+  const std::string& table = all.texts().table;
+  const bool seed_index = claim_index_is_the_seeds(all);
+  std::vector<Finding> findings{server_finding(store.connection()),
+                                schema_finding(all),
+                                checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
+                                checked("claim-plan", [&] { return plan_finding(all, table, seed_index); }),
+                                checked("charset", [&] { return charset_finding(all, table); }),
+                                checked("session", [&] { return session_finding(all); }),
+                                checked("clock", [&] { return clock_finding(store.connection().now()); }),
+                                checked("transactions", [&] { return transaction_finding(all); }),
+                                checked("leases", [&] { return lease_finding(all, all.get(texts::count_expired)); })};
+  for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
+  for (Finding& finding : setup_findings(store.connection(), store.table())) findings.push_back(std::move(finding));
+  return findings;
 }
 
 }  // namespace waybill::mysql

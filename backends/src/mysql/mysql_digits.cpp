@@ -64,9 +64,9 @@ bool loses_digits(const NewEvent& event) {
 
 }  // namespace
 
-std::optional<std::string> rounding_of(Statements& statements, const std::optional<TableModel>& model) {
-  const std::string table = model ? model->table : "biz_outbox_event";
-  const std::string column = model ? model->columns.at("event_payload") : "event_payload";
+std::optional<std::string> rounding_of(Statements& statements) {
+  const std::string& table = statements.texts().table;
+  const std::string column = statements.texts().name_of("event_payload");
   const Query columns(statements.get(sql::mysql::table_columns).add(std::string_view(table)));
   while (columns->next())
     if (columns->text(0) == column && columns->text(1) == "json")
@@ -80,7 +80,7 @@ void DigitWatch::look(Statements& statements, std::span<const NewEvent> events) 
   if (!log_) return;
   const auto event = std::find_if(events.begin(), events.end(), loses_digits);
   if (event == events.end()) return;
-  if (const auto rounding = rounding_of(statements, model_))
+  if (const auto rounding = rounding_of(statements))
     log_(LogLevel::warning,
          event->event_no + ": a number in its payload loses digits (further such events are not named): " + *rounding);
   log_ = nullptr;

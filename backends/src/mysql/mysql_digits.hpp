@@ -10,18 +10,17 @@
 
 namespace waybill::mysql {
 
-/// Cause and cure, if the payload's column is of that type. No model: biz_outbox_event.
-[[nodiscard]] std::optional<std::string> rounding_of(Statements& statements, const std::optional<TableModel>& model);
+/// Cause and cure, if the payload's column is of that type. In the table that the statements are about.
+[[nodiscard]] std::optional<std::string> rounding_of(Statements& statements);
 
 /// Warns of the first appended event that loses digits. Thread-compatible.
 class DigitWatch {
  public:
-  DigitWatch(LogSink log, std::optional<TableModel> model) : log_(std::move(log)), model_(std::move(model)) {}
+  explicit DigitWatch(LogSink log) : log_(std::move(log)) {}
   void look(Statements& statements, std::span<const NewEvent> events);
 
  private:
   LogSink log_;  ///< empty: nothing is left to tell
-  std::optional<TableModel> model_;
 };
 
 }  // namespace waybill::mysql

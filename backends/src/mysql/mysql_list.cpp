@@ -7,7 +7,7 @@
 #include "common/event_row.hpp"
 #include "common/requests.hpp"
 #include "mysql/mysql_conditions.hpp"
-#include "mysql/mysql_repository.hpp"
+#include "mysql/mysql_queries.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -15,7 +15,7 @@ namespace waybill::mysql {
 namespace {
 
 namespace texts = sql::mysql;
-using View = backends::AdoptedTable::View;
+using backends::View;
 
 constexpr std::string_view kDue =
     "publish_status IN (0, 3) AND NOT {dead} AND (next_retry_time IS NULL OR next_retry_time <= UTC_TIMESTAMP(6))";
@@ -52,12 +52,6 @@ Conditions conditions_of(const EventFilter& filter, const Page& page, bool signe
 
 bool may_have(const EventFilter& filter, Status status) { return backends::possible_statuses(filter).contains(status); }
 
-/// Of an adopted table: the claim index finds the few that are not done; the server would rather walk all by id.
-std::string_view adopted_index(const EventFilter& filter) {
-  if (filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id)) return "";
-  return may_have(filter, Status::succeeded) ? "" : "idx_status_retry_time";
-}
-
 /// One way to events of the page.
 struct Part {
   Conditions conditions;
@@ -79,15 +73,9 @@ std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& p
     else
       text.append(text.empty() ? "(" : " UNION ALL (").append(one).append(")");
   }
-  Statement list = statements.prepare_rendered(text);
-  for (const Part& part : parts) {
-    part.conditions.bind(list);
-    list.add(static_cast<std::int64_t>(page.limit));
-  }
-  std::vector<Event> events;
-  const Query rows(list);
-  while (rows->next()) events.push_back(backends::read_event(*rows));
-  return events;
+  const auto list = statements.driver().prepare(text);
+  for (const Part& part : parts) part.conditions.bind(*list).add(page.limit);
+  return rows_of(*list, backends::read_event);
 }
 
 /// How a page of biz_outbox_event is found. The server's own choice would often be to walk a table of any size.
@@ -143,17 +131,15 @@ class Listing {
 
   bool has_more(const Narrow& one, std::int64_t count) {
     const Conditions conditions = conditions_of_index(one);
-    Statement many = statements_.prepare(texts::find_many, {{"index", one.index}, {"conditions", conditions.sql()}});
-    conditions.bind(many);
-    return Query(many.add(count))->next();
+    const auto many = statements_.prepare(texts::find_many, {{"index", one.index}, {"conditions", conditions.sql()}});
+    return Query(conditions.bind(*many).add(count))->next();
   }
 
   /// Only ids between which such events lie. False: there are none.
   bool bound_ids(const Narrow& one) {
     const Conditions known = conditions_of_index(one);
-    Statement between = statements_.prepare(texts::ids_between, {{"index", one.index}, {"conditions", known.sql()}});
-    known.bind(between);
-    const Query ids(between);
+    const auto between = statements_.prepare(texts::ids_between, {{"index", one.index}, {"conditions", known.sql()}});
+    const Query ids(known.bind(*between));
     if (!ids->next() || ids->is_null(0)) return false;
     conditions_.add_id("id >= ?", ids->integer(0));
     conditions_.add_id("id <= ?", ids->integer(1));
@@ -213,9 +199,7 @@ class Listing {
   }
 
   std::optional<std::int64_t> first_id() {
-    Statement last = statements_.prepare(texts::end_of_ids, {{"end", page_.newest_first ? "MAX" : "MIN"}});
-    const Query id(last);
-    return id->next() && !id->is_null(0) ? std::optional(id->integer(0)) : std::nullopt;
+    return first_integer(*statements_.prepare(texts::end_of_ids, {{"end", page_.newest_first ? "MAX" : "MIN"}}));
   }
 
   Statements& statements_;
@@ -226,17 +210,13 @@ class Listing {
 
 }  // namespace
 
-std::vector<Event> MysqlRepository::query_within(const EventFilter& filter, const Page& page) {
+std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page) {
   if (page.limit == 0) return {};
-  if (!adopted()) return Listing(statements(), filter, page).run();
-  const std::string_view index = adopted_index(filter);
-  const bool listed = index.empty() || may_have(filter, Status::cancelled);
-  return read_parts(adopted()->view(listed ? View::listed : View::listed_unfinished),
-                    {{conditions_of(filter, page, adopted()->table().has_signed_ids()), index}}, page);
-}
-
-std::vector<Event> MysqlRepository::query(const EventFilter& filter, const Page& page) {
-  return read("list", [&] { return query_within(filter, page); });
+  const bool by_key = filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id);
+  const bool any = by_key || may_have(filter, Status::succeeded) || may_have(filter, Status::cancelled);
+  Statements& view = store.table().view(any ? View::listed : View::listed_unfinished);
+  if (view.texts().has_indexes) return Listing(view, filter, page).run();
+  return read_parts(view, {{conditions_of(filter, page, store.table().traits().signed_ids), ""}}, page);
 }
 
 }  // namespace waybill::mysql

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <limits>
 
+#include "common/schema.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
-#include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -17,8 +17,8 @@ namespace {
 namespace texts = sql::mysql;
 
 /// One name for all: a further one takes the place of the one before, and the last goes with the transaction.
-constexpr std::string_view kSavepoint = "SAVEPOINT waybill_append";
-constexpr std::string_view kBackToSavepoint = "ROLLBACK TO SAVEPOINT waybill_append";
+constexpr const char* kSavepoint = "SAVEPOINT waybill_append";
+constexpr const char* kBackToSavepoint = "ROLLBACK TO SAVEPOINT waybill_append";
 
 // Bits of the protocol, which both libraries keep in their structures but name in different headers.
 constexpr unsigned kInTransaction = 1;
@@ -31,11 +31,6 @@ void require_transaction(MYSQL* connection, const char* what) {
                      std::string(what) +
                          ": no transaction is open on this connection; begin one (START TRANSACTION), write your data "
                          "and this in it, and commit both");
-}
-
-void execute(MYSQL* connection, std::string_view sql, const char* doing) {
-  if (mysql_real_query(connection, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
-    mysql::throw_last_error(connection, doing);
 }
 
 /// The server is asked: its init_connect may have changed what the client library believes.
@@ -69,7 +64,7 @@ struct MysqlOutbox::Impl {
   /// An append that fails leaves nothing behind, so that the caller's transaction may go on without it.
   void undo() noexcept {
     try {
-      execute(connection, kBackToSavepoint, "append");
+      statements.driver().execute(kBackToSavepoint, "append");
     } catch (const StorageError&) {
       lost = true;
     }
@@ -77,10 +72,10 @@ struct MysqlOutbox::Impl {
 };
 
 MysqlOutbox::MysqlOutbox(MYSQL* connection, Options options)
-    : impl_(std::make_unique<Impl>(
-          Impl{connection, mysql::Statements(connection), options.limits, {std::move(options.log), std::nullopt}})) {
+    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(mysql::driver_of(connection)), options.limits,
+                                        mysql::DigitWatch(std::move(options.log))})) {
   require_utf8mb4(impl_->statements);
-  mysql::require_current(impl_->statements, "this database");
+  require_current(impl_->statements, "this database");
   impl_->facts.emplace(impl_->statements);
 }
 
@@ -99,13 +94,14 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
   require_transaction(impl.connection, "append");
   require_valid(events, impl.limits);
   if (events.empty()) return {};
-  mysql::BatchWriter batch(events, *impl.facts);
-  execute(impl.connection, kSavepoint, "append");
+  backends::Batch batch{events};
+  mysql::BatchWriter writer(batch, *impl.facts);
+  impl.statements.driver().execute(kSavepoint, "append");
   // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
   require_transaction(impl.connection, "append");
   try {
     impl.digits.look(impl.statements, events);
-    return batch.run(impl.statements);
+    return writer.run(impl.statements);
   } catch (const mysql::ServerError& error) {
     impl.lost = error.number() == mysql::kDeadlock || error.code() == ErrorCode::unavailable;
     if (!impl.lost) impl.undo();
@@ -124,16 +120,16 @@ struct MysqlInbox::Impl {
 };
 
 MysqlInbox::MysqlInbox(MYSQL* connection)
-    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(connection)})) {
+    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(mysql::driver_of(connection))})) {
   require_utf8mb4(impl_->statements);
-  mysql::require_current(impl_->statements, "this database");
+  require_current(impl_->statements, "this database");
 }
 
 MysqlInbox::~MysqlInbox() = default;
 
 bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_no) {
   // Asked afresh: after a failure (a deadlock in a statement of the caller's) the library does not know.
-  execute(impl_->connection, "DO 0", "consume_once");
+  impl_->statements.driver().execute("DO 0", "consume_once");
   require_transaction(impl_->connection, "consume_once");
   require_whole("consumer", consumer);
   require_whole("event_no", event_no);

@@ -1,148 +1,79 @@
-// What a person asks.
+#include "mysql/mysql_queries.hpp"
 
 #include <algorithm>
+#include <utility>
 
-#include "common/event_row.hpp"
+#include "common/questions.hpp"
+#include "common/requests.hpp"
+#include "common/rollup.hpp"
 #include "mysql/mysql_conditions.hpp"
-#include "mysql/mysql_repository.hpp"
-#include "mysql/mysql_rollup.hpp"
+#include "mysql/mysql_schema.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
 namespace {
 
 namespace texts = sql::mysql;
-using View = backends::AdoptedTable::View;
+using backends::Table;
+using backends::View;
 
-Conditions conditions_of(const StatsRequest& request) {
+/// The user decides when a large table gets an index: without it each page reads the whole table.
+bool has_published_index(Store& store) {
+  if (indexes_of(store.rows(), "biz_outbox_event").contains("idx_published")) return true;
+  if (const LogSink& log = store.options().log; log && !std::exchange(store.memory().slow_replay_told, true))
+    log(LogLevel::warning,
+        "replay reads the whole table for each page; it is quick with: " + std::string(kPublishedIndexSql));
+  return false;
+}
+
+}  // namespace
+
+Stats count_events(Store& store, const StatsRequest& request) {
+  Statements& all = store.table().view(View::all);
+  if (backends::is_about_all(request) && all.texts().has_indexes)
+    return stats_of(store.table(), all.get(texts::count_all));
   Conditions conditions;
   conditions.add("deleted = 0");
   conditions.add_if("event_type = ?", request.event_type);
   conditions.add_if("topic = ?", request.topic);
   add_time(conditions, request);
-  return conditions;
+  const auto counts = all.prepare(texts::count_by_status, {{"conditions", conditions.sql()}});
+  return stats_of(store.table(), conditions.bind(*counts));
 }
 
-std::uint64_t count_of(const Statement& row, int column) { return static_cast<std::uint64_t>(row.integer(column)); }
-
-std::optional<Timestamp> create_time_of(Statements& statements, std::optional<std::int64_t> id,
-                                        const std::optional<Adopted>& adopted) {
-  if (!id) return std::nullopt;
-  Statement& look = statements.get(texts::create_time_of);
-  const Query query(adopted && adopted->table().has_signed_ids() ? look.add(*id) : look.add_id(*id));
-  return query->next() ? query->optional_time(0) : std::nullopt;
+Backlog count_backlog(Store& store) {
+  std::map<Status, std::uint64_t> living;
+  std::optional<std::int64_t> oldest;
+  for (const Query rows(store.table().view(View::unfinished).get(texts::count_backlog)); rows->next();) {
+    living[static_cast<Status>(rows->integer(0))] = rows->count(1) - rows->count(2);
+    if (!rows->is_null(3)) oldest = oldest ? std::min(*oldest, rows->integer(3), id_before) : rows->integer(3);
+  }
+  return {living[Status::pending], living[Status::in_progress], living[Status::failed],
+          create_time_of(store.table(), oldest)};
 }
 
-}  // namespace
-
-std::optional<Event> MysqlRepository::find(std::string_view event_no) {
-  return read("find", [&]() -> std::optional<Event> {
-    if (adopted()) return adopted()->find(event_no);
-    for (const bool archived : {false, true}) {
-      const Query query(statements().get(archived ? texts::find_archived : texts::find).add(event_no));
-      if (!query->next()) continue;
-      Event event = backends::read_event(*query);
-      event.archived = archived;
-      return event;
-    }
-    return std::nullopt;
-  });
+std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request) {
+  const Statements& statements = store.table().require(Table::Use::daily_counts);
+  Conditions conditions;
+  conditions.add("event_count > 0");
+  if (request.from) conditions.add("stat_date >= {date}", backends::day_number(*request.from));
+  if (request.until) conditions.add("stat_date < {date}", backends::day_number(*request.until));
+  conditions.add_if("event_type = ?", request.event_type);
+  return daily_counts_of(conditions.bind(*statements.prepare(texts::daily_stats, {{"conditions", conditions.sql()}})));
 }
 
-Stats MysqlRepository::stats(const StatsRequest& request) {
-  return read("stats", [&] {
-    Stats stats;
-    std::optional<std::int64_t> first_pending;
-    const bool everything = !request.event_type && !request.topic && !request.created_from && !request.created_until;
-    const auto add = [&](Statement& counts) {
-      const Query rows(counts);
-      while (rows->next()) {
-        const std::int64_t status = rows->integer(0);
-        if (status < 0 || status > 4) continue;
-        stats.by_status[static_cast<std::size_t>(status)] += count_of(*rows, 1);
-        stats.dead += count_of(*rows, 2);
-        if (!rows->is_null(3)) first_pending = rows->integer(3);
-      }
+PublishedPage replay(Store& store, const PublishedRequest& request) {
+  return store.read("replay", [&] {
+    Statements& statements = store.table().require(Table::Use::replay);
+    const bool indexed = has_published_index(store);
+    const std::string_view index = indexed ? "idx_published" : "PRIMARY";
+    const auto published = [&](std::string_view columns, const Position& after, std::size_t limit) -> Statement& {
+      Statement& rows =
+          statements.get(texts::published, columns.data(), {{"what", columns}, {"index", index}}, indexed);
+      return rows.add(after.time, after.time).add_id(after.id).add(limit);
     };
-    if (everything && !adopted()) {
-      add(statements().get(texts::count_all));
-    } else {
-      const Conditions conditions = conditions_of(request);
-      Statement counts = asking(View::all).prepare(texts::count_by_status, {{"conditions", conditions.sql()}});
-      conditions.bind(counts);
-      add(counts);
-    }
-    stats.oldest_pending = create_time_of(asking(View::unfinished), first_pending, adopted());
-    stats.purged = static_cast<std::uint64_t>(counter(upkeep(), "purged"));
-    stats.dropped = static_cast<std::uint64_t>(counter(upkeep(), "dropped"));
-    if (has_archive()) stats.archived = static_cast<std::uint64_t>(upkeep().integer(texts::count_archived));
-    return stats;
+    return read_published(statements, request, published);
   });
-}
-
-std::vector<DailyCount> MysqlRepository::daily_stats(const DailyStatsRequest& request) {
-  return read("daily stats", [&] {
-    if (adopted()) adopted()->table().require_daily_counts();
-    return read_daily_stats(upkeep(), request);
-  });
-}
-
-Backlog MysqlRepository::backlog() {
-  return read("backlog", [&] {
-    Backlog backlog;
-    std::optional<std::int64_t> oldest;
-    {
-      const Query rows(asking(View::unfinished).get(texts::count_backlog));
-      while (rows->next()) {
-        const std::uint64_t living = count_of(*rows, 1) - count_of(*rows, 2);
-        switch (static_cast<Status>(rows->integer(0))) {
-          case Status::pending:
-            backlog.pending = living;
-            break;
-          case Status::in_progress:
-            backlog.in_progress = living;
-            break;
-          default:
-            backlog.retryable = living;
-        }
-        if (!rows->is_null(3)) oldest = oldest ? std::min(*oldest, rows->integer(3), id_before) : rows->integer(3);
-      }
-    }
-    backlog.oldest = create_time_of(asking(View::unfinished), oldest, adopted());
-    return backlog;
-  });
-}
-
-std::vector<Attempt> MysqlRepository::attempts(std::int64_t event_id) {
-  return read("attempts", [&] {
-    std::vector<Attempt> found;
-    const Query rows(statements().get(texts::attempts).add_id(event_id).add(table_name()));
-    while (rows->next()) found.push_back(backends::read_attempt(*rows));
-    return found;
-  });
-}
-
-std::vector<ChannelBacklog> MysqlRepository::backlog_by_channel() {
-  return read("backlog", [&] {
-    std::vector<ChannelBacklog> channels;
-    const Query rows(asking(View::unfinished).get(texts::backlog_by_channel));
-    while (rows->next()) channels.push_back({std::string(rows->text(0)), rows->optional_text(1), count_of(*rows, 2)});
-    return channels;
-  });
-}
-
-std::optional<std::string> MysqlRepository::note(std::string_view name) {
-  const std::string full = note_name(name);
-  return read("note", [&]() -> std::optional<std::string> {
-    const Query query(statements().get(texts::note).add(std::string_view(full)));
-    return query->next() ? query->optional_text(0) : std::nullopt;
-  });
-}
-
-void MysqlRepository::set_note(std::string_view name, std::string_view value) {
-  const std::string full = note_name(name);
-  (void)write("set note",
-              [&] { return statements().get(texts::set_note).add(std::string_view(full)).add(value).run(); });
 }
 
 }  // namespace waybill::mysql

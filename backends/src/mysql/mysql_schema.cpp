@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "mysql/mysql_adopted.hpp"
-#include "waybill/fitted.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -40,18 +38,11 @@ std::vector<std::string> statements_of(std::string_view script) {
   return statements;
 }
 
-[[noreturn]] void refuse(const std::string& where, std::int64_t found, const std::string& advice) {
-  throw StorageError(ErrorCode::schema, where + " has schema version " + std::to_string(found) + ", this waybill has " +
-                                            std::to_string(newest_version()) + "; " + advice);
-}
-
 /// Held by the session; the server frees it when the session ends.
 class InitLock {
  public:
   explicit InitLock(Connection& connection) : connection_(connection) {
-    Statement take = connection_.statements().prepare(kLock);
-    const Query query(take);
-    if (!query->next() || query->integer(0) != 1)
+    if (connection_.statements().integer(kLock) != 1)
       throw StorageError(ErrorCode::busy, "another `waybill init` is at work on this database; try again");
   }
   ~InitLock() {
@@ -153,14 +144,6 @@ std::vector<MissingPart> missing_of(Statements& statements, std::string_view scr
   return missing;
 }
 
-/// Makes the tables and keys of a script that are not there. `log`, if there is one, hears of each.
-void make_missing(Connection& connection, std::string_view script, const LogSink& log) {
-  for (const MissingPart& part : missing_of(connection.statements(), script)) {
-    connection.execute(part.text);
-    if (log) log(LogLevel::info, "created " + part.name());
-  }
-}
-
 /// The migrations one after the other: the schema as it is now.
 std::string current_schema(const MysqlOptions& options) {
   std::string script;
@@ -178,82 +161,37 @@ void adopt_table(Connection& connection, std::string_view create) {
   connection.execute("ALTER TABLE biz_outbox_event " + columns);
 }
 
-void create_delivery_table(Connection& connection, const TableModel& model, const MysqlOptions& options) {
-  Statements& statements = connection.statements();
-  const std::string name = fitted(backends::AdoptedTable::note_of(model));
-  const std::string script = read_table(statements, model).render_delivery(texts::create_delivery_table);
-  const auto served = served_table(statements, model);
-  if (served) backends::AdoptedTable::require_served(model, served);
-  make_missing(connection, render(script, options), served ? options.log : LogSink{});
-  statements.get(texts::set_note).add(std::string_view(name)).add(std::string_view(model.table)).run();
-}
-
 }  // namespace
-
-std::int64_t newest_version() noexcept { return static_cast<std::int64_t>(texts::kSchema.size()); }
-
-bool has_table(Statements& statements, std::string_view name) {
-  constexpr unsigned kNoSuchTable = 1146;
-  try {
-    (void)statements.prepare_rendered(backends::render_sql(texts::may_select, {{"table", name}}));
-    return true;
-  } catch (const ServerError& error) {
-    if (error.number() != kNoSuchTable) throw;
-    return false;
-  }
-}
-
-std::int64_t schema_version(Statements& statements) {
-  return has_table(statements, "waybill_schema") ? statements.integer(texts::schema_version) : 0;
-}
 
 void migrate(Connection& connection, const MysqlOptions& options) {
   const InitLock lock(connection);
   // An ALTER TABLE that waits for a long transaction holds up everybody behind it.
   connection.execute("SET lock_wait_timeout = 30");
   Statements& statements = connection.statements();
-  const std::int64_t found = schema_version(statements);
-  if (found > newest_version()) refuse("the database", found, "use a newer waybill");
+  const std::size_t found = known_version(statements, "the database");
   connection.execute(std::string(texts::create_version_table));
   if (found == 0 && has_table(statements, "biz_outbox_event"))
     adopt_table(connection, render(texts::kSchema.front().text, options));
-  for (auto version = found + 1; version <= newest_version(); ++version) {
-    const auto& step = texts::kSchema[static_cast<std::size_t>(version - 1)];
+  for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
+    const auto& step = texts::kSchema[done];
     for (const std::string& statement : statements_of(render(step.text, options)))
       statement.starts_with("ALTER TABLE") ? add_key(connection, statement) : connection.execute(statement);
-    statements.get(texts::record_migration).add(version).add(step.name).run();
+    statements.get(texts::record_migration).add(done + 1, step.name).run();
   }
+  const auto missing = [&](const std::string& script) { return missing_of(statements, render(script, options)); };
+  const std::string whole = current_schema(options) + std::string(options.full_indexes ? texts::full_indexes : "");
   // Of a fresh database nobody wants to hear what it has.
-  make_missing(connection, current_schema(options) + std::string(options.full_indexes ? texts::full_indexes : ""),
-               found == 0 ? LogSink{} : options.log);
-  try {
-    create_delivery_table(connection, *known_table("biz_message_event"), options);
-  } catch (const StorageError& error) {
-    // Somebody's own table of that name is no reason to have no outbox.
-    if (error.code() != ErrorCode::schema) throw;
-    if (options.log)
-      options.log(LogLevel::warning, std::string("`waybill work` is not possible here: ") + error.what());
-  }
-  if (options.table) create_delivery_table(connection, *options.table, options);
+  make_parts(statements, missing(whole), found == 0 ? LogSink{} : options.log);
+  create_delivery_tables(statements, options.table, options.log, missing, [](const auto& work) { work(); });
 }
 
-std::vector<MissingPart> missing_parts(Statements& statements, const backends::AdoptedTable* adopted) {
+std::vector<MissingPart> missing_parts(backends::Table& table) {
   MysqlOptions lean;
   lean.full_indexes = false;
-  std::string script = current_schema(lean);
-  if (adopted != nullptr) script += render(adopted->render_delivery(texts::create_delivery_table), lean);
-  auto missing = missing_of(statements, script);
-  if (adopted != nullptr) keep_parts_of(adopted->model(), missing);
+  Statements& statements = table.rows();
+  auto missing = table.needed(missing_of(statements, current_schema(lean) + render(table.schema(), lean)));
   std::erase_if(missing, [&](const MissingPart& part) { return is_hidden(statements, part.table); });
   return missing;
-}
-
-void require_current(Statements& statements, const std::string& where) {
-  const std::int64_t found = schema_version(statements);
-  if (found == newest_version()) return;
-  if (found > newest_version()) refuse(where, found, "use a newer waybill");
-  if (found != 0) refuse(where, found, "bring it up to date with `waybill init`");
-  throw StorageError(ErrorCode::schema, where + " has no waybill tables; create them with `waybill init`");
 }
 
 std::map<std::string, std::string> indexes_of(Statements& statements, std::string_view table) {
@@ -263,8 +201,8 @@ std::map<std::string, std::string> indexes_of(Statements& statements, std::strin
   return indexes;
 }
 
-bool claim_index_is_the_seeds(Connection& connection) {
-  const auto indexes = indexes_of(connection.statements(), "biz_outbox_event");
+bool claim_index_is_the_seeds(Statements& statements) {
+  const auto indexes = indexes_of(statements, statements.texts().table);
   const auto found = indexes.find("idx_status_retry_time");
   return found != indexes.end() && found->second.find("retry_count") != std::string::npos;
 }
@@ -281,18 +219,10 @@ std::string mysql_schema_sql(const MysqlOptions& options) {
     text += mysql::render(step.text, options) + "\n\nINSERT IGNORE INTO waybill_schema (version, name)\nVALUES (" +
             std::to_string(version) + ", '" + std::string(step.name) + "');\n\n";
   }
-  const auto add_delivery = [&](const TableModel& model, const std::string& script) {
-    text += mysql::render(script, options) + "\n\nINSERT INTO waybill_note (name, value)\nVALUES ('" +
-            fitted(backends::AdoptedTable::note_of(model)) + "', '" + model.table +
-            "')\nON DUPLICATE KEY UPDATE value = VALUES(value);\n\n";
-  };
-  constexpr std::string_view create = sql::mysql::create_delivery_table;
-  const TableModel& message = *known_table("biz_message_event");
-  add_delivery(message, backends::AdoptedTable::render_delivery(create, message));
-  if (options.table && options.table->table != message.table) {
-    mysql::Connection connection(options);  // the delivery table has a key of the same type
-    add_delivery(*options.table, mysql::read_table(connection.statements(), *options.table).render_delivery(create));
-  }
+  std::optional<mysql::Connection> connection;
+  const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
+  constexpr std::string_view kIfThere = "\nON DUPLICATE KEY UPDATE value = VALUES(value)";
+  text += mysql::render(delivery_tables_sql(mysql::driver_of(nullptr), kIfThere, options.table, connect), options);
   if (options.full_indexes) text += std::string(sql::mysql::full_indexes) + "\n";
   return text;
 }

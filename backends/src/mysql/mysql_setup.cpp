@@ -1,7 +1,6 @@
 #include "mysql/mysql_setup.hpp"
 
 #include "common/findings.hpp"
-#include "common/message_tables.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -31,18 +30,20 @@ struct NeededRights {
   std::string updated_column{};
 };
 
-std::vector<NeededRights> needed_rights(const std::optional<TableModel>& model) {
+std::vector<NeededRights> needed_rights(backends::Table& table) {
   constexpr std::string_view kAll = "SELECT INSERT UPDATE DELETE";
-  std::vector<NeededRights> needed{{model ? model->delivery_table : "biz_outbox_event", kAll, "publish_status"},
+  std::vector<NeededRights> needed{{table.rows().texts().table, kAll, "publish_status"},
                                    {"waybill_note", "SELECT INSERT UPDATE", "value"},
                                    {"waybill_counter", "SELECT INSERT UPDATE", "value"},
                                    {"waybill_attempt", "SELECT INSERT DELETE"}};
+  const backends::TableTexts& source = table.upkeep().texts();
   // Its owner may well keep INSERT and DELETE to himself.
-  if (model) needed.push_back({model->table, "SELECT UPDATE", model->columns.at("publish_status")});
-  if (model && !backends::is_message_table(*model)) return needed;
-  for (const auto& [of_outbox, of_messages] : backends::kMessageTables)
-    needed.push_back({std::string(model ? of_messages : of_outbox),
-                      of_outbox.ends_with("_archive") ? "SELECT INSERT DELETE" : kAll, "stat_date"});
+  if (source.table != needed.front().table)
+    needed.push_back({source.table, "SELECT UPDATE", source.name_of("publish_status")});
+  if (!table.traits().archive) return needed;
+  for (const std::string_view beside : {"biz_outbox_event_archive", "biz_event_stat", "waybill_stat_day"})
+    needed.push_back(
+        {source.name_of(beside), beside.ends_with("_archive") ? "SELECT INSERT DELETE" : kAll, "stat_date"});
   return needed;
 }
 
@@ -63,13 +64,13 @@ std::string lacking_rights(Statements& plain, const NeededRights& needed) {
   return lacking;
 }
 
-Finding rights_finding(Statements& plain, const std::optional<TableModel>& model) {
+Finding rights_finding(Statements& plain, backends::Table& table) {
   const Query names(plain.get(texts::grant_names));
   (void)names->next();
   const std::string database(names->text(0));
   const std::string account(names->text(1));
   Finding finding{Level::warning, "rights", account + " lacks ", {}};
-  for (const NeededRights& needed : needed_rights(model)) {
+  for (const NeededRights& needed : needed_rights(table)) {
     const std::string lacking = lacking_rights(plain, needed);
     if (lacking.empty()) continue;
     const std::string between = finding.advice.empty() ? "" : "; ";
@@ -89,14 +90,14 @@ Finding engine_finding(Statements& plain, const std::string& table) {
 
 }  // namespace
 
-std::vector<Finding> setup_findings(Connection& connection, const MysqlOptions& options) {
+std::vector<Finding> setup_findings(Connection& connection, backends::Table& table) {
   using backends::checked;
-  Statements plain(connection.handle());  // the connection's own may rename tables
-  const std::string table = options.table ? options.table->table : "biz_outbox_event";
+  Statements& plain = connection.statements();
   return {checked("writes", [&] { return writes_finding(connection); }),
-          checked("rights", [&] { return rights_finding(plain, options.table); }),
-          checked("engine", [&] { return engine_finding(plain, table); }), checked("payload", [&] {
-            return Finding{Level::ok, "payload", rounding_of(plain, options.table).value_or("kept as written"), {}};
+          checked("rights", [&] { return rights_finding(plain, table); }),
+          checked("engine", [&] { return engine_finding(plain, table.upkeep().texts().table); }),
+          checked("payload", [&] {
+            return Finding{Level::ok, "payload", rounding_of(table.upkeep()).value_or("kept as written"), {}};
           })};
 }
 

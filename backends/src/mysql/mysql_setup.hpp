@@ -3,11 +3,12 @@
 
 #include <vector>
 
+#include "common/table.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {
 
 /// Changes nothing.
-[[nodiscard]] std::vector<Finding> setup_findings(Connection& connection, const MysqlOptions& options);
+[[nodiscard]] std::vector<Finding> setup_findings(Connection& connection, backends::Table& table);
 
 }  // namespace waybill::mysql

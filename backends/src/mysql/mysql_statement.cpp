@@ -1,10 +1,13 @@
 #include "mysql/mysql_statement.hpp"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <chrono>
 
 #include "mysql/mysql_errors.hpp"
+#include "waybill/fitted.hpp"
+#include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
 namespace {
@@ -39,9 +42,8 @@ Timestamp from_mysql(const MYSQL_TIME& value) {
          std::chrono::seconds{value.second} + Duration{static_cast<std::int64_t>(value.second_part)};
 }
 
-enum class Kind { number, time, text };
-
-Kind kind_of(enum_field_types type) {
+/// `other`: a time.
+Statement::Type type_of(enum_field_types type) {
   switch (type) {
     case MYSQL_TYPE_TINY:
     case MYSQL_TYPE_SHORT:
@@ -49,28 +51,99 @@ Kind kind_of(enum_field_types type) {
     case MYSQL_TYPE_LONG:
     case MYSQL_TYPE_LONGLONG:
     case MYSQL_TYPE_NEWDECIMAL:
-      return Kind::number;
+      return Statement::Type::integer;
     case MYSQL_TYPE_DATETIME:
     case MYSQL_TYPE_TIMESTAMP:
     case MYSQL_TYPE_DATE:
-      return Kind::time;
+      return Statement::Type::other;
     default:
-      return Kind::text;
+      return Statement::Type::text;
   }
 }
 
-/// `item, item, item`.
-std::string repeated(std::string_view item, std::size_t count) {
-  std::string text;
-  for (std::size_t at = 0; at < count; ++at) text.append(at == 0 ? "" : ", ").append(item);
-  return text;
+// Days as numbers since 1970, which is day 719528 of the server's count.
+constexpr std::array<backends::Substitution, 3> kDayNames{{{"day", "(TO_DAYS(create_time) - 719528)"},
+                                                           {"stat_day", "(TO_DAYS(stat_date) - 719528)"},
+                                                           {"date", "FROM_DAYS(? + 719528)"}}};
+
+/// Throws StorageError `denied` if the user may not read it: the catalogue hides such a table as if it were missing.
+bool can_select(Statements& statements, std::string_view name) {
+  constexpr unsigned kNoSuchTable = 1146;
+  try {
+    (void)statements.driver().prepare(backends::render_sql(sql::mysql::may_select, {{"table", name}}));
+    return true;
+  } catch (const ServerError& error) {
+    if (error.number() != kNoSuchTable) throw;
+    return false;
+  }
 }
 
-}  // namespace
+class Prepared final : public Statement {
+ public:
+  Prepared(MYSQL* mysql, const std::string& sql);
 
-std::size_t padded(std::size_t count) noexcept { return std::bit_ceil(count); }
+  /// The same 64 bits without a sign, as ids are in the tables: see id_before().
+  Statement& add_id(std::int64_t id) override {
+    put(id);
+    binds_[added_ - 1].is_unsigned = true;
+    return *this;
+  }
+  std::size_t run() override;
+  std::int64_t inserted_id() const override { return static_cast<std::int64_t>(mysql_stmt_insert_id(handle_.get())); }
+  bool next() override;
+  int columns() const override { return static_cast<int>(fields_.size()); }
+  Type type(int column) const override { return field(column).null != 0 ? Type::null : field(column).type; }
+  std::int64_t integer(int column) const override { return field(column).null != 0 ? 0 : field(column).number; }
+  std::string_view text(int column) const override;
+  Timestamp time(int column) const override { return is_null(column) ? Timestamp{} : from_mysql(field(column).time); }
 
-Statement::Statement(MYSQL* mysql, const std::string& sql) : handle_(mysql_stmt_init(mysql)) {
+ private:
+  struct Close {
+    void operator()(MYSQL_STMT* statement) const noexcept { mysql_stmt_close(statement); }
+  };
+  struct Parameter {
+    std::int64_t number{0};
+    MYSQL_TIME time{};
+    unsigned long length{0};
+  };
+  struct Field {
+    Type type{Type::other};
+    std::int64_t number{0};
+    MYSQL_TIME time{};
+    std::vector<char> buffer;
+    unsigned long length{0};
+    Flag null{};
+    Flag truncated{};
+  };
+
+  void put(std::nullptr_t) override { place(MYSQL_TYPE_NULL); }
+  void put(std::int64_t value) override;
+  void put(std::string_view value) override;
+  void put(Timestamp value) override;
+  void put_list(std::span<const std::int64_t> ids) override {
+    for (std::size_t at = 0; at < padded(ids.size()); ++at) add_id(ids[std::min(at, ids.size() - 1)]);
+  }
+  void put_list(std::span<const std::string_view> items) override {
+    for (std::size_t at = 0; at < padded(items.size()); ++at) put(items[std::min(at, items.size() - 1)]);
+  }
+  void open_rows() override;
+  void close_rows() noexcept override { mysql_stmt_free_result(handle_.get()); }
+  /// The next one.
+  std::size_t place(enum_field_types kind);
+  void execute();
+  void describe_result();
+  void bind_text(std::size_t column);
+  void bind_result();
+  [[nodiscard]] const Field& field(int column) const { return fields_[static_cast<std::size_t>(column)]; }
+
+  std::unique_ptr<MYSQL_STMT, Close> handle_;
+  std::vector<MYSQL_BIND> binds_;
+  std::vector<Parameter> parameters_;
+  std::vector<MYSQL_BIND> results_;
+  std::vector<Field> fields_;
+};
+
+Prepared::Prepared(MYSQL* mysql, const std::string& sql) : handle_(mysql_stmt_init(mysql)) {
   if (handle_ == nullptr) throw_last_error(mysql, "prepare");
   if (mysql_stmt_prepare(handle_.get(), sql.data(), static_cast<unsigned long>(sql.size())) != 0)
     throw_last_error(handle_.get(), "prepare");
@@ -79,61 +152,35 @@ Statement::Statement(MYSQL* mysql, const std::string& sql) : handle_(mysql_stmt_
   parameters_.resize(count);
 }
 
-Statement& Statement::start() noexcept {
-  added_ = 0;
-  return *this;
-}
-
-MYSQL_BIND& Statement::place() {
+std::size_t Prepared::place(enum_field_types kind) {
   if (added_ == binds_.size())
     throw StorageError(ErrorCode::invalid, "a statement got more values than it has places for");
-  MYSQL_BIND& bind = binds_[added_];
-  bind = MYSQL_BIND{};
-  return bind;
+  binds_[added_] = MYSQL_BIND{};
+  binds_[added_].buffer_type = kind;
+  return added_++;
 }
 
-Statement& Statement::add(std::int64_t value) {
-  MYSQL_BIND& bind = place();
-  parameters_[added_].number = value;
-  bind.buffer_type = MYSQL_TYPE_LONGLONG;
-  bind.buffer = &parameters_[added_].number;
-  ++added_;
-  return *this;
+void Prepared::put(std::int64_t value) {
+  const std::size_t at = place(MYSQL_TYPE_LONGLONG);
+  parameters_[at].number = value;
+  binds_[at].buffer = &parameters_[at].number;
 }
 
-Statement& Statement::add_id(std::int64_t id) {
-  add(id);
-  binds_[added_ - 1].is_unsigned = true;
-  return *this;
+void Prepared::put(std::string_view value) {
+  const std::size_t at = place(MYSQL_TYPE_STRING);
+  // The API is older than const; only read.
+  binds_[at].buffer = const_cast<char*>(value.data() == nullptr ? "" : value.data());
+  binds_[at].buffer_length = parameters_[at].length = static_cast<unsigned long>(value.size());
+  binds_[at].length = &parameters_[at].length;
 }
 
-Statement& Statement::add(std::string_view text) {
-  MYSQL_BIND& bind = place();
-  parameters_[added_].length = static_cast<unsigned long>(text.size());
-  bind.buffer_type = MYSQL_TYPE_STRING;
-  bind.buffer = const_cast<char*>(text.data() == nullptr ? "" : text.data());  // the API is older than const; only read
-  bind.buffer_length = parameters_[added_].length;
-  bind.length = &parameters_[added_].length;
-  ++added_;
-  return *this;
+void Prepared::put(Timestamp value) {
+  const std::size_t at = place(MYSQL_TYPE_DATETIME);
+  parameters_[at].time = to_mysql(value);
+  binds_[at].buffer = &parameters_[at].time;
 }
 
-Statement& Statement::add(std::nullptr_t) {
-  place().buffer_type = MYSQL_TYPE_NULL;
-  ++added_;
-  return *this;
-}
-
-Statement& Statement::add(Timestamp time) {
-  MYSQL_BIND& bind = place();
-  parameters_[added_].time = to_mysql(time);
-  bind.buffer_type = MYSQL_TYPE_DATETIME;
-  bind.buffer = &parameters_[added_].time;
-  ++added_;
-  return *this;
-}
-
-void Statement::execute() {
+void Prepared::execute() {
   if (added_ != binds_.size())
     throw StorageError(ErrorCode::invalid, "a statement got fewer values than it has places for");
   if (!binds_.empty() && mysql_stmt_bind_param(handle_.get(), binds_.data()) != 0)
@@ -141,12 +188,12 @@ void Statement::execute() {
   if (mysql_stmt_execute(handle_.get()) != 0) throw_last_error(handle_.get(), "");
 }
 
-std::uint64_t Statement::run() {
+std::size_t Prepared::run() {
   execute();
-  return mysql_stmt_affected_rows(handle_.get());
+  return static_cast<std::size_t>(mysql_stmt_affected_rows(handle_.get()));
 }
 
-void Statement::describe_result() {
+void Prepared::describe_result() {
   const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> metadata(mysql_stmt_result_metadata(handle_.get()),
                                                                   mysql_free_result);
   if (metadata == nullptr) throw StorageError(ErrorCode::invalid, "the statement has no rows to read");
@@ -160,17 +207,18 @@ void Statement::describe_result() {
     bind.is_null = &field.null;
     bind.length = &field.length;
     bind.error = &field.truncated;
-    switch (kind_of(described[column].type)) {
-      case Kind::number:
+    field.type = type_of(described[column].type);
+    switch (field.type) {
+      case Type::integer:
         bind.buffer_type = MYSQL_TYPE_LONGLONG;
         bind.buffer = &field.number;
         bind.is_unsigned = static_cast<Flag>((described[column].flags & UNSIGNED_FLAG) != 0);
         break;
-      case Kind::time:
+      case Type::other:
         bind.buffer_type = MYSQL_TYPE_DATETIME;
         bind.buffer = &field.time;
         break;
-      case Kind::text:
+      default:
         field.buffer.resize(kFirstBuffer);
         bind_text(column);
         break;
@@ -178,26 +226,25 @@ void Statement::describe_result() {
   }
 }
 
-void Statement::bind_text(std::size_t column) {
+void Prepared::bind_text(std::size_t column) {
   MYSQL_BIND& bind = results_[column];
   bind.buffer_type = MYSQL_TYPE_STRING;
   bind.buffer = fields_[column].buffer.data();
   bind.buffer_length = static_cast<unsigned long>(fields_[column].buffer.size());
 }
 
-void Statement::bind_result() {
+void Prepared::bind_result() {
   if (mysql_stmt_bind_result(handle_.get(), results_.data()) != 0) throw_last_error(handle_.get(), "read");
 }
 
-Statement& Statement::select() {
+void Prepared::open_rows() {
   execute();
   if (fields_.empty()) describe_result();
   bind_result();
   if (mysql_stmt_store_result(handle_.get()) != 0) throw_last_error(handle_.get(), "");
-  return *this;
 }
 
-bool Statement::next() {
+bool Prepared::next() {
   const int code = mysql_stmt_fetch(handle_.get());
   if (code == MYSQL_NO_DATA) return false;
   if (code != 0 && code != MYSQL_DATA_TRUNCATED) throw_last_error(handle_.get(), "");
@@ -215,68 +262,28 @@ bool Statement::next() {
   return true;
 }
 
-void Statement::close_result() noexcept { mysql_stmt_free_result(handle_.get()); }
-
-std::string_view Statement::text(int column) const {
+std::string_view Prepared::text(int column) const {
   const Field& one = field(column);
   return one.null != 0 ? std::string_view{} : std::string_view(one.buffer.data(), one.length);
 }
 
-Timestamp Statement::time(int column) const { return is_null(column) ? Timestamp{} : from_mysql(field(column).time); }
+}  // namespace
 
-std::optional<std::string> Statement::optional_text(int column) const {
-  if (is_null(column)) return std::nullopt;
-  return std::string(text(column));
-}
-
-std::optional<Timestamp> Statement::optional_time(int column) const {
-  if (is_null(column)) return std::nullopt;
-  return time(column);
-}
-
-std::vector<std::int64_t> integers(Statement& statement) {
-  std::vector<std::int64_t> numbers;
-  const Query rows(statement);
-  while (rows->next()) numbers.push_back(rows->integer(0));
-  return numbers;
-}
-
-void Statements::use(backends::TableTexts texts) {
-  cache_.clear();
-  texts_ = std::move(texts);
-}
-
-Statement& Statements::get(std::string_view text) { return get(text, nullptr, {}); }
-
-Statement& Statements::get(std::string_view text, const char* variant,
-                           std::initializer_list<backends::Substitution> replacements) {
-  return cached({text.data(), variant, 0}, [&] { return texts_.render(text, replacements); });
-}
-
-Statement& Statements::get_list(std::string_view text, std::size_t count, const char* table) {
-  return cached({text.data(), table, padded(count)}, [&] {
-    const std::string list = repeated("?", padded(count));
-    return texts_.render(text, {{"list", list}, {"table", table == nullptr ? "" : table}});
-  });
-}
-
-Statement& Statements::get_rows(std::string_view text, std::size_t count, std::string_view row) {
-  return cached({text.data(), nullptr, count}, [&] {
-    const std::string rows = repeated(row, count);
-    return texts_.render(text, {{"rows", rows}});
-  });
-}
-
-template <class Render>
-Statement& Statements::cached(const Key& key, Render render) {
-  auto found = cache_.find(key);
-  if (found == cache_.end()) found = cache_.emplace(key, Statement(mysql_, render())).first;
-  return found->second.start();
-}
-
-std::int64_t Statements::integer(std::string_view text) {
-  const Query query(get(text));
-  return query->next() ? query->integer(0) : 0;
+backends::Driver driver_of(MYSQL* mysql) {
+  const auto execute = [mysql](const std::string& text, const std::string& doing) {
+    if (mysql_real_query(mysql, text.data(), static_cast<unsigned long>(text.size())) != 0)
+      throw_last_error(mysql, doing);
+  };
+  return {.dialect = backends::Dialect::mysql,
+          .prepare = [mysql](const std::string& text) { return std::make_unique<Prepared>(mysql, text); },
+          .execute = execute,
+          .text = [](std::string_view name) { return backends::text_among(sql::mysql::kQueries, name); },
+          .migrations = sql::mysql::kSchema.size(),
+          .names = kDayNames,
+          .list_places = true,
+          .id_before = id_before,
+          .has_table = can_select,
+          .kept_name = fitted};
 }
 
 }  // namespace waybill::mysql

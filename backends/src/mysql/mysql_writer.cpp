@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "common/event_row.hpp"
+#include "common/requests.hpp"
 #include "mysql/mysql_errors.hpp"
-#include "mysql/mysql_tokens.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -27,10 +27,10 @@ std::size_t bytes_of(const NewEvent& event) {
 }
 
 void add_row(Statement& rows, const NewEvent& event) {
-  rows.add(event.event_no).add(event.aggregate_type).add(event.aggregate_id).add(event.event_type);
-  rows.add(std::int64_t{event.event_version}).add(event.event_source).add(event.publish_channel).add(event.topic);
-  rows.add(event.routing_key).add(event.event_payload).add(event.event_headers).add(event.trace_id).add(event.remark);
-  rows.add(std::int64_t{event.max_retry_count}).add(event.next_retry_time).add(event.create_time);
+  rows.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type);
+  rows.add(event.event_version, event.event_source, event.publish_channel, event.topic);
+  rows.add(event.routing_key, event.event_payload, event.event_headers, event.trace_id, event.remark);
+  rows.add(event.max_retry_count, event.next_retry_time, event.create_time);
 }
 
 }  // namespace
@@ -41,18 +41,21 @@ InsertFacts::InsertFacts(Statements& statements) {
   max_packet = static_cast<std::size_t>(row->integer(0));
 }
 
-BatchWriter::BatchWriter(std::span<const NewEvent> events, const InsertFacts& facts)
-    : events_(events), facts_(facts), given_ids_(events.size()) {
+void InsertFacts::require_room(const NewEvent& event) const {
+  if (bytes_of(event) > max_packet)
+    throw InvalidEvent("event_payload", event.event_no + ": event_payload has " +
+                                            std::to_string(event.event_payload.size()) +
+                                            " bytes, for which the server's max_allowed_packet of " +
+                                            std::to_string(max_packet) + " has no room; raise it there");
+}
+
+BatchWriter::BatchWriter(backends::Batch& batch, const InsertFacts& facts)
+    : events_(batch.events), facts_(facts), given_ids_(batch.given_ids) {
+  for (const NewEvent& event : events_) facts.require_room(event);
+  given_ids_.resize(events_.size());
   std::unordered_map<std::string_view, std::size_t> seen;
-  for (std::size_t index = 0; index < events.size(); ++index) {
-    const NewEvent& event = events[index];
-    if (bytes_of(event) > facts.max_packet)
-      throw InvalidEvent("event_payload", event.event_no + ": event_payload has " +
-                                              std::to_string(event.event_payload.size()) +
-                                              " bytes, for which the server's max_allowed_packet of " +
-                                              std::to_string(facts.max_packet) + " has no room; raise it there");
-    (seen.try_emplace(event.event_no, index).second ? firsts_ : repeated_).push_back(index);
-  }
+  for (std::size_t index = 0; index < events_.size(); ++index)
+    (seen.try_emplace(events_[index].event_no, index).second ? firsts_ : repeated_).push_back(index);
 }
 
 std::vector<AppendResult> BatchWriter::run(Statements& statements) {
@@ -80,7 +83,7 @@ void BatchWriter::withdraw_archived(Statements& statements, const std::vector<st
   for (const std::size_t index : staying) given_ids_[index] = new_ids[index];
   for (const std::size_t index : inserted)
     if (!std::binary_search(staying.begin(), staying.end(), index))
-      delete_rows(statements, texts::delete_rows, std::span(&new_ids[index], 1));
+      statements.remove(texts::delete_rows, std::span(&new_ids[index], 1));
 }
 
 BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& rows, std::string_view find) const {
@@ -113,13 +116,9 @@ BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows,
 }
 
 void BatchWriter::judge(const Event& stored, std::size_t index) {
-  if (given_ids_[index] != 0 && stored.id == given_ids_[index]) {
-    results_[index] = {AppendStatus::inserted, stored.id, {}};
-    return;
-  }
-  std::string difference = content_difference(stored, events_[index]);
-  results_[index] = {difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict, stored.id,
-                     std::move(difference)};
+  const bool ours = given_ids_[index] != 0 && stored.id == given_ids_[index];
+  results_[index] =
+      ours ? AppendResult{AppendStatus::inserted, stored.id, {}} : backends::repetition_of(stored, events_[index]);
 }
 
 /// A number that the batch gives again is compared with what its first became.
@@ -162,7 +161,7 @@ bool BatchWriter::insert_rows(Statements& statements, std::span<const std::size_
       if (!insert_rows(statements, rows.subspan(at, 1))) return false;
     return true;
   }
-  read_ids(statements, rows, static_cast<std::int64_t>(statement.inserted_id()));
+  read_ids(statements, rows, statement.inserted_id());
   return true;
 }
 
@@ -176,7 +175,7 @@ void BatchWriter::read_ids(Statements& statements, std::span<const std::size_t> 
   archive_in_use_ = true;  // unless a row says otherwise
   std::size_t known = 0;
   {
-    const Query found(statements.get(texts::inserted_ids).add_id(first_id).add(static_cast<std::int64_t>(rows.size())));
+    const Query found(statements.get(texts::inserted_ids).add_id(first_id).add(rows.size()));
     while (found->next()) {
       archive_in_use_ = found->integer(2) != 0;
       if (found->text(0) == events_[rows[known]].event_no) note(rows[known++], found->integer(1));

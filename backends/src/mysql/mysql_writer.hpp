@@ -8,18 +8,20 @@
 #include <unordered_map>
 #include <vector>
 
+#include "common/table.hpp"
 #include "mysql/mysql_statement.hpp"
-#include "waybill/event_repository.hpp"
 
 namespace waybill::mysql {
 
 /// What a connection says once about inserting.
 struct InsertFacts {
   explicit InsertFacts(Statements& statements);
+  /// Throws InvalidEvent for one that no statement can carry.
+  void require_room(const NewEvent& event) const;
   std::size_t max_packet;  ///< bytes a statement with its values may have
 };
 
-/// Appends one batch within a transaction; made anew for each batch, and kept while its transaction is repeated.
+/// Appends one batch within a transaction.
 ///
 /// The server gives the ids, in the order of the batch: so they follow the order in which transactions that touch one
 /// aggregate come one after the other, on whichever machine. (Ids from clocks would not: two transactions fit into one
@@ -27,10 +29,11 @@ struct InsertFacts {
 /// then the batch is compared with what is there, and what is missing goes in.
 class BatchWriter {
  public:
-  BatchWriter(std::span<const NewEvent> events, const InsertFacts& facts);
+  BatchWriter(backends::Batch& batch, const InsertFacts& facts);
 
-  /// Throws InvalidEvent when the server refuses a row. May be called again after the transaction failed, or after its
-  /// COMMIT went without an answer: then rows that carry an id given by an earlier call count as inserted by it.
+  /// Throws InvalidEvent when the server refuses a row. The batch may be run again after the transaction failed, or
+  /// after its COMMIT went without an answer: then rows that carry an id given by an earlier call count as inserted by
+  /// it.
   [[nodiscard]] std::vector<AppendResult> run(Statements& statements);
 
  private:
@@ -50,8 +53,8 @@ class BatchWriter {
   Rows firsts_;    ///< of each number the first that carries it
   Rows repeated_;  ///< the others
   std::vector<AppendResult> results_;
-  std::vector<std::int64_t> given_ids_;  ///< by the last call that inserted the event; 0: by none
-  bool archive_in_use_{false};           ///< as of the last INSERT
+  std::vector<std::int64_t>& given_ids_;  ///< the batch's
+  bool archive_in_use_{false};            ///< as of the last INSERT
 };
 
 }  // namespace waybill::mysql

@@ -3,7 +3,7 @@
 #include <limits>
 #include <vector>
 
-#include "sqlite/sqlite_rollup.hpp"
+#include "common/books.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -13,25 +13,18 @@ namespace texts = sql::sqlite;
 
 constexpr std::int64_t kBatch = 10;  // rows removed at a time: few more than needed, and little for the WAL
 
-std::vector<std::int64_t> ids_of(Statement& statement) {
-  const Query query(statement);
-  std::vector<std::int64_t> ids;
-  while (query->step()) ids.push_back(query->integer(0));
-  return ids;
-}
-
 std::uint64_t drop_oldest(Statements& statements, std::int64_t count) {
-  const std::vector<std::int64_t> ids = ids_of(statements.get(texts::drop_candidates).bind(1, count));
-  for (const std::int64_t id : ids) statements.get(texts::delete_row).bind(1, id).run();
-  if (!ids.empty()) add_to_counter(statements, "dropped", ids.size());
+  const std::vector<std::int64_t> ids = integers(statements.get(texts::drop_candidates).add(count));
+  statements.remove(texts::delete_rows, ids);
+  if (!ids.empty()) add_to_counter(statements, "dropped", std::ssize(ids));
   return ids.size();
 }
 
-std::uint64_t forget_finished(Statements& statements, Timestamp now) {
+std::uint64_t forget_finished(Statements& statements) {
   Statement& finished = statements.get(texts::finished);
-  finished.bind(1, std::numeric_limits<std::int64_t>::max()).bind(2, kBatch);
-  const std::vector<std::int64_t> ids = ids_of(finished);
-  purge_rows(statements, EventTable::main, ids, now);
+  finished.add(std::numeric_limits<std::int64_t>::max(), kBatch);
+  const std::vector<std::int64_t> ids = integers(finished);
+  purge_finished(statements, backends::EventTable::main, ids);
   return ids.size();
 }
 
@@ -45,23 +38,18 @@ bool has_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t i
 
 }  // namespace
 
-void add_to_counter(Statements& statements, std::string_view name, std::uint64_t by) {
-  const std::string own = statements.texts().counter(name);
-  statements.get(texts::add_to_counter).bind(1, own).bind(2, static_cast<std::int64_t>(by)).run();
+void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids) {
+  if (ids.empty()) return;
+  purge_rows(statements, table, counter(statements, "rollup_cursor"), ids);
+  add_to_counter(statements, "purged", std::ssize(ids));
+  add_to_counter(statements, "rollup_turn", 1);
 }
 
-std::int64_t counter(Statements& statements, std::string_view name) {
-  const std::string own = statements.texts().counter(name);
-  const Query query(statements.get(texts::counter));
-  query->bind(1, own);
-  return query->step() ? query->integer(0) : 0;
-}
-
-std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming, Timestamp now) {
+std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming) {
   if (bounds.max_bytes == 0) return 0;
   std::uint64_t dropped = 0;
   while (!has_byte_room(statements, bounds, incoming)) {
-    if (forget_finished(statements, now) != 0) continue;
+    if (forget_finished(statements) != 0) continue;
     const std::uint64_t count = bounds.on_full == OnFull::drop_oldest ? drop_oldest(statements, kBatch) : 0;
     dropped += count;
     if (count == 0)

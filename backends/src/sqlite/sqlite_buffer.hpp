@@ -1,6 +1,7 @@
 #pragma once
 // The bounded buffer: what happens when a device's store is full.
 
+#include "common/rollup.hpp"
 #include "sqlite/sqlite_statement.hpp"
 #include "waybill/backends/sqlite.hpp"
 
@@ -26,12 +27,11 @@ inline constexpr std::uint64_t kPageSlack = 16 * 4096;
 /// Within a write transaction, before `incoming` bytes are inserted: finished events go first (they are counted
 /// as purged), then, with drop_oldest, the oldest unfinished ones. Returns how many of those were dropped. Throws
 /// `full`.
-std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming, Timestamp now);
+std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming);
 /// Within a write transaction, after an insert: drops what is above max_events. Returns how many. Throws `full`.
 std::uint64_t enforce_max_events(Statements& statements, const Bounds& bounds);
 
-/// Counters in the books, of the table that the statements are about.
-void add_to_counter(Statements& statements, std::string_view name, std::uint64_t by);
-[[nodiscard]] std::int64_t counter(Statements& statements, std::string_view name);
+/// Within a write transaction: removes finished events for good, and books them.
+void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids);
 
 }  // namespace waybill::sqlite

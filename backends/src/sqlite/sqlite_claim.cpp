@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "common/books.hpp"
 #include "common/event_row.hpp"
-#include "sqlite/sqlite_buffer.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -61,7 +61,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now) {
   take_timed(Source::retries, left());
   take_timed(Source::scheduled, left());
   if (retries_.more || scheduled_.more) result_.more = true;
-  if (left() > 0) result_.next_due = next_due();
+  if (left() > 0) result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
   std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
   return std::move(result_);
 }
@@ -72,7 +72,8 @@ Event ClaimScanner::read(const Statement& row) {
 }
 
 void ClaimScanner::note_key_types(const Statement& row) {
-  if (request_->ordering == Ordering::none || byte_keys_ || (row.type(2) != SQLITE_BLOB && row.type(3) != SQLITE_BLOB))
+  if (request_->ordering == Ordering::none || byte_keys_ ||
+      (row.type(2) != Statement::Type::bytes && row.type(3) != Statement::Type::bytes))
     return;
   add_to_counter(statements_, kByteKeys, 1);
   byte_keys_ = true;
@@ -86,11 +87,10 @@ void ClaimScanner::take(std::vector<Event> events) {
     (void)apply(event, CommandInput{Command::claim, now_, request_->owner, 0, request_->lease, {}, {}});
     event.update_time = now_;
   }
-  const std::string ids = json_list(events, [](const Event& event) { return event.id; });
   // One statement for all: opening its cursors costs SQLite more than a row.
   Statement& rows = statements_.get(texts::claim_rows);
-  rows.bind(1, request_->owner).bind(2, now_ + request_->lease).bind(3, now_).bind(4, ids);
-  if (rows.run() != static_cast<std::int64_t>(events.size()))
+  rows.add(request_->owner, now_ + request_->lease, now_).add_list(events, [](const Event& event) { return event.id; });
+  if (rows.run() != events.size())
     throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run `waybill doctor`");
   std::move(events.begin(), events.end(), std::back_inserter(result_.events));
 }
@@ -98,9 +98,8 @@ void ClaimScanner::take(std::vector<Event> events) {
 void ClaimScanner::take_ids(const std::vector<std::int64_t>& ids) {
   std::vector<Event> events;
   for (const std::int64_t id : ids) {
-    const Query row(statements_.get(texts::find_by_id));
-    row->bind(1, id);
-    if (row->step()) events.push_back(read(*row));
+    const Query row(statements_.get(texts::find_by_id).add(id));
+    if (row->next()) events.push_back(read(*row));
   }
   take(std::move(events));
 }
@@ -110,7 +109,7 @@ void ClaimScanner::take_timed_fast(Statement& scan, std::size_t most) {
   std::vector<Event> found;
   {
     const Query query(scan);
-    while (found.size() < most && query->step()) found.push_back(read(*query));
+    while (found.size() < most && query->next()) found.push_back(read(*query));
   }
   take(std::move(found));
 }
@@ -123,14 +122,14 @@ void ClaimScanner::take_timed(Source source, std::size_t most) {
   const std::string_view what = constrained_ ? kLean : kWhole;
   Statement& scan =
       statements_.get(retries ? texts::claim_retries : texts::claim_scheduled, what.data(), {{"what", what}});
-  scan.bind(1, now_).bind(2, from.time).bind(3, from.id);
+  scan.add(now_, from.time, from.id);
   if (!constrained_) return take_timed_fast(scan, most);
 
   std::vector<std::int64_t> ids;
   {
     const Query query(scan);
     for (std::size_t passed = 0; ids.size() < most && passed < kQuantum;) {
-      if (!query->step()) {
+      if (!query->next()) {
         timed = Timed{{}, false, from.id != 0};
         break;
       }
@@ -162,11 +161,10 @@ bool ClaimScanner::may_take(const Statement& row) {
 bool ClaimScanner::blocked(const Statement& row, Aggregate& aggregate) {
   const bool skip = request_->dead_head == DeadHead::skip;
   for (unsigned as_bytes = 0; as_bytes < (byte_keys_ ? 4U : 1U); ++as_bytes) {  // a bit for each part of the key
-    const Query earlier(statements_.get(skip ? texts::earlier_undead : texts::earlier_unsettled));
-    earlier->bind(1, row.text(2)).bind(2, row.text(3)).bind(3, aggregate.last_taken).bind(4, row.integer(0));
-    if ((as_bytes & 1U) != 0) earlier->bind_bytes(1, row.text(2));
-    if ((as_bytes & 2U) != 0) earlier->bind_bytes(2, row.text(3));
-    if (earlier->step()) return true;
+    Statement& earlier = statements_.get(skip ? texts::earlier_undead : texts::earlier_unsettled);
+    (as_bytes & 1U) != 0 ? earlier.add_bytes(row.text(2)) : earlier.add(row.text(2));
+    (as_bytes & 2U) != 0 ? earlier.add_bytes(row.text(3)) : earlier.add(row.text(3));
+    if (first_integer(earlier.add(aggregate.last_taken, row.integer(0)))) return true;
   }
   return false;
 }
@@ -175,7 +173,7 @@ void ClaimScanner::take_new(std::size_t most) {
   if (most == 0) return;
   if (!constrained_) {
     Statement& scan = statements_.get(texts::claim_new, kWhole.data(), {{"what", kWhole}});
-    take_timed_fast(scan.bind(1, kNoStart).bind(2, kNoEnd), most);
+    take_timed_fast(scan.add(kNoStart, kNoEnd), most);
     return;
   }
   if (cursor_.take(*this, now_, most)) result_.more = true;
@@ -188,10 +186,10 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   walk.last_id = after;
   std::vector<std::int64_t> ids;
   {
-    const Query query(statements_.get(texts::claim_new, kLean.data(), {{"what", kLean}}));
-    query->bind(1, after == 0 ? kNoStart : after).bind(2, until);
+    const Query query(
+        statements_.get(texts::claim_new, kLean.data(), {{"what", kLean}}).add(after == 0 ? kNoStart : after, until));
     while (ids.size() < most && walk.walked < kQuantum) {
-      walk.at_end = !query->step();
+      walk.at_end = !query->next();
       if (walk.at_end) break;
       walk.last_id = query->integer(0);
       if (may_take(*query)) {
@@ -211,18 +209,11 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
   std::vector<std::int64_t> ids;
   {
-    const Query run(statements_.get(texts::aggregate_run, kLean.data(), {{"what", kLean}}));
-    run->bind(1, event_id).bind(2, until).bind(3, now_);
-    while (ids.size() < most && run->step() && may_take(*run)) ids.push_back(run->integer(0));
+    const Query run(statements_.get(texts::aggregate_run, kLean.data(), {{"what", kLean}}).add(event_id, until, now_));
+    while (ids.size() < most && run->next() && may_take(*run)) ids.push_back(run->integer(0));
   }
   take_ids(ids);
   return ids.size();
-}
-
-std::optional<Timestamp> ClaimScanner::next_due() {
-  const Query query(statements_.get(texts::next_due));
-  query->bind(1, now_);
-  return query->step() ? query->optional_time(0) : std::nullopt;
 }
 
 }  // namespace waybill::sqlite

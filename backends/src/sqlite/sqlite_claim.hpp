@@ -25,11 +25,10 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   explicit ClaimScanner(Statements& statements) : statements_(statements) {}
 
   [[nodiscard]] ClaimResult claim(const ClaimRequest& request, Timestamp now);
-  /// True while settlements should tell of the aggregates they moved.
-  [[nodiscard]] bool wants_hints() const noexcept {
-    return cursor_.engaged() && terms_.ordering() == Ordering::aggregate;
+  /// The event was settled: its aggregate may move.
+  void hint(std::int64_t event_id) {
+    if (cursor_.engaged() && terms_.ordering() == Ordering::aggregate) cursor_.hint(event_id);
   }
-  void hint(std::int64_t event_id) { cursor_.hint(event_id); }
   /// Something in front of the cursors may have changed (a requeue, say): look again from the start.
   void start_over() noexcept;
 
@@ -65,7 +64,6 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   void note_key_types(const Statement& row);
   void take(std::vector<Event> events);
   void take_ids(const std::vector<std::int64_t>& ids);
-  [[nodiscard]] std::optional<Timestamp> next_due();
 
   Statements& statements_;
   // Of the running claim:

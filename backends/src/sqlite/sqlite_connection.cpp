@@ -11,9 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "sqlite/sqlite_buffer.hpp"
+#include "common/books.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill::sqlite {
 namespace {
@@ -30,7 +31,8 @@ constexpr std::string_view kBeginRead = "BEGIN";
 constexpr std::string_view kCommit = "COMMIT";
 constexpr std::string_view kRollback = "ROLLBACK";
 constexpr std::string_view kDataVersion = "PRAGMA data_version";
-constexpr int kCachePages = -16384;  // KiB: enough for the hot leaves of every index, small enough for a device
+constexpr int kCachePages = -16384;       // KiB: enough for the hot leaves of every index, small enough for a device
+constexpr int kReaderCachePages = -1024;  // KiB: a server has many connections that only read
 
 // The formats of the WAL and of its index: sqlite.org/walformat.html.
 constexpr std::int64_t kWalHead = 32;
@@ -47,12 +49,7 @@ bool file_exists(const std::string& path) {
 
 std::string immutable_uri(const std::string& path) {
   std::string uri = "file:";
-  for (const char c : path) {
-    if (c == '%' || c == '?' || c == '#')
-      uri += c == '%' ? "%25" : c == '?' ? "%3f" : "%23";
-    else
-      uri += c;
-  }
+  percent_encode(path, PlainCharacters::all_but("?#"), uri);
   return uri + "?immutable=1";
 }
 
@@ -78,10 +75,10 @@ std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options) {
   }
 }
 
-void roll_back(Statements& statements) noexcept {
-  if (sqlite3_get_autocommit(statements.db()) != 0) return;
+void roll_back(Connection& connection) noexcept {
+  if (sqlite3_get_autocommit(connection.handle()) != 0) return;
   try {
-    statements.get(kRollback).run();
+    connection.statements().get(kRollback).run();
   } catch (const StorageError&) {
     // The failure that brought us here is the one to tell; closing the connection rolls back as well.
   }
@@ -96,11 +93,11 @@ std::string real_path_of(const std::string& path) {
   return code == SQLITE_OK || code == SQLITE_OK_SYMLINK ? real.data() : path;  // else to open it will say why
 }
 
-ReadTransaction::ReadTransaction(Statements& statements) : statements_(statements) {
-  statements_.get(kBeginRead).run();
+ReadTransaction::ReadTransaction(Connection& connection) : connection_(connection) {
+  connection_.statements().get(kBeginRead).run();
 }
 
-ReadTransaction::~ReadTransaction() { roll_back(statements_); }
+ReadTransaction::~ReadTransaction() { roll_back(connection_); }
 
 void BusyHandler::install(sqlite3* db) { sqlite3_busy_handler(db, &BusyHandler::nap, this); }
 
@@ -158,18 +155,21 @@ int WriterQueue::descriptors() {
   return most_handles_;
 }
 
-WriteTransaction::WriteTransaction(Statements& statements) : statements_(statements) { statements_.get(kBegin).run(); }
+WriteTransaction::WriteTransaction(Connection& connection) : connection_(connection) {
+  connection_.enlarge_cache();
+  connection_.statements().get(kBegin).run();
+}
 
 WriteTransaction::~WriteTransaction() {
-  if (open_) roll_back(statements_);
+  if (open_) roll_back(connection_);
 }
 
 void WriteTransaction::commit() {
   try {
-    statements_.get(kCommit).run();
+    connection_.statements().get(kCommit).run();
   } catch (const StorageError& error) {
     // Still in the transaction: nothing was written, and the destructor rolls back. Else SQLite has ended it itself.
-    if (sqlite3_get_autocommit(statements_.db()) == 0 || error.code() == ErrorCode::full) throw;
+    if (sqlite3_get_autocommit(connection_.handle()) == 0 || error.code() == ErrorCode::full) throw;
     open_ = false;
     throw StorageError(ErrorCode::outcome_unknown, std::string("commit: ") + error.what());
   }
@@ -177,10 +177,12 @@ void WriteTransaction::commit() {
 }
 
 Connection::Connection(const SqliteOptions& options)
-    : options_(options), busy_(options.busy_timeout), database_(open_database(options)) {
+    : options_(options),
+      busy_(options.busy_timeout),
+      database_(open_database(options)),
+      statements_(driver_of(handle(), options.clock.get())) {
   counted_.emplace_back(real_path());
   busy_.install(handle());
-  statements_ = std::make_unique<Statements>(handle());
   set_pragmas();
   checkpoint_at_ = static_cast<int>(options_.checkpoint_pages);
 }
@@ -188,8 +190,11 @@ Connection::Connection(const SqliteOptions& options)
 Connection::~Connection() = default;
 
 void Connection::run(const std::string& pragma) {
-  if (sqlite3_exec(handle(), pragma.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK)
-    throw_last_error(handle(), "open '" + options_.path + "'");
+  statements_.driver().execute(pragma, "open '" + options_.path + "'");
+}
+
+void Connection::enlarge_cache() {
+  if (!std::exchange(large_cache_, true)) run("PRAGMA cache_size = " + std::to_string(kCachePages));
 }
 
 void Connection::set_durability(Durability durability) {
@@ -201,7 +206,7 @@ void Connection::set_pragmas() {
     throw StorageError(ErrorCode::denied, "open '" + options_.path +
                                               "': the file is read-only (change its permissions; `list`, `show` and "
                                               "`stats` work all the same)");
-  run("PRAGMA cache_size = " + std::to_string(kCachePages));
+  run("PRAGMA cache_size = " + std::to_string(kReaderCachePages));
   if (options_.mode == OpenMode::read_only) {
     run("PRAGMA query_only = 1");
     run("SELECT count(*) FROM sqlite_schema");  // a damaged or missing file shows itself here
@@ -222,7 +227,7 @@ void Connection::set_pragmas() {
 
 void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& give_room,
                            const std::function<void()>& take_room) {
-  const std::int64_t page_size = statements_->integer("PRAGMA page_size");
+  const std::int64_t page_size = statements_.integer("PRAGMA page_size");
   if (!close_gate(wait_for_lock)) return;
   // The gate goes on reading until the lock is ours again: else another writer could start the WAL over, and fill it.
   sqlite3_stmt* reading = nullptr;
@@ -232,10 +237,10 @@ void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& 
   trim_wal(page_size);
   give_room();
   if (!move_wal(take_room)) return;
-  const WriteTransaction never_committed(*statements_);
+  const WriteTransaction never_committed(*this);
   pin.reset();
   // The WAL starts over with the first page that is written to it.
-  add_to_counter(*statements_, "wal_restarts", 1);
+  add_to_counter(statements_, "wal_restarts", 1);
   sqlite3_db_cacheflush(handle());
   trim_wal(page_size);
   take_room();
@@ -275,7 +280,7 @@ int Connection::on_wal(void* self, sqlite3*, const char*, int pages) noexcept {
   return SQLITE_OK;
 }
 
-std::int64_t Connection::data_version() { return statements_->integer(kDataVersion); }
+std::int64_t Connection::data_version() { return statements_.integer(kDataVersion); }
 
 void Connection::checkpoint_if_due() noexcept {
   const int due = static_cast<int>(options_.checkpoint_pages);

@@ -10,9 +10,9 @@
 #include <mutex>
 #include <string>
 
+#include "sqlite/sqlite_pace.hpp"
 #include "sqlite/sqlite_statement.hpp"
 #include "waybill/backends/sqlite.hpp"
-#include "waybill/backends/sqlite_pace.hpp"
 
 namespace waybill::sqlite {
 
@@ -83,11 +83,13 @@ class WriterQueue {
   int most_handles_{0};
 };
 
+class Connection;
+
 /// BEGIN IMMEDIATE ... COMMIT; rolls back when it is left without commit(). Immediate, because a deferred transaction
 /// that turns into a writer fails at once with BUSY_SNAPSHOT, whatever the timeout.
 class WriteTransaction {
  public:
-  explicit WriteTransaction(Statements& statements);
+  explicit WriteTransaction(Connection& connection);
   ~WriteTransaction();
   WriteTransaction(const WriteTransaction&) = delete;
   WriteTransaction& operator=(const WriteTransaction&) = delete;
@@ -95,20 +97,20 @@ class WriteTransaction {
   void commit();
 
  private:
-  Statements& statements_;
+  Connection& connection_;
   bool open_{true};
 };
 
 /// BEGIN ... ROLLBACK: several questions, one snapshot. Short: a reader that stays pins the WAL.
 class ReadTransaction {
  public:
-  explicit ReadTransaction(Statements& statements);
+  explicit ReadTransaction(Connection& connection);
   ~ReadTransaction();
   ReadTransaction(const ReadTransaction&) = delete;
   ReadTransaction& operator=(const ReadTransaction&) = delete;
 
  private:
-  Statements& statements_;
+  Connection& connection_;
 };
 
 /// Thread-confined.
@@ -121,8 +123,8 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   [[nodiscard]] sqlite3* handle() const noexcept { return database_->getHandle(); }
-  [[nodiscard]] SQLite::Database& database() noexcept { return *database_; }
-  [[nodiscard]] Statements& statements() noexcept { return *statements_; }
+  /// About biz_outbox_event, whatever table is delivered from.
+  [[nodiscard]] Statements& statements() noexcept { return statements_; }
 
   /// Changes when another connection has committed; our own commits do not change it.
   [[nodiscard]] std::int64_t data_version();
@@ -144,6 +146,8 @@ class Connection {
   [[nodiscard]] int wal_pages() const noexcept { return wal_pages_; }
   /// Absolute, and without symbolic links.
   [[nodiscard]] std::string real_path() const { return sqlite3_db_filename(handle(), "main"); }
+  /// Before a write: the page cache is small until the first one.
+  void enlarge_cache();
   /// Whether commits from now on are synced.
   void set_durability(Durability durability);
   /// After a commit: that stands, whatever becomes of the checkpoint. The next write will meet the disk's trouble.
@@ -168,11 +172,12 @@ class Connection {
   const SqliteOptions& options_;
   BusyHandler busy_;
   std::unique_ptr<SQLite::Database> database_;
-  std::unique_ptr<Statements> statements_;
+  Statements statements_;
   std::unique_ptr<SQLite::Database> gate_;  ///< holds the write lock during a checkpoint; opened at the first one
   BusyHandler gate_busy_{Duration{0}};
   std::deque<WriterQueue::Handle> counted_;
   std::uint64_t own_commits_{0};
+  bool large_cache_{false};
   int wal_pages_{0};
   int checkpoint_at_{0};
 };

@@ -5,11 +5,14 @@
 
 #include <filesystem>
 
+#include "common/books.hpp"
 #include "common/findings.hpp"
+#include "sqlite/sqlite_losses.hpp"
 #include "sqlite/sqlite_quarantine.hpp"
-#include "sqlite/sqlite_repository.hpp"
+#include "sqlite/sqlite_queries.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_types.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -24,11 +27,6 @@ constexpr Duration kLeaseLeak = std::chrono::minutes{5};
 constexpr Duration kClockSlack = std::chrono::minutes{5};
 constexpr std::uint64_t kLowDisk = 64U << 20;
 constexpr std::uint64_t kBigWal = 256U << 20;
-
-std::string pragma_text(Statements& statements, std::string_view pragma) {
-  const Query query(statements.get(pragma));
-  return query->step() ? std::string(query->text(0)) : std::string{};
-}
 
 // Debian 12 ships 3.40.1; the bug is in 3.7.0 to 3.51.2 and was fixed in some older branches too.
 bool has_wal_reset_bug(int version) {
@@ -47,21 +45,17 @@ Finding version_finding() {
           {}};
 }
 
-Finding schema_finding(Statements& statements) {
-  return {Level::ok, "schema", "version " + std::to_string(schema_version(statements)), {}};
-}
-
 Finding journal_finding(Statements& statements) {
-  const std::string mode = pragma_text(statements, "PRAGMA journal_mode");
+  const std::string mode = first_text(statements.get("PRAGMA journal_mode")).value_or("");
   if (mode == "wal") return {Level::ok, "journal-mode", mode, {}};
   return {Level::error, "journal-mode", mode + " instead of wal",
           "open the file once with `waybill init` while nobody else has it open"};
 }
 
-Finding vacuum_finding(Statements& statements) {
+Finding vacuum_finding(Statements& statements, const std::string& path) {
   if (statements.integer("PRAGMA auto_vacuum") == 2) return {Level::ok, "auto-vacuum", "incremental", {}};
   return {Level::warning, "auto-vacuum", "not incremental: purged space is used again, but the file never gets shorter",
-          "once, with nobody on the file: sqlite3 FILE 'PRAGMA auto_vacuum=incremental; VACUUM;'"};
+          "once, with nobody on the file: sqlite3 " + shell_word(path) + " 'PRAGMA auto_vacuum=incremental; VACUUM;'"};
 }
 
 // The claim must search its three indexes; a scan would make it as slow as the table is long.
@@ -72,9 +66,9 @@ Finding plan_finding(Statements& statements) {
   };
   for (const Part& part : {Part{texts::claim_retries, "idx_outbox_failed"},
                            Part{texts::claim_scheduled, "idx_outbox_new"}, Part{texts::claim_new, "idx_outbox_new"}}) {
-    Statement plan(statements.db(), "EXPLAIN QUERY PLAN " + statements.texts().render(part.text, {{"what", "id"}}));
+    const auto plan = statements.prepare("EXPLAIN QUERY PLAN " + std::string(part.text), {{"what", "id"}});
     std::string seen;
-    while (plan.step()) seen += std::string(plan.text(3)) + "; ";
+    for (const Query row(*plan); row->next();) seen += std::string(row->text(3)) + "; ";
     const std::string index = statements.texts().render(part.index);
     if (seen.find("SEARCH") == std::string::npos || seen.find(index) == std::string::npos ||
         seen.find("TEMP B-TREE") != std::string::npos)
@@ -86,34 +80,14 @@ Finding plan_finding(Statements& statements) {
 }
 
 Finding order_finding(Statements& statements) {
-  const bool there = has_index(statements, statements.texts().render("idx_outbox_order"));
+  const bool there = has_index(statements, "idx_outbox_order");
   return {
       Level::ok, "order-index", there ? "there" : "not there; made when a relay first runs with --order aggregate", {}};
 }
 
-Finding replay_finding(Statements& statements) {
-  const bool there = has_index(statements, "idx_outbox_published");
-  return {Level::ok, "replay-index", there ? "there" : "not there; made when a zmq+pub: route first replays", {}};
-}
-
-Finding lease_finding(Statements& statements, Timestamp now) {
-  const Query old(statements.get(texts::count_expired));
-  old->bind(1, now - kLeaseLeak);
-  const std::int64_t expired = old->step() ? old->integer(0) : 0;
-  const std::int64_t leaseless = statements.integer(texts::count_leaseless);
-  if (leaseless != 0)
-    return {Level::error, "leases",
-            std::to_string(leaseless) + " events are in progress without a lease: set by a foreign program",
-            "set lock_until of these rows to a past time; a relay then takes them back"};
-  if (expired == 0) return {Level::ok, "leases", "none has leaked", {}};
-  return {Level::warning, "leases",
-          std::to_string(expired) + " leases ran out over 5 minutes ago and nobody took the events back",
-          "start a relay: it recovers them"};
-}
-
 Finding clock_finding(Statements& statements, Timestamp now) {
   const Query newest(statements.get(texts::newest_time));
-  if (!newest->step() || newest->time(0) <= now + kClockSlack) return {Level::ok, "clock", format_time(now), {}};
+  if (!newest->next() || newest->time(0) <= now + kClockSlack) return {Level::ok, "clock", format_time(now), {}};
   return {Level::warning, "clock",
           "the newest event is from " + format_time(newest->time(0)) + ", now is " + format_time(now),
           "set the clock; order does not depend on it, but due times and leases do"};
@@ -123,7 +97,7 @@ Finding integrity_finding(Statements& statements, const std::string& path) {
   std::error_code error;
   if (std::filesystem::file_size(path, error) > kLargestCheck)
     return {Level::ok, "integrity", "not checked: the file is large", {}};
-  const std::string result = pragma_text(statements, "PRAGMA quick_check(1)");
+  const std::string result = first_text(statements.get("PRAGMA quick_check(1)")).value_or("");
   if (result == "ok") return {Level::ok, "integrity", "quick_check: ok", {}};
   return {Level::error, "integrity", result, "restore a copy, or open the file with recover=quarantine"};
 }
@@ -157,33 +131,36 @@ bool is_beside(const std::filesystem::path& path, const std::filesystem::path& o
 
 }  // namespace
 
-std::vector<Finding> SqliteRepository::diagnose() {
-  return guarded("doctor", [&] {
-    const backends::AdoptedTable* table = adopted() ? &adopted()->table() : nullptr;
-    std::vector<Finding> findings{version_finding(),
-                                  schema_finding(statements()),
-                                  journal_finding(statements()),
-                                  vacuum_finding(statements()),
-                                  checked("indexes", [&] { return index_finding(missing_parts(statements(), table)); }),
-                                  checked("claim-plan", [&] { return plan_finding(statements()); }),
-                                  order_finding(statements()),
-                                  checked("leases", [&] { return lease_finding(statements(), now()); }),
-                                  checked("clock", [&] { return clock_finding(statements(), now()); }),
-                                  checked("losses", [&] { return loss_finding(); }),
-                                  checked("integrity", [&] { return integrity_finding(statements(), options_.path); }),
-                                  checked("types", [&] { return types_finding(statements()); }),
-                                  disk_finding(session_->connection.real_path(), session_->reserve.held()),
-                                  size_finding(statements(), session_->connection.wal_bytes())};
-    if (table == nullptr)
-      findings.push_back(replay_finding(statements()));
-    else
-      for (Finding& finding : adopted()->findings()) findings.push_back(std::move(finding));
-    const std::optional<std::string> quarantined = note("quarantined");
-    if (quarantined && is_beside(session_->connection.real_path(), *quarantined))
-      findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,
-                          "save what is left of it, then remove it"});
-    return findings;
-  });
+std::vector<Finding> outbox_findings(Statements& statements) {
+  const bool there = has_index(statements, "idx_outbox_published");
+  return {{Level::ok, "replay-index", there ? "there" : "not there; made when a zmq+pub: route first replays", {}}};
+}
+
+std::vector<Finding> findings_of(Store& store) {
+  Statements& rows = store.rows();
+  const std::string path = store.connection().real_path();
+  const Timestamp now = store.now();
+  std::vector<Finding> findings{
+      version_finding(),
+      schema_finding(rows),
+      journal_finding(rows),
+      vacuum_finding(rows, path),
+      checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
+      checked("claim-plan", [&] { return plan_finding(rows); }),
+      order_finding(rows),
+      checked("leases", [&] { return lease_finding(rows, rows.get(texts::count_expired).add(now - kLeaseLeak)); }),
+      checked("clock", [&] { return clock_finding(rows, now); }),
+      checked("losses", [&] { return loss_finding(store); }),
+      checked("integrity", [&] { return integrity_finding(rows, path); }),
+      checked("types", [&] { return types_finding(rows); }),
+      disk_finding(path, store.reserve().held()),
+      size_finding(rows, store.connection().wal_bytes())};
+  for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
+  const std::optional<std::string> quarantined = read_note(store, "quarantined");
+  if (quarantined && is_beside(path, *quarantined))
+    findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,
+                        "save what is left of it, then remove it"});
+  return findings;
 }
 
 }  // namespace waybill::sqlite

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "waybill/backends/sqlite_pace.hpp"
+#include "sqlite/sqlite_pace.hpp"
 
 namespace waybill::sqlite {
 

@@ -1,11 +1,12 @@
-// Appending within the caller's transaction.
+// Appending, and remembering what was consumed, within the caller's transaction.
 
 #include <sqlite3.h>
 
+#include "common/schema.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
-#include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_writer.hpp"
+#include "waybill_sql_sqlite.hpp"
 
 namespace waybill {
 namespace {
@@ -27,14 +28,16 @@ void delete_busy_handler(void* handler) { delete static_cast<sqlite::BusyHandler
 }  // namespace
 
 struct SqliteOutbox::Impl {
+  sqlite3* connection;
   sqlite::Statements statements;
   Options options;
 };
 
 SqliteOutbox::SqliteOutbox(sqlite3* connection, Options options)
-    : impl_(std::make_unique<Impl>(Impl{sqlite::Statements(connection), std::move(options)})) {
+    : impl_(std::make_unique<Impl>(
+          Impl{connection, sqlite::Statements(sqlite::driver_of(connection)), std::move(options)})) {
   impl_->options.clock = clock_or_system(std::move(impl_->options.clock));
-  sqlite::require_current(impl_->statements, "this database");
+  require_current(impl_->statements, "this database");
 }
 
 SqliteOutbox::~SqliteOutbox() = default;
@@ -45,10 +48,11 @@ AppendResult SqliteOutbox::append(const NewEvent& event) { return append(std::sp
 
 std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events) {
   const Options& options = impl_->options;
-  require_transaction(impl_->statements.db(), "append");
+  require_transaction(impl_->connection, "append");
   require_valid(events, options.limits);
   const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full};
-  return sqlite::append_events(impl_->statements, events, bounds, options.clock->now()).results;
+  backends::Batch batch{events};
+  return sqlite::insert_events(impl_->statements, batch, bounds, options.clock->now());
 }
 
 void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {
@@ -64,6 +68,29 @@ void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {
   for (const char* pragma : {"PRAGMA journal_mode = WAL", "PRAGMA synchronous = FULL", "PRAGMA wal_autocheckpoint = 0"})
     if (sqlite3_exec(connection, pragma, nullptr, nullptr, nullptr) != SQLITE_OK)
       sqlite::throw_last_error(connection, "configure");
+}
+
+struct SqliteInbox::Impl {
+  sqlite3* connection;
+  sqlite::Statements statements;
+  std::shared_ptr<const IClock> clock;
+};
+
+SqliteInbox::SqliteInbox(sqlite3* connection, std::shared_ptr<const IClock> clock)
+    : impl_(std::make_unique<Impl>(
+          Impl{connection, sqlite::Statements(sqlite::driver_of(connection)), clock_or_system(std::move(clock))})) {
+  require_current(impl_->statements, "this database");
+}
+
+SqliteInbox::~SqliteInbox() = default;
+
+bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event_no) {
+  require_transaction(impl_->connection, "consume_once");
+  return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, event_no, impl_->clock->now()).run() == 1;
+}
+
+std::size_t SqliteInbox::forget(Timestamp before, std::size_t limit) {
+  return impl_->statements.get(sql::sqlite::inbox_forget).add(before, limit).run();
 }
 
 }  // namespace waybill

@@ -1,4 +1,4 @@
-#include "waybill/backends/sqlite_pace.hpp"
+#include "sqlite/sqlite_pace.hpp"
 
 #include <fcntl.h>
 

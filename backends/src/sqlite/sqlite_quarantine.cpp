@@ -41,7 +41,7 @@ State look_at(SqliteOptions options) {
     if (connection.statements().integer("SELECT count(*) FROM sqlite_schema") == 0) return State::empty;
     if (fs::file_size(options.path) > kLargestCheck) return State::sound;
     const Query check(connection.statements().get("PRAGMA quick_check(1)"));
-    return check->step() && check->text(0) != "ok" ? State::damaged : State::sound;
+    return check->next() && check->text(0) != "ok" ? State::damaged : State::sound;
   } catch (const StorageError& error) {
     if (error.code() == ErrorCode::corrupt) return State::damaged;
     throw;

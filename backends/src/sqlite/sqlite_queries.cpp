@@ -1,12 +1,12 @@
-// What a person asks.
+#include "sqlite/sqlite_queries.hpp"
 
 #include <algorithm>
 #include <limits>
 
 #include "common/event_row.hpp"
+#include "common/questions.hpp"
 #include "common/requests.hpp"
-#include "sqlite/sqlite_repository.hpp"
-#include "sqlite/sqlite_rollup.hpp"
+#include "common/rollup.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -14,7 +14,8 @@ namespace waybill::sqlite {
 namespace {
 
 namespace texts = sql::sqlite;
-using View = backends::AdoptedTable::View;
+using backends::Table;
+using backends::View;
 
 struct PageText {
   std::string_view by_key;    ///< for the query in id order
@@ -57,41 +58,27 @@ bool is_in_order(std::string_view text) {
          text == texts::list_cancelled;
 }
 
-std::string status_json(const EventFilter& filter) {
-  std::string text;
-  for (const Status status : filter.statuses)
-    text += (text.empty() ? "[" : ",") + std::to_string(static_cast<int>(status));
-  return text + "]";
-}
-
-void bind_filter(Statement& row, const EventFilter& filter, const std::string& statuses, Timestamp now) {
-  if (filter.statuses.empty())
-    row.bind(2, nullptr);
-  else
-    row.bind(2, statuses);
-  row.bind(3, filter.dead ? std::optional<std::int64_t>(*filter.dead ? 1 : 0) : std::nullopt);
-  row.bind(4, filter.due ? std::optional(now) : std::nullopt);
-  row.bind(5, filter.lease_expired ? std::optional(now) : std::nullopt);
-  row.bind(6, filter.event_no).bind(7, filter.aggregate_type).bind(8, filter.aggregate_id).bind(9, filter.event_type);
-  row.bind(10, filter.topic).bind(11, filter.publish_channel).bind(12, filter.trace_id);
-  row.bind(13, filter.created_from).bind(14, filter.created_until);
-  row.bind(15, filter.min_retry_count ? std::optional<std::int64_t>(*filter.min_retry_count) : std::nullopt);
+void add_filter(Statement& row, const EventFilter& filter, Timestamp now) {
+  filter.statuses.empty() ? row.add(nullptr)
+                          : row.add_list(filter.statuses, [](Status one) { return static_cast<int>(one); });
+  row.add(filter.dead);
+  for (const bool by_time : {filter.due, filter.lease_expired}) row.add(by_time ? std::optional(now) : std::nullopt);
+  row.add(filter.event_no, filter.aggregate_type, filter.aggregate_id, filter.event_type, filter.topic);
+  row.add(filter.publish_channel, filter.trace_id, filter.created_from, filter.created_until, filter.min_retry_count);
 }
 
 void run_list(Statements& statements, std::string_view text, const EventFilter& filter, const Page& page,
               const Span& span, Timestamp now, std::vector<Event>& events) {
   const PageText& order = text_of(page);
   const std::string_view place = is_in_order(text) ? order.by_key : order.filtered;
-  const std::string statuses = status_json(filter);
-  static constexpr std::array<const char*, 4> kVariants{"forward", "backward", "whole, forward", "whole, backward"};
-  const char* variant = kVariants[(page.payloads ? 2U : 0U) + (page.newest_first ? 1U : 0U)];
   const std::string columns = statements.texts().listed_columns(page.payloads);
-  const Query query(statements.get(
-      text, variant,
-      {{"columns", columns}, {"filter", texts::filter}, {"page", place}, {"direction", order.direction}}));
-  query->bind(1, span.before).bind(16, static_cast<std::int64_t>(page.limit)).bind(17, span.last);
-  bind_filter(*query, filter, statuses, now);
-  while (query->step()) events.push_back(backends::read_event(*query));
+  Statement& list =
+      statements.get(text, order.direction.data(),
+                     {{"columns", columns}, {"filter", texts::filter}, {"page", place}, {"direction", order.direction}},
+                     page.payloads);
+  add_filter(list.add(span.before), filter, now);
+  const Query query(list.add(page.limit, span.last));
+  while (query->next()) events.push_back(backends::read_event(*query));
 }
 
 /// The query that the filter's most telling condition drives; empty: by statuses.
@@ -136,7 +123,7 @@ Span first_ids(Statements& statements, const Page& page) {
   const PageText& order = text_of(page);
   if (!page.after_id) {
     const Query end(statements.get(texts::end_of_ids, order.end, {{"end", order.end}}));
-    if (end->step() && !end->is_null(0)) span.before = end->integer(0) + (page.newest_first ? 1 : -1);
+    if (end->next() && !end->is_null(0)) span.before = end->integer(0) + (page.newest_first ? 1 : -1);
   }
   span.last = page.newest_first ? std::max(span.before, span.last + kWindow) - kWindow
                                 : std::min(span.before, span.last - kWindow) + kWindow;
@@ -149,11 +136,11 @@ std::string_view narrow_query(Statements& statements, const EventFilter& filter,
   if (filter.aggregate_id && has_index(statements, "idx_aggregate")) return texts::list_by_aggregate_id;
   for (const Narrow& one : kNarrow) {
     if (!is_said(one, filter) || !has_index(statements, one.index)) continue;
-    const Query count(statements.get(one.count));
-    if (one.value != nullptr) count->bind(1, filter.*one.value);
-    count->bind(2, filter.created_from.value_or(Timestamp::min()))
-        .bind(3, filter.created_until.value_or(Timestamp::max()));
-    (void)count->step();
+    Statement& ask = statements.get(one.count);
+    one.value != nullptr ? ask.add(filter.*one.value) : ask.add(nullptr);
+    ask.add(filter.created_from.value_or(Timestamp::min()), filter.created_until.value_or(Timestamp::max()));
+    const Query count(ask);
+    (void)count->next();
     if (count->integer(0) < kFew) return one.list;
     const std::int64_t first = count->integer(1);
     const std::int64_t last = count->integer(2);
@@ -163,170 +150,100 @@ std::string_view narrow_query(Statements& statements, const EventFilter& filter,
   return texts::list_by_id;
 }
 
-void add_counts(Statement& row, Stats& stats, std::optional<std::int64_t>& first_pending) {
-  while (row.step()) {
-    const std::int64_t status = row.integer(0);
-    if (status < 0 || status > 4) continue;
-    stats.by_status[static_cast<std::size_t>(status)] = static_cast<std::uint64_t>(row.integer(1));
-    stats.dead += static_cast<std::uint64_t>(row.integer(2));
-    if (!row.is_null(3)) first_pending = row.integer(3);
+/// A file that may not be written does without, and so does a full disk.
+void try_published_index(Store& store) {
+  constexpr std::string_view kIndex = "idx_outbox_published";
+  if (store.options().mode != OpenMode::read_only && !has_index(store.rows(), kIndex)) {
+    try {
+      store.transact(Purpose::append, [&] { ensure_index(store.rows(), kIndex, texts::published_index); });
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::full) throw;
+    }
   }
-}
-
-std::optional<std::int64_t> optional_id(Statement& statement) {
-  const Query query(statement);
-  if (!query->step() || query->is_null(0)) return std::nullopt;
-  return query->integer(0);
+  store.session().published_index = has_index(store.rows(), kIndex);
 }
 
 }  // namespace
 
-std::optional<Event> SqliteRepository::find(std::string_view event_no) {
-  return read("find", [&]() -> std::optional<Event> {
-    if (adopted()) return adopted()->find(event_no);
-    for (const bool archived : {false, true}) {
-      const Query query(statements().get(archived ? texts::find_archived : texts::find));
-      query->bind(1, event_no);
-      if (!query->step()) continue;
-      Event event = backends::read_event(*query);
-      event.archived = archived;
-      return event;
-    }
-    return std::nullopt;
-  });
-}
-
-std::vector<Event> SqliteRepository::query_within(const EventFilter& filter, const Page& page) {
+std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page) {
   std::vector<Event> events;
   if (page.limit == 0) return events;
-  const Timestamp time = now();
+  const Timestamp time = store.now();
   if (std::string_view text = driving_query(filter); !text.empty()) {
+    Statements& listed = store.table().view(View::listed);
     Span span = span_of(page);
-    if (text == texts::list_by_id && !adopted() && is_narrow(filter)) {
-      run_list(statements(), text, filter, page, first_ids(statements(), page), time, events);
+    if (text == texts::list_by_id && listed.texts().has_indexes && is_narrow(filter)) {
+      run_list(listed, text, filter, page, first_ids(listed, page), time, events);
       if (events.size() == page.limit) return events;
       events.clear();
-      text = narrow_query(statements(), filter, page, span);
+      text = narrow_query(listed, filter, page, span);
     }
-    run_list(asking(View::listed), text, filter, page, span, time, events);
+    run_list(listed, text, filter, page, span, time, events);
     return events;
   }
   const StatusSet possible = backends::possible_statuses(filter);
   const bool may_be_dead = !filter.due && filter.dead != false;
   for (const StatusQuery& one : kStatusQueries) {
     if (!possible.contains(one.status) || (one.text == texts::list_given_up && !may_be_dead)) continue;
-    Statements& asked = asking(one.status == Status::cancelled ? View::listed : View::listed_unfinished);
+    Statements& asked = store.table().view(one.status == Status::cancelled ? View::listed : View::listed_unfinished);
     run_list(asked, one.text, filter, page, span_of(page), time, events);
   }
   backends::make_page(events, page);
   return events;
 }
 
-bool SqliteRepository::still_matches(const EventFilter& filter, std::int64_t id) {
+bool still_matches(Store& store, const EventFilter& filter, std::int64_t id) {
   std::vector<Event> events;
-  run_list(statements(), texts::list_by_id, filter, Page{1, false, std::nullopt, false}, Span{id - 1, id}, now(),
+  run_list(store.rows(), texts::list_by_id, filter, Page{1, false, std::nullopt, false}, Span{id - 1, id}, store.now(),
            events);
   return !events.empty();
 }
 
-std::vector<Event> SqliteRepository::query(const EventFilter& filter, const Page& page) {
-  return read("list", [&] { return query_within(filter, page); });
+Stats count_events(Store& store, const StatsRequest& request) {
+  Statements& all = store.table().view(View::all);
+  if (!backends::is_about_all(request) || !all.texts().has_indexes) {
+    Statement& counts = all.get(request.event_type ? texts::count_type_by_status : texts::count_by_status);
+    counts.add(request.event_type, request.topic, request.created_from, request.created_until);
+    return stats_of(store.table(), counts);
+  }
+  const Query counts(all.get(texts::count_all));
+  (void)counts->next();
+  const auto n = [&](int column) { return counts->count(column); };
+  return {.by_status = {n(0), n(1), n(2) - n(0) - n(1) - n(3) - n(4), n(3), n(4)},
+          .dead = static_cast<std::uint64_t>(all.integer(texts::count_dead)),
+          .oldest_pending = create_time_of(store.table(), first_integer(all.get(texts::first_pending)))};
 }
 
-std::optional<Timestamp> SqliteRepository::create_time_of(std::optional<std::int64_t> id) {
-  if (!id) return std::nullopt;
-  const Query query(asking(View::unfinished).get(texts::create_time_of));
-  query->bind(1, *id);
-  return query->step() ? query->optional_time(0) : std::nullopt;
+Backlog count_backlog(Store& store) {
+  Statements& asked = store.table().view(View::unfinished);
+  const Query counts(asked.get(texts::count_backlog));
+  (void)counts->next();
+  const auto pending = first_integer(asked.get(texts::first_pending));
+  const auto started = first_integer(asked.get(texts::first_started));
+  const auto oldest = pending && started ? std::min(pending, started) : (pending ? pending : started);
+  return {counts->count(0), counts->count(1), counts->count(2), create_time_of(store.table(), oldest)};
 }
 
-Stats SqliteRepository::stats(const StatsRequest& request) {
-  return read("stats", [&] {
-    Stats stats;
-    std::optional<std::int64_t> first_pending;
-    const bool everything = !request.event_type && !request.topic && !request.created_from && !request.created_until;
-    if (everything && !adopted()) {
-      const Query counts(statements().get(texts::count_all));
-      (void)counts->step();
-      std::array<std::uint64_t, 5> n{};
-      for (int column = 0; column < 5; ++column)
-        n[static_cast<std::size_t>(column)] = static_cast<std::uint64_t>(counts->integer(column));
-      stats.by_status = {n[0], n[1], n[2] - n[0] - n[1] - n[3] - n[4], n[3], n[4]};
-      stats.dead = static_cast<std::uint64_t>(statements().integer(texts::count_dead));
-      first_pending = optional_id(statements().get(texts::first_pending));
-    } else {
-      const Query counts(
-          asking(View::all).get(request.event_type ? texts::count_type_by_status : texts::count_by_status));
-      counts->bind(1, request.event_type)
-          .bind(2, request.topic)
-          .bind(3, request.created_from)
-          .bind(4, request.created_until);
-      add_counts(*counts, stats, first_pending);
-    }
-    stats.oldest_pending = create_time_of(first_pending);
-    stats.purged = static_cast<std::uint64_t>(counter(upkeep(), "purged"));
-    stats.dropped = static_cast<std::uint64_t>(counter(upkeep(), "dropped"));
-    if (has_archive()) stats.archived = static_cast<std::uint64_t>(upkeep().integer(texts::count_archived));
-    return stats;
+std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request) {
+  Statement& lines = store.table().require(Table::Use::daily_counts).get(texts::daily_stats);
+  for (const auto& day : {request.from, request.until})
+    day ? lines.add(backends::day_number(*day)) : lines.add(nullptr);
+  return daily_counts_of(lines.add(request.event_type));
+}
+
+PublishedPage replay(Store& store, const PublishedRequest& request) {
+  store.guarded("replay", [&] {
+    store.table().require(Table::Use::replay);
+    if (!store.session().published_index) try_published_index(store);
   });
-}
-
-std::vector<DailyCount> SqliteRepository::daily_stats(const DailyStatsRequest& request) {
-  return read("daily stats", [&] {
-    if (adopted()) adopted()->table().require_daily_counts();
-    return read_daily_stats(upkeep(), request);
-  });
-}
-
-Backlog SqliteRepository::backlog() {
-  return read("backlog", [&] {
-    Backlog backlog;
-    Statements& asked = asking(View::unfinished);
-    const Query counts(asked.get(texts::count_backlog));
-    (void)counts->step();
-    backlog.pending = static_cast<std::uint64_t>(counts->integer(0));
-    backlog.in_progress = static_cast<std::uint64_t>(counts->integer(1));
-    backlog.retryable = static_cast<std::uint64_t>(counts->integer(2));
-    const auto pending = optional_id(asked.get(texts::first_pending));
-    const auto started = optional_id(asked.get(texts::first_started));
-    backlog.oldest = create_time_of(pending && started ? std::min(pending, started) : (pending ? pending : started));
-    return backlog;
-  });
-}
-
-std::vector<Attempt> SqliteRepository::attempts(std::int64_t event_id) {
-  return read("attempts", [&] {
-    std::vector<Attempt> found;
-    const Query query(statements().get(texts::attempts));
-    query->bind(1, event_id).bind(2, table_name());
-    while (query->step()) found.push_back(backends::read_attempt(*query));
-    return found;
-  });
-}
-
-std::vector<ChannelBacklog> SqliteRepository::backlog_by_channel() {
-  return read("backlog", [&] {
-    std::vector<ChannelBacklog> channels;
-    const Query query(asking(View::unfinished).get(texts::backlog_by_channel));
-    while (query->step())
-      channels.push_back(
-          {std::string(query->text(0)), query->optional_text(1), static_cast<std::uint64_t>(query->integer(2))});
-    return channels;
-  });
-}
-
-std::optional<std::string> SqliteRepository::note(std::string_view name) {
-  const std::string full = note_name(name);
-  return read("note", [&]() -> std::optional<std::string> {
-    const Query query(statements().get(texts::note));
-    query->bind(1, full);
-    return query->step() ? query->optional_text(0) : std::nullopt;
-  });
-}
-
-void SqliteRepository::set_note(std::string_view name, std::string_view value) {
-  const std::string full = note_name(name);
-  (void)write("set note", [&] { return statements().get(texts::set_note).bind(1, full).bind(2, value).run(); });
+  const auto published = [&](std::string_view columns, const Position& after, std::size_t limit) -> Statement& {
+    const bool indexed = store.session().published_index;
+    const std::string_view index = indexed ? "INDEXED BY idx_outbox_published" : "";
+    Statement& rows =
+        store.rows().get(texts::published, columns.data(), {{"what", columns}, {"index", index}}, indexed);
+    return rows.add(after.time, after.id, limit);
+  };
+  return store.read("replay", [&] { return read_published(store.rows(), request, published); });
 }
 
 }  // namespace waybill::sqlite

@@ -84,7 +84,7 @@ void make_room_to_open(const std::string& store) {
 Reserve::Reserve(Connection& connection, const SqliteOptions& options)
     : connection_(connection),
       options_(options),
-      outbox_(connection.handle()),
+      outbox_(connection.statements()),
       path_(connection.real_path()),
       most_(most_reserved(options)) {}
 
@@ -116,6 +116,16 @@ void Reserve::begin(bool draw) {
   begun_ = measure();
   drawn_ = draw;
   if (draw) lend(begun_.wal_fits() ? begun_.growth : 0);
+}
+
+std::string Reserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
+  constexpr std::size_t kBrief = 40;  // bytes
+  std::string kept = clip_reason(reason);
+  // In the place of the owner's name, a reason does not lengthen the row.
+  std::size_t end = begun_.room() < begun_.to_work ? owner.size() : kBrief;
+  if (kept.size() <= end || !is_scarce()) return kept;
+  while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // within a character
+  return kept.substr(0, end);
 }
 
 void Reserve::admit(Purpose purpose) {

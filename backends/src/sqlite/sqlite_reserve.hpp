@@ -16,8 +16,7 @@ namespace waybill::sqlite {
 /// What a transaction is for. Each kind has to leave room for those behind it.
 enum class Purpose { append, change, settle, remove };
 
-/// Before a file is opened: a full disk gets room for the index of the WAL, which even a reader needs. By its real
-/// path.
+/// Before a file is opened, by its real path: a full disk gets room for the WAL's index, which even a reader needs.
 void make_room_to_open(const std::string& store);
 
 /// Thread-confined. All its state is on the disk, so any number of processes may have one. Sizes are in bytes.
@@ -41,8 +40,8 @@ class Reserve {
 
   /// As of begin(): there may not be room enough to deliver all that is pending.
   [[nodiscard]] bool is_scarce() const noexcept { return low_ && begun_.room() < begun_.to_deliver; }
-  /// As of begin(): there is hardly room to work.
-  [[nodiscard]] bool is_used_up() const noexcept { return low_ && begun_.room() < begun_.to_work; }
+  /// As of begin(): as much of a reason as there is room for. It takes the place of `owner` in its row.
+  [[nodiscard]] std::string reason_to_keep(std::string_view reason, std::string_view owner = {}) const;
   /// The transaction is about to lengthen so many rows, each of which may split its page.
   void expect_rows(std::size_t rows) noexcept { begun_.to_deliver += static_cast<std::int64_t>(rows) * begun_.page; }
   /// As of begin(): how many pages a transaction may spend on what can wait.
@@ -73,7 +72,7 @@ class Reserve {
 
   Connection& connection_;
   const SqliteOptions& options_;
-  Statements outbox_;  ///< whatever table is delivered from
+  Statements& outbox_;
   std::string path_;
   std::int64_t most_;  ///< beside what the checkpoint needs; 0: there is no reserve
   bool low_{false};

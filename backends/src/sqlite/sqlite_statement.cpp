@@ -1,103 +1,135 @@
 #include "sqlite/sqlite_statement.hpp"
 
+#include <array>
+
 #include "sqlite/sqlite_errors.hpp"
+#include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
+namespace {
 
-Statement::Statement(sqlite3* db, const std::string& sql) {
-  sqlite3_stmt* raw = nullptr;
-  if (sqlite3_prepare_v3(db, sql.data(), static_cast<int>(sql.size()), SQLITE_PREPARE_PERSISTENT, &raw, nullptr) !=
-      SQLITE_OK)
-    throw_last_error(db, "prepare");
-  handle_.reset(raw);
-}
+// Days as numbers since 1970, rounded down also before it. A time beyond what date() can tell, by plain SQL only,
+// counts for the first or the last day.
+constexpr std::array<backends::Substitution, 4> kDayNames{{
+    {"day", "max(-719528, min(2932896, (create_time + 62167219200000000) / 86400000000 - 719528))"},
+    {"stat_day", "(CAST(strftime('%s', stat_date) AS INTEGER) / 86400)"},
+    {"date", "date(?1 * 86400, 'unixepoch')"},
+    {"until", "date(?2 * 86400, 'unixepoch')"},
+}};
 
-void Statement::check(int code) const {
-  if (code != SQLITE_OK) throw_last_error(sqlite3_db_handle(handle_.get()), "bind");
-}
-
-Statement& Statement::bind(int index, std::int64_t value) {
-  check(sqlite3_bind_int64(handle_.get(), index, value));
-  return *this;
-}
-
-Statement& Statement::bind(int index, std::string_view text) {
-  check(sqlite3_bind_text64(handle_.get(), index, text.data() == nullptr ? "" : text.data(), text.size(), SQLITE_STATIC,
-                            SQLITE_UTF8));
-  return *this;
-}
-
-Statement& Statement::bind_bytes(int index, std::string_view bytes) {
-  check(sqlite3_bind_blob64(handle_.get(), index, bytes.data(), bytes.size(), SQLITE_STATIC));
-  return *this;
-}
-
-Statement& Statement::bind(int index, std::nullptr_t) {
-  check(sqlite3_bind_null(handle_.get(), index));
-  return *this;
-}
-
-bool Statement::step() {
-  const int code = sqlite3_step(handle_.get());
-  if (code == SQLITE_ROW) return true;
-  if (code == SQLITE_DONE) return false;
-  sqlite3* db = sqlite3_db_handle(handle_.get());
-  const int extended = sqlite3_extended_errcode(db);
-  const std::string message = sqlite3_errmsg(db);
-  reset();
-  throw_error(extended, "sqlite", message);
-}
-
-std::int64_t Statement::run() {
-  while (step()) {
+std::string json_list(std::span<const std::string_view> items) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string list = "[";
+  for (const std::string_view item : items) {
+    list += list.size() > 1 ? ",\"" : "\"";
+    for (const char c : item) {
+      const auto byte = static_cast<unsigned char>(c);
+      if (byte < ' ' || c == '"' || c == '\\')
+        list.append("\\u00").append({kDigits[byte >> 4U], kDigits[byte & 15U]});
+      else
+        list += c;
+    }
+    list += '"';
   }
-  reset();
-  return sqlite3_changes64(sqlite3_db_handle(handle_.get()));
+  return list + "]";
 }
 
-std::string_view Statement::text(int column) const {
-  const auto* bytes = sqlite3_column_text(handle_.get(), column);
-  const int size = sqlite3_column_bytes(handle_.get(), column);
-  return bytes == nullptr ? std::string_view{}
-                          : std::string_view(reinterpret_cast<const char*>(bytes), static_cast<std::size_t>(size));
+std::string json_list(std::span<const std::int64_t> ids) {
+  std::string list;
+  for (const std::int64_t id : ids) list += (list.empty() ? '[' : ',') + std::to_string(id);
+  return list.empty() ? "[]" : list + ']';
 }
 
-std::optional<std::string> Statement::optional_text(int column) const {
-  if (is_null(column)) return std::nullopt;
-  return std::string(text(column));
+bool lists_table(Statements& statements, std::string_view name) {
+  return first_integer(statements.get(sql::sqlite::has_table).add(name)) == 1;
 }
 
-std::optional<Timestamp> Statement::optional_time(int column) const {
-  if (is_null(column)) return std::nullopt;
-  return time(column);
-}
+/// Parameters go to ?1, ?2, …; a list is one of them, for json_each().
+class Prepared final : public Statement {
+ public:
+  Prepared(sqlite3* db, const std::string& sql, const IClock* clock) : db_(db), clock_(clock) {
+    if (sqlite3_prepare_v3(db, sql.data(), static_cast<int>(sql.size()), SQLITE_PREPARE_PERSISTENT, &handle_,
+                           nullptr) != SQLITE_OK)
+      throw_last_error(db, "prepare");
+  }
+  ~Prepared() override { sqlite3_finalize(handle_); }
+  Prepared(const Prepared&) = delete;
+  Prepared& operator=(const Prepared&) = delete;
 
-std::vector<std::int64_t> integers(Statement& statement) {
-  std::vector<std::int64_t> numbers;
-  const Query rows(statement);
-  while (rows->step()) numbers.push_back(rows->integer(0));
-  return numbers;
-}
+  Statement& add_now() override { return add(clock_ != nullptr ? clock_->now() : SystemClock{}.now()); }
+  Statement& add_bytes(std::string_view bytes) override {
+    check(sqlite3_bind_blob64(handle_, place(), bytes.data(), bytes.size(), SQLITE_STATIC));
+    return *this;
+  }
 
-void Statements::use(backends::TableTexts texts) {
-  cache_.clear();
-  texts_ = std::move(texts);
-}
+  std::size_t run() override {
+    while (next()) continue;
+    close_rows();
+    return static_cast<std::size_t>(sqlite3_changes64(db_));
+  }
+  std::int64_t inserted_id() const override { return sqlite3_last_insert_rowid(db_); }
 
-Statement& Statements::get(std::string_view text) { return get(text, nullptr, {}); }
+  bool next() override {
+    const int code = sqlite3_step(handle_);
+    if (code == SQLITE_ROW || code == SQLITE_DONE) return code == SQLITE_ROW;
+    const int extended = sqlite3_extended_errcode(db_);
+    const std::string message = sqlite3_errmsg(db_);
+    close_rows();
+    throw_error(extended, "sqlite", message);
+  }
+  int columns() const override { return sqlite3_column_count(handle_); }
+  Type type(int column) const override {
+    const int code = sqlite3_column_type(handle_, column);
+    if (code == SQLITE_NULL) return Type::null;
+    if (code == SQLITE_INTEGER) return Type::integer;
+    return code == SQLITE_TEXT ? Type::text : code == SQLITE_BLOB ? Type::bytes : Type::other;
+  }
+  std::int64_t integer(int column) const override { return sqlite3_column_int64(handle_, column); }
+  std::string_view text(int column) const override {
+    const auto* bytes = reinterpret_cast<const char*>(sqlite3_column_text(handle_, column));
+    if (bytes == nullptr) return {};
+    return {bytes, static_cast<std::size_t>(sqlite3_column_bytes(handle_, column))};
+  }
+  Timestamp time(int column) const override { return Timestamp{Duration{integer(column)}}; }
 
-Statement& Statements::get(std::string_view text, const char* variant,
-                           std::initializer_list<backends::Substitution> replacements) {
-  const std::pair key{text.data(), variant};
-  const auto found = cache_.find(key);
-  if (found != cache_.end()) return found->second;
-  return cache_.emplace(key, Statement(db_, texts_.render(text, replacements))).first->second;
-}
+ private:
+  int place() { return static_cast<int>(++added_); }
+  void check(int code) const {
+    if (code != SQLITE_OK) throw_last_error(db_, "bind");
+  }
+  void put(std::nullptr_t) override { check(sqlite3_bind_null(handle_, place())); }
+  void put(std::int64_t value) override { check(sqlite3_bind_int64(handle_, place(), value)); }
+  void put(std::string_view value) override {
+    const char* bytes = value.data() == nullptr ? "" : value.data();
+    check(sqlite3_bind_text64(handle_, place(), bytes, value.size(), SQLITE_STATIC, SQLITE_UTF8));
+  }
+  void put(Timestamp value) override { put(std::int64_t{value.time_since_epoch().count()}); }
+  void put_list(std::span<const std::int64_t> ids) override { put(list_ = json_list(ids)); }
+  void put_list(std::span<const std::string_view> items) override { put(list_ = json_list(items)); }
+  void close_rows() noexcept override { sqlite3_reset(handle_); }
 
-std::int64_t Statements::integer(std::string_view text) {
-  const Query query(get(text));
-  (void)query->step();
-  return query->integer(0);
+  sqlite3* db_;
+  const IClock* clock_;
+  sqlite3_stmt* handle_{nullptr};
+  std::string list_;
+};
+
+}  // namespace
+
+backends::Driver driver_of(sqlite3* db, const IClock* clock) {
+  const auto execute = [db](const std::string& script, const std::string& doing) {
+    if (sqlite3_exec(db, script.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK) throw_last_error(db, doing);
+  };
+  return {.dialect = backends::Dialect::sqlite,
+          .prepare = [db, clock](const std::string& text) { return std::make_unique<Prepared>(db, text, clock); },
+          .execute = execute,
+          .text = [](std::string_view name) { return backends::text_among(sql::sqlite::kQueries, name); },
+          .migrations = sql::sqlite::kSchema.size(),
+          .names = kDayNames,
+          .list_places = false,
+          .id_before = [](std::int64_t a, std::int64_t b) { return a < b; },
+          .has_table = lists_table,
+          .kept_name = [](std::string name) { return name; }};
 }
 
 }  // namespace waybill::sqlite

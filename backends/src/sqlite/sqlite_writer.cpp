@@ -1,6 +1,7 @@
 #include "sqlite/sqlite_writer.hpp"
 
 #include "common/event_row.hpp"
+#include "common/requests.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -19,54 +20,41 @@ std::uint64_t bytes_of(std::span<const NewEvent> events) {
   return sum;
 }
 
-bool insert(Statements& statements, const NewEvent& event, Timestamp now) {
+/// nullopt: `find` does not know its number.
+std::optional<AppendResult> compare(Statements& statements, std::string_view find, const NewEvent& event) {
+  const std::optional<Event> stored = first_event(statements.get(find).add(event.event_no));
+  return stored ? std::optional(backends::repetition_of(*stored, event)) : std::nullopt;
+}
+
+AppendResult insert(Statements& statements, const NewEvent& event, Timestamp now) {
   Statement& row = statements.get(texts::append);
-  row.bind(1, event.event_no).bind(2, event.aggregate_type).bind(3, event.aggregate_id).bind(4, event.event_type);
-  row.bind(5, std::int64_t{event.event_version}).bind(6, event.event_source).bind(7, event.publish_channel);
-  row.bind(8, event.topic).bind(9, event.routing_key).bind(10, event.event_payload).bind(11, event.event_headers);
-  row.bind(12, event.trace_id).bind(13, event.remark).bind(14, std::int64_t{event.max_retry_count});
-  row.bind(15, event.next_retry_time).bind(16, event.create_time.value_or(now)).bind(17, now);
-  return row.run() == 1;
-}
-
-AppendResult compare(Statements& statements, std::string_view find, const NewEvent& event, bool& found) {
-  const Query query(statements.get(find));
-  query->bind(1, event.event_no);
-  found = query->step();
-  if (!found) return {};
-  const Event stored = backends::read_event(*query);
-  std::string difference = content_difference(stored, event);
-  const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;
-  return {status, stored.id, std::move(difference)};
-}
-
-AppendResult append_one(Statements& statements, const NewEvent& event, bool look_into_archive, Timestamp now) {
-  bool found = false;
-  if (look_into_archive) {
-    AppendResult archived = compare(statements, texts::find_archived, event, found);
-    if (found) return archived;
-  }
-  if (insert(statements, event, now)) return {AppendStatus::inserted, sqlite3_last_insert_rowid(statements.db()), {}};
-  return compare(statements, texts::find, event, found);
+  row.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type);
+  row.add(event.event_version, event.event_source, event.publish_channel);
+  row.add(event.topic, event.routing_key, event.event_payload, event.event_headers);
+  row.add(event.trace_id, event.remark, event.max_retry_count);
+  row.add(event.next_retry_time, event.create_time.value_or(now), now);
+  if (row.run() == 1) return {AppendStatus::inserted, row.inserted_id(), {}};
+  return compare(statements, texts::find, event).value_or(AppendResult{});
 }
 
 }  // namespace
 
 std::uint64_t wal_bytes_needed(std::span<const NewEvent> events) { return 3 * bytes_of(events) + kPageSlack; }
 
-Appended append_events(Statements& statements, std::span<const NewEvent> events, const Bounds& bounds, Timestamp now) {
-  Appended appended;
-  appended.dropped = make_byte_room(statements, bounds, bytes_of(events), now);
+std::vector<AppendResult> insert_events(Statements& statements, backends::Batch& batch, const Bounds& bounds,
+                                        Timestamp now) {
+  batch.dropped = make_byte_room(statements, bounds, bytes_of(batch.events));
   const bool look_into_archive = statements.integer(texts::archive_in_use) != 0;
-  appended.results.reserve(events.size());
   const bool look_first = has_byte_numbers(statements);
-  for (const NewEvent& event : events) {
-    bool found = false;
-    AppendResult known = look_first ? compare(statements, texts::find, event, found) : AppendResult{};
-    appended.results.push_back(found ? std::move(known) : append_one(statements, event, look_into_archive, now));
+  std::vector<AppendResult> results;
+  results.reserve(batch.events.size());
+  for (const NewEvent& event : batch.events) {
+    std::optional<AppendResult> known = look_first ? compare(statements, texts::find, event) : std::nullopt;
+    if (look_into_archive && !known) known = compare(statements, texts::find_archived, event);
+    results.push_back(known ? std::move(*known) : insert(statements, event, now));
   }
-  appended.dropped += enforce_max_events(statements, bounds);
-  return appended;
+  batch.dropped += enforce_max_events(statements, bounds);
+  return results;
 }
 
 }  // namespace waybill::sqlite

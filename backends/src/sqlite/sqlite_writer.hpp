@@ -4,21 +4,16 @@
 #include <span>
 #include <vector>
 
+#include "common/table.hpp"
 #include "sqlite/sqlite_buffer.hpp"
-#include "waybill/event_repository.hpp"
 
 namespace waybill::sqlite {
-
-struct Appended {
-  std::vector<AppendResult> results;
-  std::uint64_t dropped{0};
-};
 
 /// How far the WAL of a bounded store may grow when these events are appended and as many old ones removed for them.
 [[nodiscard]] std::uint64_t wal_bytes_needed(std::span<const NewEvent> events);
 
 /// The events were checked against the limits before. Throws StorageError; the transaction is then to be rolled back.
-[[nodiscard]] Appended append_events(Statements& statements, std::span<const NewEvent> events, const Bounds& bounds,
-                                     Timestamp now);
+[[nodiscard]] std::vector<AppendResult> insert_events(Statements& statements, backends::Batch& batch,
+                                                      const Bounds& bounds, Timestamp now);
 
 }  // namespace waybill::sqlite

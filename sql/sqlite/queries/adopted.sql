@@ -97,12 +97,12 @@ WHERE {open} AND {visible} AND d.id IS NULL AND {has_key}
 ORDER BY {order} LIMIT ?2
 
 -- name: adopted_register_behind
--- ?1 now, ?2 limit, ?3 behind this key.
+-- ?1 now, ?2 behind this key, ?3 limit.
 INSERT INTO {delivery} ({key_column}, {registered_columns})
 SELECT {key}, {registered_values}
 FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link}
-WHERE {key} > ?3 AND {open_by_key} AND {visible} AND d.id IS NULL AND {has_key}
-ORDER BY {order} LIMIT ?2
+WHERE {key} > ?2 AND {open_by_key} AND {visible} AND d.id IS NULL AND {has_key}
+ORDER BY {order} LIMIT ?3
 
 -- name: adopted_show
 -- ?1 ids as JSON. The table's rows say what became of their events, unless somebody has finished them by hand.

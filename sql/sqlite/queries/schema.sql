@@ -34,8 +34,8 @@ SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'index' AND name = ?1)
 SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?1)
 
 -- name: table_columns
--- ?1 table: name, type, NOT NULL or part of the key, place in the primary key (0: none).
-SELECT name, lower(type), "notnull" OR pk, pk FROM pragma_table_info(?1) ORDER BY cid
+-- ?1 table: name, type, no collation, no bound on its length, may be NULL, place in the primary key (0: none).
+SELECT name, lower(type), NULL, 0, NOT ("notnull" OR pk), pk FROM pragma_table_info(?1) ORDER BY cid
 
 -- name: table_indexes
 -- ?1 table: index, unique and of all rows, its columns in order.

@@ -32,7 +32,8 @@ WHERE id IN (SELECT value FROM json_each(?2)) AND (+publish_status = 2 OR +publi
 INSERT OR REPLACE INTO biz_outbox_event_archive ({columns}, archive_time)
 SELECT {columns}, ?2 FROM biz_outbox_event WHERE id = ?1
 
--- name: delete_row
+-- name: delete_rows
+-- ?1 id: run for each.
 DELETE FROM biz_outbox_event WHERE id = ?1
 
 -- name: old_archived

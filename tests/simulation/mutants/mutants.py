@@ -16,9 +16,9 @@ LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
 MEMORY = "backends/src/memory/memory_repository.cpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
-STATEMENT = "backends/src/sqlite/sqlite_statement.cpp"
+STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
-SQLITE = "backends/src/sqlite/sqlite_repository.cpp"
+SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
 
 
 @dataclass
@@ -81,13 +81,13 @@ MUTANTS = [
            [("ON CONFLICT (event_no) DO NOTHING",
              "ON CONFLICT (event_no) DO UPDATE SET event_payload = excluded.event_payload")]),
     Mutant("archived numbers are taken again", "append", "sqlite",
-           [("backends/src/sqlite/sqlite_writer.cpp", "if (look_into_archive)", "if (look_into_archive && !MUTANT)")]),
+           [("backends/src/sqlite/sqlite_writer.cpp", "if (look_into_archive", "if (!MUTANT && look_into_archive")]),
     Mutant("an exchange claims before it settles", "missed", "memory sqlite",
            [("core/src/event_repository.cpp", "result.settled = settle(settlements);",
              "if (MUTANT) result.claimed = claim(request);\n  result.settled = settle(settlements);\n  if (!MUTANT)"),
-            (SQLITE, "both.settled = settle_within(settlements, rows);",
-             "if (MUTANT) both.claimed = claim_within(request);\n"
-             "      both.settled = settle_within(settlements, rows);\n      if (!MUTANT)")]),
+            (SQLITE, "both.settled = settle_within(store, settlements, rows);",
+             "if (MUTANT) both.claimed = claim_within(store, request);\n"
+             "      both.settled = settle_within(store, settlements, rows);\n      if (!MUTANT)")]),
     Mutant("purge removes failed events", "lost operator", "memory sqlite",
            [(MEMORY, "return is_final(event.publish_status) &&",
              "return (is_final(event.publish_status) || (MUTANT && event.publish_status == Status::failed)) &&")],
@@ -154,7 +154,7 @@ def quoted(text):
 
 
 def mutated(files):
-    prepared = "texts_.render(text, replacements)"
+    prepared = "texts_.render(text, std::move(names))"
     files[STATEMENT] = files[STATEMENT].replace(prepared, prepared.replace("text,", "waybill_mutated_sql(text),"))
     for number, mutant in enumerate(MUTANTS, 1):
         for path, text, replacement in mutant.code:

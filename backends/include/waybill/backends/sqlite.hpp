@@ -39,7 +39,7 @@ struct SqliteOptions {
   std::uint64_t max_bytes{0};   ///< file + WAL on disk; 0: no bound; from 1 MiB
   OnFull on_full{OnFull::reject};
   bool quarantine{false};    ///< `recover=quarantine`: a damaged file is moved to `.corrupt-N`, a fresh one is started
-  bool full_indexes{false};  ///< `init --indexes full`: the seed's whole set, for questions on big tables
+  bool full_indexes{false};  ///< `init --indexes full`: also those for searching big tables
   std::optional<TableModel> table;       ///< deliver from this table of the user's; empty: biz_outbox_event
   std::uint32_t attempts{10000};         ///< failed deliveries remembered; 0: none
   std::uint32_t checkpoint_pages{1000};  ///< WAL pages after which a checkpoint runs

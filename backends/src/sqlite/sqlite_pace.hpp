@@ -1,5 +1,5 @@
 #pragma once
-// Leaving the write lock to other programs. For waybill's own use and its tests: it may change in any version.
+// Leaving the write lock to other programs.
 //
 // SQLite has no queue for its lock. Its own busy handler tries again after ever longer naps, and leaves no trace while
 // it waits: beside a relay that begins one transaction after the other it hardly ever gets in. So waybill rests, for

@@ -1,0 +1,38 @@
+#include "common/books.hpp"
+
+#include <array>
+
+namespace waybill::backends {
+namespace {
+
+std::string counter_name(const Statements& statements, std::string_view name) {
+  const TableTexts& about = statements.texts();
+  return about.is_outbox() ? std::string(name) : statements.driver().kept_name(std::string(name) + " " + about.table);
+}
+
+std::string note_name(Table& table, std::string_view name) {
+  const std::string& of = table.traits().name;
+  return of.empty() ? std::string(name) : table.rows().driver().kept_name(std::string(name) + " of " + of);
+}
+
+}  // namespace
+
+std::int64_t counter(Statements& statements, std::string_view name) {
+  return first_integer(statements.named("counter").add(counter_name(statements, name))).value_or(0);
+}
+
+void add_to_counter(Statements& statements, std::string_view name, std::int64_t by) {
+  statements.named("add_to_counter").add(counter_name(statements, name), by).run();
+}
+
+std::optional<std::string> read_note(OpenStore& store, std::string_view name) {
+  return store.read("note", [&] { return first_text(store.rows().named("note").add(note_name(store.table(), name))); });
+}
+
+void write_note(OpenStore& store, std::string_view name, std::string_view value, NoteChange change) {
+  constexpr std::array<std::string_view, 3> kTexts{"set_note", "add_note", "forget_note"};
+  const std::string_view text = kTexts[static_cast<std::size_t>(change)];
+  store.write("set note", [&] { store.rows().named(text).add(note_name(store.table(), name), value).run(); });
+}
+
+}  // namespace waybill::backends

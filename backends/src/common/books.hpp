@@ -1,0 +1,21 @@
+#pragma once
+// Counters and notes. Each table has its own.
+
+#include "common/open_store.hpp"
+
+namespace waybill::backends {
+
+/// Of the table that the statements are about; 0 when nothing was ever added.
+[[nodiscard]] std::int64_t counter(Statements& statements, std::string_view name);
+void add_to_counter(Statements& statements, std::string_view name, std::int64_t by);
+
+enum class NoteChange {
+  set,
+  add,     ///< a note that is there stays
+  forget,  ///< when it still has that value; SQLite only
+};
+/// Each in a transaction of its own.
+[[nodiscard]] std::optional<std::string> read_note(OpenStore& store, std::string_view name);
+void write_note(OpenStore& store, std::string_view name, std::string_view value, NoteChange change = NoteChange::set);
+
+}  // namespace waybill::backends

@@ -1,0 +1,42 @@
+#pragma once
+// biz_outbox_event: an event and the state of its delivery are one row.
+
+#include "common/event_row.hpp"
+#include "common/table.hpp"
+
+namespace waybill::backends {
+
+/// A dialect adds how it appends, and its findings.
+class OwnTable : public Table {
+ public:
+  explicit OwnTable(Statements& statements)
+      : Table({.name = {},
+               .archive = true,
+               .bounded = true,
+               .other_writers = true,
+               .search_writes = false,
+               .signed_ids = false}),
+        statements_(statements) {}
+
+  Statements& rows() final { return statements_; }
+  Statements& view(View /*which*/) final { return statements_; }
+  Statements& upkeep() final { return statements_; }
+  ClaimResult claim(const ClaimRequest& /*request*/, const Scan& scan) final { return scan(); }
+
+  std::optional<Event> find(std::string_view event_no) final {
+    if (auto event = first_event(statements_.named("find").add(event_no))) return event;
+    auto event = first_event(statements_.named("find_archived").add(event_no));
+    if (event) event->archived = true;
+    return event;
+  }
+
+  std::vector<std::int64_t> to_change(EventFilter filter, Command /*command*/, std::size_t limit,
+                                      const Ask& ask) final {
+    return ids_of(ask(filter, Page{limit, false, std::nullopt, false}));
+  }
+
+ private:
+  Statements& statements_;
+};
+
+}  // namespace waybill::backends

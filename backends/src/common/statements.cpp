@@ -1,0 +1,72 @@
+#include "common/statements.hpp"
+
+#include <cstdio>
+#include <cstdlib>
+
+namespace waybill::backends {
+namespace {
+
+/// `item, item, item`.
+std::string repeated(std::string_view item, std::size_t count) {
+  std::string text;
+  for (std::size_t at = 0; at < count; ++at) text.append(at == 0 ? "" : ", ").append(item);
+  return text;
+}
+
+}  // namespace
+
+std::vector<std::int64_t> integers(Statement& statement) {
+  return rows_of(statement, [](const Statement& row) { return row.integer(0); });
+}
+
+std::optional<std::int64_t> first_integer(Statement& statement) {
+  const Query row(statement);
+  return row->next() && !row->is_null(0) ? std::optional(row->integer(0)) : std::nullopt;
+}
+
+std::optional<std::string> first_text(Statement& statement) {
+  const Query row(statement);
+  return row->next() ? row->optional_text(0) : std::nullopt;
+}
+
+std::optional<Timestamp> first_time(Statement& statement) {
+  const Query row(statement);
+  return row->next() ? row->optional_time(0) : std::nullopt;
+}
+
+std::string_view Statements::text(std::string_view name) const {
+  if (const std::string_view found = driver_.text(name); !found.empty()) return found;
+  std::fprintf(stderr, "waybill: no SQL text is named %.*s\n", static_cast<int>(name.size()), name.data());
+  std::abort();
+}
+
+std::unique_ptr<Statement> Statements::prepare(std::string_view text, Replacements replacements) const {
+  std::vector<Substitution> names(replacements);
+  names.insert(names.end(), driver_.names.begin(), driver_.names.end());
+  return driver_.prepare(texts_.render(text, std::move(names)));
+}
+
+template <class Prepare>
+Statement& Statements::cached(const Key& key, Prepare make) {
+  std::unique_ptr<Statement>& kept = cache_[key];
+  if (kept == nullptr) kept = make();
+  kept->added_ = 0;
+  return *kept;
+}
+
+Statement& Statements::get(std::string_view text, const char* variant, Replacements replacements, std::size_t form) {
+  return cached({text.data(), variant, form}, [&] { return prepare(text, replacements); });
+}
+
+Statement& Statements::get_list(std::string_view text, std::size_t count, const char* table) {
+  const std::size_t places = driver_.list_places ? Statement::padded(count) : 0;
+  return cached({text.data(), table, places}, [&] {
+    return prepare(text, {{"list", repeated("?", places)}, {"table", table == nullptr ? "" : table}});
+  });
+}
+
+Statement& Statements::get_rows(std::string_view text, std::size_t count, std::string_view row) {
+  return cached({text.data(), nullptr, count}, [&] { return prepare(text, {{"rows", repeated(row, count)}}); });
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,56 @@
+#pragma once
+// Leases and retry times of an SQL store, for the watch over the clock.
+
+#include "common/clock_watch.hpp"
+#include "common/open_store.hpp"
+
+namespace waybill::backends {
+
+class StoredWaits : public WaitRows {
+ public:
+  explicit StoredWaits(OpenStore& store) : open_(store) {}
+
+  std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) final {
+    return open_.guarded("read waits", [&] {
+      Statement& look = add_place(statement(open_.rows().text("waits"), status).add(after), below);
+      return rows_of(look.add(most), [&](const Statement& row) {
+        return StoredWait{{row.time(0), row.integer(1), row.integer(2)},
+                          {status, row.time(0), row.optional_time(3), row.optional_time(4), row.integer(5) != 0}};
+      });
+    });
+  }
+
+  std::size_t restart(std::span<const Restart> restarts) override {
+    return open_.write("restart waits", [&] {
+      std::vector<std::int64_t> ids;
+      for (const auto& [place, wait] : restarts) {
+        Statement& row = statement(open_.rows().text("restart_wait"), wait.status);
+        row.add(wait.end, wait.changed, wait.claimed).add_id(place.id).add(place.end);
+        if (row.run() != 0) ids.push_back(place.id);
+      }
+      open_.table().show(ids);
+      open_.start_over();
+      return ids.size();
+    });
+  }
+
+  std::vector<ExpiredLease> run_out(std::size_t limit) final {
+    return open_.guarded("expired", [&] {
+      return rows_of(open_.rows().named("expired").add_now().add(limit), [](const Statement& row) -> ExpiredLease {
+        const auto small = [&](int column) { return static_cast<std::int32_t>(row.integer(column)); };
+        const auto text = [&](int column) { return std::string(row.text(column)); };
+        return {Token{row.integer(0), small(1), text(2)}, text(3), small(4), small(5), text(6), row.optional_text(7)};
+      });
+    });
+  }
+
+ private:
+  /// `waits` or `restart_wait`, about the events of that status.
+  virtual Statement& statement(std::string_view text, Status status) = 0;
+  /// The parameters of `waits` that say where to go on.
+  virtual Statement& add_place(Statement& look, const WaitPlace& below) = 0;
+
+  OpenStore& open_;
+};
+
+}  // namespace waybill::backends

@@ -1,0 +1,349 @@
+// Outcomes that say the same are recorded in one statement, by primary key and version.
+
+#include "mysql/mysql_delivery.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <tuple>
+#include <unordered_set>
+
+#include "waybill_sql_mysql.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+namespace texts = sql::mysql;
+
+constexpr std::int64_t kTrimEvery = 100;  // attempts
+
+/// Consecutive tokens of one owner and one version, at most kMostPlaces of them.
+std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
+  std::vector<std::span<const Token>> parts;
+  while (!tokens.empty()) {
+    const Token& first = tokens.front();
+    std::size_t count = 1;
+    while (count < tokens.size() && count < backends::kMostPlaces && tokens[count].owner == first.owner &&
+           tokens[count].version == first.version)
+      ++count;
+    parts.push_back(tokens.first(count));
+    tokens = tokens.subspan(count);
+  }
+  return parts;
+}
+
+/// The places of {list}, then version and owner, which all of them share.
+void add_tokens(Statement& statement, std::span<const Token> tokens) {
+  statement.add_list(tokens, [](const Token& token) { return token.id; });
+  statement.add(tokens.front().version, tokens.front().owner);
+}
+
+std::vector<Token> tokens_of(const std::vector<Event>& events) {
+  std::vector<Token> tokens;
+  for (const Event& event : events) tokens.push_back(token_of(event));
+  return tokens;
+}
+
+/// Those of the tokens that hold, locked. Within a transaction.
+std::vector<Token> held(Store& store, std::span<const Token> tokens) {
+  std::vector<Token> holding;
+  for (const std::span<const Token> part : by_holder(tokens)) {
+    Statement& look = store.rows().get_list(texts::held_rows, part.size());
+    add_tokens(look, part);
+    const Query rows(look);
+    while (rows->next())
+      for (const Token& token : part)
+        if (token.id == rows->integer(0) && token.version == rows->integer(1)) holding.push_back(token);
+  }
+  return holding;
+}
+
+ClaimResult claim_within(Store& store, const ClaimRequest& request) {
+  // Before the scans: what arrives while they run is then seen as new. Only a relay that finds too little will wait.
+  store.memory().signs.reset();
+  if (store.memory().short_claim) store.memory().signs = store.signs();
+  ClaimResult result = store.table().claim(request, [&] { return store.scanner().claim(request); });
+  store.memory().short_claim = result.events.size() < request.limit && !result.more;
+  // The server's clock was set since it was last asked: retry times of these events must not be reckoned by the old
+  // one.
+  Connection& connection = store.connection();
+  if (!result.events.empty() && std::chrono::abs(result.events.back().update_time - connection.now()) > kClockTolerance)
+    connection.forget_time();
+  return result;
+}
+
+// Ours are those that carry our name and the version we gave them; the others were rolled back.
+ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
+  const std::vector<Token> tokens = tokens_of(intended.events);
+  ClaimResult result;
+  if (tokens.empty()) return result;
+  const std::vector<Token> ours = store.write("claim", [&] { return held(store, tokens); });
+  for (const Event& event : intended.events)
+    if (std::find(ours.begin(), ours.end(), token_of(event)) != ours.end()) result.events.push_back(event);
+  return result;
+}
+
+/// Of settlements written together, some were fenced. Never leaves this file.
+struct SomeFenced {};
+
+/// Settlements that differ in nothing but the event.
+struct Group {
+  const Settlement* first;
+  std::vector<Token> tokens;
+};
+
+struct TextOf {
+  Command command;
+  std::string_view text;
+  bool has_time;
+  bool has_reason;
+};
+
+constexpr std::array<TextOf, 5> kTexts{{{Command::succeed, texts::settle_succeed, false, false},
+                                        {Command::fail, texts::settle_fail, true, true},
+                                        {Command::expire, texts::settle_expire, true, true},
+                                        {Command::reject, texts::settle_reject, false, true},
+                                        {Command::release, texts::settle_release, true, false}}};
+
+const TextOf& text_of(Command command) {
+  return *std::find_if(kTexts.begin(), kTexts.end(), [&](const TextOf& one) { return one.command == command; });
+}
+
+bool names_one_twice(std::span<const Settlement> settlements) {
+  std::unordered_set<std::int64_t> ids;
+  return std::any_of(settlements.begin(), settlements.end(),
+                     [&](const Settlement& one) { return !ids.insert(one.token.id).second; });
+}
+
+std::vector<Group> grouped(std::span<const Settlement> settlements) {
+  using Key = std::tuple<Command, std::optional<Timestamp>, std::string_view, bool, std::string_view, std::int32_t>;
+  std::map<Key, std::size_t> places;
+  std::vector<Group> groups;
+  for (const Settlement& one : settlements) {
+    const TextOf& text = text_of(one.command);
+    const Key key{one.command,
+                  text.has_time ? one.next_retry_time : std::nullopt,
+                  text.has_reason ? std::string_view(one.reason) : std::string_view{},
+                  one.cancel_if_dead,
+                  one.token.owner,
+                  one.token.version};
+    const auto [place, added] = places.try_emplace(key, groups.size());
+    if (added || groups[place->second].tokens.size() == backends::kMostPlaces) {
+      place->second = groups.size();
+      groups.push_back({&one, {}});
+    }
+    groups[place->second].tokens.push_back(one.token);
+  }
+  return groups;
+}
+
+std::uint64_t run_settle(Statements& statements, const Settlement& what, std::span<const Token> tokens) {
+  const TextOf& text = text_of(what.command);
+  const std::string reason = clip_reason(what.reason);
+  Statement& rows = statements.get_list(text.text, tokens.size());
+  if (text.has_time) rows.add(what.next_retry_time);
+  if (text.has_reason) rows.add(reason);
+  add_tokens(rows, tokens);
+  return rows.run();
+}
+
+void cancel_dead(Statements& statements, std::span<const Token> tokens) {
+  statements.get_list(texts::cancel_dead, tokens.size())
+      .add_list(tokens, [](const Token& token) { return token.id; })
+      .run();
+}
+
+bool applied(Statements& statements, const Settlement& what, std::span<const Token> tokens) {
+  if (run_settle(statements, what, tokens) != tokens.size()) return false;
+  if (what.cancel_if_dead && what.command != Command::succeed && what.command != Command::release)
+    cancel_dead(statements, tokens);
+  return true;
+}
+
+struct Standing {
+  std::int64_t version;
+  Status status;
+  std::string reason;
+};
+
+/// True when the row stands as the settlement would have left it. Only the holder of a version can have done so.
+bool stands_settled(const Standing& row, const Settlement& settlement) {
+  if (row.version != settlement.token.version) return false;
+  const bool cancelled = settlement.cancel_if_dead && row.status == Status::cancelled;
+  if (row.status != transition(settlement.command).to && !cancelled) return false;
+  return !text_of(settlement.command).has_reason || row.reason == clip_reason(settlement.reason);
+}
+
+// One statement for all that failed in the same way.
+void remember(Store& store, std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
+  if (store.options().attempts == 0) return;
+  struct Failure {
+    Command command;
+    std::string_view route;
+    Duration took;
+    std::string_view reason;
+    auto operator<=>(const Failure&) const = default;
+  };
+  std::map<Failure, std::vector<std::int64_t>> ids;
+  for (std::size_t at = 0; at < settlements.size(); ++at) {
+    const Settlement& one = settlements[at];
+    if (is_failure(one.command) && statuses[at] == SettleStatus::applied)
+      ids[{one.command, one.route, one.took, one.reason}].push_back(one.token.id);
+  }
+  for (const auto& entry : ids) {
+    const Failure& failure = entry.first;
+    const std::string reason = clip_reason(failure.reason);
+    backends::in_parts(std::span{entry.second}, [&](std::span<const std::int64_t> part) {
+      Statement& rows = store.rows().get_list(texts::add_attempts, part.size());
+      rows.add(store.table().traits().name, to_string(failure.command), failure.route);
+      rows.add(failure.took.count(), reason).add_list(part).run();
+      store.memory().newest_attempt = rows.inserted_id();
+    });
+  }
+}
+
+// In a transaction of its own: in that of a settlement two relays could wait for each other here.
+void trim_attempts(Store& store) noexcept {
+  // It walks all that stay.
+  if (store.memory().newest_attempt <
+      store.memory().trimmed_at + std::max<std::int64_t>(kTrimEvery, store.options().attempts / 16))
+    return;
+  try {
+    if (store.memory().newest_attempt > store.options().attempts)
+      store.write("trim", [&] { return store.rows().get(texts::trim_attempts).add(store.options().attempts).run(); });
+    store.memory().trimmed_at = store.memory().newest_attempt;
+  } catch (const std::exception&) {
+    // The next time. What was settled is settled.
+  }
+}
+
+std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> settlements, bool together) {
+  std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::applied);
+  if (together) {
+    for (const Group& group : grouped(settlements))
+      if (!applied(store.rows(), *group.first, group.tokens)) throw SomeFenced{};
+    return statuses;
+  }
+  for (std::size_t at = 0; at < settlements.size(); ++at)
+    if (!applied(store.rows(), settlements[at], std::span(&settlements[at].token, 1)))
+      statuses[at] = SettleStatus::fenced;
+  return statuses;
+}
+
+std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, bool together) {
+  std::vector<SettleStatus> statuses = settle_each(store, settlements, together);
+  remember(store, settlements, statuses);
+  store.table().show_settled(settlements, statuses);
+  return statuses;
+}
+
+/// A transaction of `work(together)`; when some turn out to be fenced, it is rolled back and done again row by row.
+template <class Work>
+void settling(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
+  try {
+    store.transact(doing, [&] { work(!names_one_twice(settlements)); });
+  } catch (const SomeFenced&) {
+    store.transact(doing, [&] { work(false); });
+  }
+}
+
+// A COMMIT without an answer: what stands as we would have left it was ours. FOR UPDATE waits for a COMMIT that is
+// still under way on the lost connection.
+std::vector<SettleStatus> settle_after_lost_commit(Store& store, std::span<const Settlement> settlements) {
+  store.memory().settle_in_doubt = true;  // until it is known
+  std::vector<SettleStatus> statuses = store.write("settle", [&] {
+    std::vector<SettleStatus> found;
+    for (const Settlement& settlement : settlements) {
+      const bool was_ours = [&] {
+        Statement& look = store.rows().get_list(texts::outcome_rows, 1);
+        const Query row(look.add_list(std::array{settlement.token.id}));
+        if (!row->next()) return false;
+        return stands_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))},
+                              settlement);
+      }();
+      const bool done = was_ours || applied(store.rows(), settlement, std::span(&settlement.token, 1));
+      found.push_back(done ? SettleStatus::applied : SettleStatus::fenced);
+      if (!was_ours) remember(store, std::span(&settlement, 1), std::span(&found.back(), 1));
+    }
+    store.table().show_settled(settlements, found);
+    return found;
+  });
+  store.memory().settle_in_doubt = false;
+  return statuses;
+}
+
+}  // namespace
+
+// After a lost COMMIT what was committed is found by the ids it got, what was not is inserted now.
+std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
+  auto results = store.write_repeatable("append", [&] {
+    store.memory().digits.look(store.table().upkeep(), batch.events);
+    return store.table().append(batch);
+  });
+  store.memory().signs.reset();
+  return results;
+}
+
+ClaimResult claim_events(Store& store, const ClaimRequest& request) {
+  ClaimResult claimed;
+  try {
+    return store.transact("claim", [&] { return claimed = claim_within(store, request); });
+  } catch (const LostCommit& lost) {
+    return store.look_up("claim", lost, [&] { return claim_after_lost_commit(store, claimed); });
+  }
+}
+
+std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
+  if (settlements.empty()) return {};
+  std::vector<SettleStatus> statuses;
+  try {
+    if (store.memory().settle_in_doubt) return settle_after_lost_commit(store, settlements);
+    settling(store, "settle", settlements,
+             [&](bool together) { statuses = settle_within(store, settlements, together); });
+  } catch (const LostCommit& lost) {
+    return store.look_up("settle", lost, [&] { return settle_after_lost_commit(store, settlements); });
+  }
+  store.scanner().hint(settlements);
+  store.memory().signs.reset();
+  trim_attempts(store);
+  return statuses;
+}
+
+ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+  if (store.memory().settle_in_doubt) return {settle_events(store, settlements), claim_events(store, request)};
+  ExchangeResult result;
+  try {
+    settling(store, "exchange", settlements, [&](bool together) {
+      result.settled = settle_within(store, settlements, together);
+      store.scanner().hint(settlements);
+      result.claimed = claim_within(store, request);
+    });
+  } catch (const LostCommit& lost) {
+    store.memory().settle_in_doubt = true;
+    store.look_up("exchange", lost, [&] {
+      result.claimed = claim_after_lost_commit(store, result.claimed);
+      result.settled = settle_after_lost_commit(store, settlements);
+    });
+  }
+  trim_attempts(store);
+  return result;
+}
+
+std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease) {
+  if (tokens.empty()) return {};
+  return store.write("extend", [&] {
+    const std::vector<Token> ours = held(store, tokens);
+    if (!ours.empty()) {
+      Statement& rows = store.rows().get_list(texts::extend, ours.size());
+      rows.add(lease.count());
+      rows.add_list(ours, [](const Token& token) { return token.id; }).run();
+    }
+    std::vector<SettleStatus> statuses;
+    for (const Token& token : tokens)
+      statuses.push_back(std::find(ours.begin(), ours.end(), token) != ours.end() ? SettleStatus::applied
+                                                                                  : SettleStatus::fenced);
+    return statuses;
+  });
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,17 @@
+#pragma once
+// What a relay does, each in transactions of its own. The requests were checked.
+
+#include "common/clock_watch.hpp"
+#include "mysql/mysql_store.hpp"
+
+namespace waybill::mysql {
+
+[[nodiscard]] std::vector<AppendResult> append_events(Store& store, backends::Batch batch);
+[[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);
+[[nodiscard]] std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements);
+[[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
+                                             const ClaimRequest& request);
+[[nodiscard]] std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease);
+[[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
+
+}  // namespace waybill::mysql

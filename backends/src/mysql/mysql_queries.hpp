@@ -1,0 +1,20 @@
+#pragma once
+// What a person or a subscriber asks.
+
+#include "mysql/mysql_store.hpp"
+
+namespace waybill::mysql {
+
+/// These within read().
+[[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
+[[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
+[[nodiscard]] Backlog count_backlog(Store& store);
+[[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
+
+[[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
+
+/// For `doctor`, within guarded(): all findings, and those that are about biz_outbox_event alone.
+[[nodiscard]] std::vector<Finding> findings_of(Store& store);
+[[nodiscard]] std::vector<Finding> outbox_findings(Statements& statements);
+
+}  // namespace waybill::mysql

@@ -1,0 +1,149 @@
+#include "mysql/mysql_store.hpp"
+
+#include <algorithm>
+#include <random>
+#include <thread>
+#include <utility>
+
+#include "mysql/mysql_schema.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+constexpr std::chrono::hours kLongestAlter{24};    ///< an index on a large table takes its time
+constexpr std::chrono::seconds kNextTimeAfter{1};  ///< a server that did not say the time is not asked again so long
+constexpr int kMostAttempts = 12;
+constexpr std::chrono::seconds kLongestBusy{10};  ///< no further attempt after so long, or after the time-out
+
+void pause_before(int attempt) {
+  thread_local std::minstd_rand random{std::random_device{}()};
+  const int most = 1 << std::min(attempt, 7);  // ms
+  std::this_thread::sleep_for(std::chrono::milliseconds{std::uniform_int_distribution<int>{1, most}(random)});
+}
+
+}  // namespace
+
+Store::Session::Session(const MysqlOptions& options)
+    : connection(options),
+      table(open_table(connection, options)),
+      seed_index(claim_index_is_the_seeds(table->rows())),
+      scanner(connection, table->rows(), seed_index) {}
+
+Store::Store(MysqlOptions options) : options_(std::move(options)) {
+  try {
+    open();
+    if (options_.mode != OpenMode::read_only) table().check_at_start(options_.log);
+  } catch (const StorageError& error) {
+    rethrow_with("open", error);
+  }
+}
+
+void Store::open() {
+  session_.reset();
+  if (options_.mode == OpenMode::create) {
+    MysqlOptions patient = options_;
+    patient.timeout = std::max<Duration>(options_.timeout, kLongestAlter);
+    Connection connection(patient);
+    migrate(connection, options_);
+    options_.mode = OpenMode::read_write;  // to reopen it is not to create it
+  }
+  session_ = std::make_unique<Session>(options_);
+  broken_ = false;
+  memory_.signs.reset();
+}
+
+void Store::rethrow_with(const char* doing, const StorageError& error) const {
+  if (const auto* invalid = dynamic_cast<const InvalidEvent*>(&error)) throw InvalidEvent(*invalid);
+  throw StorageError(error.code(), std::string(doing) + " on '" + options_.database + "': " + error.what());
+}
+
+void Store::run_guarded(const char* doing, const Task& task) {
+  const auto begun = std::chrono::steady_clock::now();
+  bool reopened = false;
+  for (int attempt = 1;; ++attempt) {
+    try {
+      if (broken_ || session_ == nullptr) open();
+      connection().follow_clock();
+      return task();
+    } catch (const ServerError& error) {
+      broken_ = broken_ || breaks_connection(error.number());
+      const auto passed = std::chrono::steady_clock::now() - begun;
+      const bool again =
+          error.code() == ErrorCode::busy
+              ? attempt < kMostAttempts && passed < std::min<Duration>(kLongestBusy, options_.timeout)
+              : broken_ && session_ != nullptr && passed < options_.timeout && !std::exchange(reopened, true);
+      if (!again) rethrow_with(doing, error);
+    } catch (const LostCommit&) {
+      broken_ = true;
+      throw;
+    } catch (const StorageError& error) {
+      rethrow_with(doing, error);
+    }
+    if (!broken_) pause_before(attempt);
+  }
+}
+
+void Store::run_transaction(const char* doing, const Task& task) {
+  guarded(doing, [&] {
+    Transaction transaction(connection());
+    try {
+      task();
+      transaction.commit();
+    } catch (...) {
+      table().rolled_back();
+      throw;
+    }
+  });
+}
+
+void Store::run_write(const char* doing, const Task& task) {
+  try {
+    run_transaction(doing, task);
+  } catch (const LostCommit& lost) {
+    rethrow_with(doing, lost.error);
+  }
+}
+
+// The relay asks in the middle of a delivery, too: its outcomes must not be lost because the server is away just then.
+Timestamp Store::now() {
+  using std::chrono::steady_clock;
+  if (options_.clock != nullptr) return options_.clock->now();
+  if (steady_clock::now() >= ask_time_again_) {
+    try {
+      known_time_ = guarded("now", [&] { return connection().now(); });
+      known_time_at_ = steady_clock::now();
+    } catch (const StorageError&) {
+      if (!known_time_) throw;
+      ask_time_again_ = steady_clock::now() + kNextTimeAfter;
+    }
+  }
+  return *known_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - known_time_at_);
+}
+
+void Store::start_over() {
+  scanner().start_over();
+  memory_.signs.reset();
+}
+
+bool Store::wait_for_work(Duration timeout) {
+  const auto until = std::chrono::steady_clock::now() + timeout;
+  const auto was_woken = [&] { return std::exchange(woken_, false); };
+  for (;;) {
+    const Signs seen = read("wait", [&] { return signs(); });
+    const bool changed = memory_.signs != seen;
+    memory_.signs = seen;
+    std::unique_lock lock(wake_mutex_);
+    if (was_woken() || changed) return true;
+    const auto next = std::min(until, std::chrono::steady_clock::now() + options_.look_every);
+    if (waking_.wait_until(lock, next, [&] { return woken_; })) return was_woken();
+    if (next == until) return false;
+  }
+}
+
+void Store::wake() noexcept {
+  const std::lock_guard lock(wake_mutex_);
+  woken_ = true;
+  waking_.notify_all();
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,292 @@
+#include "sqlite/sqlite_delivery.hpp"
+
+#include <algorithm>
+#include <thread>
+
+#include "common/books.hpp"
+#include "common/event_row.hpp"
+#include "sqlite/sqlite_schema.hpp"
+#include "sqlite/sqlite_types.hpp"
+#include "sqlite/sqlite_upkeep.hpp"
+#include "sqlite/sqlite_writer.hpp"
+#include "waybill/lifecycle.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+namespace texts = sql::sqlite;
+
+constexpr std::int64_t kTrimEvery = 100;  // attempts
+
+bool has_wal_room(Store& store, std::uint64_t incoming) {
+  return store.connection().wal_bytes() + incoming <= wal_share(store.options().max_bytes);
+}
+
+// The WAL of a bounded store starts over, and is cut, with the first commit after a complete checkpoint, unless
+// somebody reads just then. Such a commit makes the WAL longer when it does not start over: hence `restarts_left`.
+void make_wal_room(Store& store, std::uint64_t incoming, int& restarts_left) {
+  const bool emptied = store.guarded("append", [&] {
+    return !has_wal_room(store, incoming) && store.connection().checkpoint(store.options().busy_timeout);
+  });
+  if (!emptied || restarts_left == 0) return;
+  --restarts_left;
+  store.write("append", [&] { add_to_counter(store.rows(), "wal_restarts", 1); });
+}
+
+std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& batch) {
+  constexpr int kFewest = 3;
+  constexpr Duration kLongest = std::chrono::seconds{1};
+  const std::uint64_t wal_need = wal_bytes_needed(batch.events);
+  if (wal_need > wal_share(store.options().max_bytes))
+    throw StorageError(ErrorCode::full,
+                       "append on '" + store.options().path + "': " + std::to_string(batch.events.size()) +
+                           " events at once are too much for max_bytes=" + std::to_string(store.options().max_bytes) +
+                           "; append fewer, or raise it; nothing was written");
+  const auto give_up = std::chrono::steady_clock::now() + std::min(store.options().busy_timeout, kLongest);
+  int restarts_left = 6;
+  Duration nap = std::chrono::milliseconds{1};
+  for (int attempt = 1;; ++attempt) {
+    make_wal_room(store, wal_need, restarts_left);
+    auto appended = store.write_for(Purpose::append, "append", [&]() -> std::optional<std::vector<AppendResult>> {
+      if (!has_wal_room(store, wal_need)) return std::nullopt;  // others have committed meanwhile, or somebody reads
+      return store.table().append(batch);
+    });
+    if (appended) return std::move(*appended);
+    if (attempt >= kFewest && std::chrono::steady_clock::now() >= give_up) break;
+    std::this_thread::sleep_for(nap);
+    nap = std::min<Duration>(nap * 2, std::chrono::milliseconds{50});
+  }
+  throw StorageError(
+      ErrorCode::full,
+      "append on '" + store.options().path +
+          "': a reader keeps the WAL from starting over, and max_bytes=" + std::to_string(store.options().max_bytes) +
+          " leaves no room behind it; end long reads and try again; nothing was written");
+}
+
+/// How settlements are written: successes of one version in one statement, which cannot say which of them were
+/// fenced, or each in its own.
+enum class Rows { together, one_by_one };
+/// Of successes written together, some were fenced. Never leaves this file.
+struct SomeFenced {};
+
+/// `work` with successes together; when some of them turn out to be fenced, the transaction is rolled back and `work`
+/// is done again row by row.
+template <class Work>
+auto settling(Work work) -> decltype(work(Rows::together)) {
+  try {
+    return work(Rows::together);
+  } catch (const SomeFenced&) {
+    return work(Rows::one_by_one);
+  }
+}
+
+std::size_t successes_in_front(std::span<const Settlement> settlements) {
+  const Token& first = settlements.front().token;
+  const auto end = std::find_if(settlements.begin(), settlements.end(), [&](const Settlement& one) {
+    return one.command != Command::succeed || one.token.version != first.version || one.token.owner != first.owner;
+  });
+  return static_cast<std::size_t>(end - settlements.begin());
+}
+
+std::string_view settle_text(Command command) {
+  switch (command) {
+    case Command::succeed:
+      return texts::settle_succeed;
+    case Command::fail:
+      return texts::settle_fail;
+    case Command::reject:
+      return texts::settle_reject;
+    case Command::release:
+      return texts::settle_release;
+    case Command::expire:
+      return texts::settle_expire;
+    default:
+      throw StorageError(ErrorCode::invalid, "settle: '" + std::string(to_string(command)) + "' is no outcome");
+  }
+}
+
+void remember(Store& store, const Settlement& settlement, Timestamp now) {
+  const std::string reason = clip_reason(settlement.reason);
+  Statement& row = store.rows().get(texts::add_attempt);
+  row.add(settlement.token.id, store.table().traits().name, now, to_string(settlement.command), settlement.route);
+  row.add(settlement.took.count(), reason).run();
+  const std::int64_t newest = row.inserted_id();
+  if (newest % kTrimEvery == 0 && newest > store.options().attempts)
+    store.rows().get(texts::trim_attempts).add(newest - store.options().attempts).run();
+}
+
+SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
+  const Token& token = settlement.token;
+  Statement& row = store.rows().get(settle_text(settlement.command));
+  const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
+  row.add(token.id, token.version, token.owner, now);
+  if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
+  if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
+  if (settlement.command == Command::expire) mend_books(store.rows(), token.id);  // or no token would ever fit
+  if (row.run() == 0) return SettleStatus::fenced;
+  if (is_failure(settlement.command) && store.options().attempts != 0 && !store.reserve().is_scarce())
+    remember(store, settlement, now);
+  if (settlement.cancel_if_dead) store.rows().get(texts::cancel_dead).add(token.id, now).run();
+  store.scanner().hint(token.id);
+  return SettleStatus::applied;
+}
+
+void succeed_together(Store& store, std::span<const Settlement> settlements, Timestamp now) {
+  const Token& token = settlements.front().token;
+  Statement& rows = store.rows().get(texts::settle_succeed_rows);
+  rows.add_list(settlements, [](const Settlement& one) { return one.token.id; }).add(token.version, token.owner, now);
+  if (rows.run() != settlements.size()) throw SomeFenced{};
+  for (const Settlement& settlement : settlements) store.scanner().hint(settlement.token.id);
+}
+
+std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Rows rows) {
+  std::vector<SettleStatus> statuses;
+  statuses.reserve(settlements.size());
+  store.reserve().expect_rows(settlements.size());
+  const Timestamp time = store.now();
+  const std::span<const Settlement> all = settlements;
+  while (!settlements.empty()) {
+    const std::size_t run = rows == Rows::together ? successes_in_front(settlements) : 0;
+    if (run > 1) {
+      succeed_together(store, settlements.first(run), time);
+      statuses.insert(statuses.end(), run, SettleStatus::applied);
+      settlements = settlements.subspan(run);
+    } else {
+      statuses.push_back(settle_one(store, settlements.front(), time));
+      settlements = settlements.subspan(1);
+    }
+  }
+  store.table().show_settled(all, statuses);
+  return statuses;
+}
+
+// As append() would have answered: a duplicate is dropped, a conflict waits for an operator.
+void set_twins_aside(Store& store, ClaimResult& claimed) {
+  if (claimed.events.empty() || !has_byte_numbers(store.rows())) return;
+  const auto set_aside = [&](const Event& event) {
+    const std::optional<Event> twin = first_event(store.rows().get(texts::earlier_twin).add(event.id, event.event_no));
+    if (!twin) return false;
+    const bool same = content_difference(*twin, event).empty();
+    const std::string reason = std::string(same ? "duplicate of" : "conflict with") + " event " +
+                               std::to_string(twin->id) + ": the same event_no, once as text and once as BLOB";
+    (void)settle_one(store, {token_of(event), Command::reject, std::nullopt, reason, same}, store.now());
+    if (!same) claimed.dead.emplace_back(event).fail_reason = reason;
+    return true;
+  };
+  if (std::erase_if(claimed.events, set_aside) != 0) claimed.more = true;
+}
+
+ClaimResult claim_within(Store& store, const ClaimRequest& request) {
+  ClaimResult result = store.table().claim(request, [&] { return store.scanner().claim(request, store.now()); });
+  if (store.table().traits().other_writers) set_twins_aside(store, result);
+  // Nobody else can commit while we hold the write lock: what comes after this is new.
+  store.session().seen_version = store.connection().data_version();
+  return result;
+}
+
+void prepare_claim(Store& store, const ClaimRequest& request) {
+  if (request.ordering != Ordering::aggregate) return;
+  if (store.guarded("claim", [&] { return store.session().order_index; })) return;
+  store.fitting(1, purge_for_room, [&](std::size_t) {
+    store.write("claim", [&] { ensure_index(store.rows(), "idx_outbox_order", texts::order_index); });
+  });
+  store.session().order_index = true;
+}
+
+/// `step` for all items, in as few parts as the disk has room for.
+template <class Item, class Step>
+std::vector<SettleStatus> all_fitting(Store& store, std::span<const Item> items, Step step) {
+  std::vector<SettleStatus> statuses;
+  for (std::size_t most = items.size(); statuses.size() < items.size(); most *= 2)
+    most = store.fitting(std::min(most, items.size() - statuses.size()), purge_for_room, [&](std::size_t count) {
+      const std::vector<SettleStatus> part = step(items.subspan(statuses.size(), count));
+      statuses.insert(statuses.end(), part.begin(), part.end());
+    });
+  return statuses;
+}
+
+}  // namespace
+
+std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
+  const SqliteOptions& options = store.options();
+  const bool bounded =
+      options.max_bytes != 0 && store.guarded("append", [&] { return store.table().traits().bounded; });
+  auto results = bounded ? append_within_bounds(store, batch)
+                         : store.write_for(Purpose::append, "append", [&] { return store.table().append(batch); });
+  store.session().changed = true;
+  if (batch.dropped != 0 && options.log)
+    options.log(LogLevel::warning, "the buffer is full: " + std::to_string(batch.dropped) +
+                                       " undelivered events were dropped, oldest first");
+  return results;
+}
+
+ClaimResult claim_events(Store& store, const ClaimRequest& request) {
+  prepare_claim(store, request);
+  ClaimResult result;
+  ClaimRequest part = request;
+  const std::size_t room = store.guarded("claim", [&] { return store.session().claim_room; });
+  const std::size_t fitted = store.fitting(std::min(request.limit, room), purge_for_room, [&](std::size_t most) {
+    part.limit = most;
+    result = store.write("claim", [&] { return claim_within(store, part); });
+  });
+  store.session().claim_room = fitted < request.limit ? fitted + fitted / 4 + 1 : SIZE_MAX;
+  store.session().changed = false;
+  return result;
+}
+
+std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
+  if (settlements.empty()) return {};
+  auto statuses = all_fitting(store, settlements, [&](std::span<const Settlement> part) {
+    return settling([&](Rows rows) {
+      return store.write_for(Purpose::settle, "settle", [&] { return settle_within(store, part, rows); });
+    });
+  });
+  store.session().changed = true;
+  return statuses;
+}
+
+ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+  prepare_claim(store, request);
+  const auto apart = [&]() -> ExchangeResult {
+    if (settlements.empty()) return {{}, claim_events(store, request)};
+    // The claim is left to the next call: were it to fail here, the caller would not hear what was settled.
+    ExchangeResult half{settle_events(store, settlements), {}};
+    half.claimed.more = true;
+    return half;
+  };
+  if (store.guarded("exchange", [&] { return store.session().claim_room; }) < request.limit) return apart();
+  ExchangeResult result;
+  try {
+    result = settling([&](Rows rows) {
+      return store.write("exchange", [&] {
+        ExchangeResult both;
+        both.settled = settle_within(store, settlements, rows);
+        both.claimed = claim_within(store, request);
+        return both;
+      });
+    });
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::full || !store.is_out_of_room()) throw;
+    return apart();
+  }
+  store.session().changed = false;
+  return result;
+}
+
+std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease) {
+  return all_fitting(store, tokens, [&](std::span<const Token> part) {
+    return store.write("extend", [&] {
+      std::vector<SettleStatus> statuses;
+      const Timestamp time = store.now();
+      for (const Token& token : part) {
+        Statement& row = store.rows().get(texts::extend);
+        row.add(token.id, token.version, token.owner, time, time + lease);
+        statuses.push_back(row.run() == 0 ? SettleStatus::fenced : SettleStatus::applied);
+      }
+      return statuses;
+    });
+  });
+}
+
+}  // namespace waybill::sqlite

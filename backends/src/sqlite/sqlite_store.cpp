@@ -1,0 +1,225 @@
+#include "sqlite/sqlite_store.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <thread>
+#include <utility>
+
+#include "common/books.hpp"
+#include "sqlite/sqlite_buffer.hpp"
+#include "sqlite/sqlite_losses.hpp"
+#include "sqlite/sqlite_quarantine.hpp"
+#include "sqlite/sqlite_schema.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+SqliteOptions completed(SqliteOptions options) {
+  if (options.clock == nullptr) options.clock = std::make_shared<const SystemClock>();
+  if (options.boot_id.empty()) options.boot_id = kernel_boot_id();
+  // Half of the WAL's share, so that a transaction fits in behind what makes a checkpoint due.
+  if (options.max_bytes != 0)
+    options.checkpoint_pages = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(options.checkpoint_pages, wal_share(options.max_bytes) / 2 / 4096));
+  return options;
+}
+
+/// Throws `schema` when the tables are not as this build needs them.
+std::int64_t birth_of(Statements& statements, const std::string& path) {
+  require_current(statements, "'" + path + "'");
+  return statements.integer(sql::sqlite::store_birth);
+}
+
+bool holds_bytes(const std::string& path) {
+  std::error_code error;
+  const std::uintmax_t size = std::filesystem::file_size(path, error);
+  return !error && size != 0;
+}
+
+Pace::Time pace_now() {
+  return std::chrono::duration_cast<Pace::Time>(std::chrono::steady_clock::now().time_since_epoch());
+}
+
+/// Books the time for which it lives as time with the write lock. Made once the lock is held.
+class PacedHold {
+ public:
+  PacedHold(WriterQueue& writers, Connection& connection, HighMark& mark)
+      : writers_(writers), connection_(connection), mark_(mark), own_commits_(connection.own_commits()) {
+    const std::uint32_t commits = connection.commits();
+    if (writers.pace.has_missed(commits)) writers.shares_pace = true;
+    const Pace theirs = writers.shares_pace ? mark.pace() : Pace{};
+    const Pace::Time now = pace_now();
+    if (theirs.supersedes(writers.pace, now)) writers.pace = theirs;
+    rest_ = writers.pace.take(now, commits, [&] {
+      return writers.shares_pace = is_open_elsewhere(connection.real_path(), writers.descriptors());
+    });
+    if (writers.shares_pace) mark.set_pace(writers.pace);
+  }
+  ~PacedHold() {
+    const Pace theirs = writers_.shares_pace ? mark_.pace() : Pace{};
+    const Pace::Time now = pace_now();
+    writers_.pace.release(now, connection_.own_commits() - own_commits_);
+    // Behind a commit the next one may have the lock already.
+    if (writers_.shares_pace && !theirs.supersedes(writers_.pace, now)) mark_.set_pace(writers_.pace);
+  }
+  PacedHold(const PacedHold&) = delete;
+  PacedHold& operator=(const PacedHold&) = delete;
+
+  /// For how long the lock is to be left to others first.
+  [[nodiscard]] Duration rest() const noexcept { return rest_; }
+
+ private:
+  WriterQueue& writers_;
+  Connection& connection_;
+  HighMark& mark_;
+  std::uint64_t own_commits_;
+  Duration rest_{0};
+};
+
+}  // namespace
+
+Store::Session::Session(const SqliteOptions& options)
+    : connection(options),
+      mark(connection.real_path(), birth_of(connection.statements(), options.path),
+           options.mode != OpenMode::read_only),
+      reserve(connection, options),
+      table(open_table(connection, options)),
+      scanner(table->rows()) {}
+
+Store::Store(SqliteOptions options) : options_(completed(std::move(options))) {
+  open();
+  if (options_.mode != OpenMode::read_only) table().check_at_start(options_.log);
+}
+
+void Store::open() {
+  session_.reset();
+  const std::string path = real_path_of(options_.path);  // anew: the file may have moved and left a link
+  const bool cut_off = holds_bytes(path + "-wal");       // whoever closes a file last removes it
+  make_room_to_open(path);
+  Recovery recovery;
+  if (options_.quarantine && options_.mode != OpenMode::read_only)
+    recovery = recover_if_damaged(options_, [&] { create_tables(options_); });
+  if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
+  session_ = std::make_unique<Session>(options_);
+  writers_ = WriterQueue::at(connection().real_path());
+  wakeup_.follow(connection().wal_path());  // the file may be another one than before
+  broken_ = false;
+  session_->cut_off = cut_off;
+  if (options_.mode != OpenMode::read_only) report_losses(*this);
+  reserve().tend();
+  if (!recovery.fresh) return;
+  if (!recovery.set_aside.empty()) write_note(*this, "quarantined", recovery.set_aside);
+  if (options_.log)
+    options_.log(LogLevel::error,
+                 "'" + options_.path + "' was " +
+                     (recovery.set_aside.empty() ? "empty" : "damaged; it is kept as '" + recovery.set_aside + "'") +
+                     ", a fresh store was started");
+}
+
+void Store::run_guarded(const char* doing, const Task& task) {
+  try {
+    if (broken_) open();
+    task();
+  } catch (const StorageError& error) {
+    // After a failed sync the kernel may have forgotten which pages were not written: a fresh handle reads what is
+    // there. A damaged file is opened again for recover=quarantine.
+    const ErrorCode code = error.code();
+    if (code == ErrorCode::unavailable || code == ErrorCode::outcome_unknown || code == ErrorCode::corrupt)
+      broken_ = true;
+    if (dynamic_cast<const InvalidEvent*>(&error) != nullptr) throw;
+    throw StorageError(error.code(), std::string(doing) + " on '" + options_.path + "': " + error.what());
+  }
+}
+
+void Store::run_read(const char* doing, const Task& task) {
+  guarded(doing, [&] {
+    require_in_place();
+    const ReadTransaction transaction(connection());
+    task();
+  });
+}
+
+// A deleted or replaced file would swallow our commits, and tell of what is no longer so.
+void Store::require_in_place() {
+  int moved = 0;
+  if (sqlite3_file_control(connection().handle(), "main", SQLITE_FCNTL_HAS_MOVED, &moved) == SQLITE_OK && moved != 0) {
+    throw StorageError(ErrorCode::unavailable, "the file was moved or removed while open");
+  }
+}
+
+void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
+  Duration patience = options_.busy_timeout / 4;  // other threads wait for this turn, with the same timeout
+  for (Duration rest{0};; patience -= rest) {
+    std::this_thread::sleep_for(rest);
+    WriteTransaction transaction(connection());
+    const PacedHold hold(*writers_, connection(), session_->mark);
+    rest = std::min(hold.rest(), patience);
+    if (rest > Duration{0}) continue;
+    try {
+      reserve().begin(draw);
+      work();
+      const std::int64_t last_id = last_event_id(rows());
+      reserve().admit(purpose);
+      transaction.commit();
+      session_->mark.raise(last_id);
+    } catch (...) {
+      table().rolled_back();
+      reserve().give_up();
+      throw;
+    }
+    connection().checkpoint_if_due();
+    reserve().tend();
+    return;
+  }
+}
+
+void Store::transact(Purpose purpose, const Task& work) {
+  out_of_room_ = false;
+  require_in_place();
+  const WriterQueue::Turn turn(*writers_, options_.busy_timeout);
+  for (const bool draw : {false, true}) {
+    try {
+      return transact_once(purpose, draw, work);
+    } catch (const BufferFull&) {
+      throw;
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::full || !reserve().is_low()) throw;
+      scanner().start_over();  // its cursors have passed events that are not claimed after all
+      const bool emptied = reserve().empty_wal();
+      // While a reader pins the WAL, new events would use up the reserve.
+      if (!draw && (emptied || purpose != Purpose::append)) continue;
+      out_of_room_ = emptied;
+      throw;
+    }
+  }
+}
+
+std::size_t Store::fitting(std::size_t most, LastResort last_resort, const std::function<void(std::size_t)>& step) {
+  for (;;) {
+    try {
+      step(most);
+      return most;
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::full || !std::exchange(out_of_room_, false)) throw;
+      if (most > 1)
+        most = (most + 3) / 4;
+      else if (last_resort == nullptr || !last_resort(*this))
+        throw;
+    }
+  }
+}
+
+void Store::start_over() {
+  scanner().start_over();
+  session_->changed = true;
+}
+
+bool Store::wait_for_work(Duration timeout) {
+  return guarded("wait", [&] {
+    if (std::exchange(session_->changed, false) || session_->seen_version < 0) return true;
+    return wakeup_.wait(connection(), session_->seen_version, timeout);
+  });
+}
+
+}  // namespace waybill::sqlite
