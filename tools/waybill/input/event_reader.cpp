@@ -114,7 +114,7 @@ void EventReader::read_through(std::unique_ptr<ISource> stage) {
 }
 
 void EventReader::check_encoding(const Record& record) const {
-  if (record.whole && !options_.live && options_.encoding.empty()) require_utf8(record.text, record.place.line);
+  if (record.check_utf8 && !options_.live && options_.encoding.empty()) require_utf8(record.text, record.place.line);
 }
 
 void EventReader::check() {

@@ -45,7 +45,7 @@ struct Place {
 struct Record {
   Place place{};
   std::string_view text{};  ///< valid until the next record
-  bool whole{false};        ///< its brackets match: wrong bytes in it are those of an encoding, not of a torn write
+  bool check_utf8{false};   ///< not done yet, and it is whole: wrong bytes are an encoding's, not a torn write's
   std::string fault{};      ///< why it is refused; empty: its text tells
   Warnings warnings{};
 };

@@ -1,4 +1,4 @@
-// Only brackets and quotes are looked at here. Whether a record is JSON says its parser.
+// Finds records by their brackets and quotes. What is wrong inside one says its parser.
 
 #include <algorithm>
 
@@ -128,8 +128,22 @@ class JsonFraming final : public IFraming {
            text_.holds(kByteOrderMark, at);
   }
 
+  /// The length of the line if it is one object, else 0. simdjson tells that in less time than measure_object().
+  std::size_t clean_line() {
+    if (text_.offset() < unclean_) return 0;
+    const std::size_t most = std::min(limit_, kPieceBytes);
+    const std::size_t end = text_.find(kRecordEnds, 0, most);
+    if (end < most && text_.peek(end - 1) == '}' && !json_fault(text_.text().substr(0, end))) return end;
+    unclean_ = text_.offset() + end;
+    return 0;
+  }
+
   Record object() {
     const Place place{text_.line()};
+    if (const std::size_t end = clean_line()) {
+      has_lines_ = true;
+      return {place, text_.drop(end)};
+    }
     const Extent extent = measure_object();
     if (extent.closed && is_boundary(extent.end)) {
       has_lines_ = has_lines_ || extent.first_break == 0;
@@ -202,6 +216,7 @@ class JsonFraming final : public IFraming {
   std::uint64_t parts_{0};       ///< objects, arrays and other lines
   bool has_lines_{false};        ///< an object outside an array took no more than a line
   std::uint64_t searched_{0};    ///< the offset up to which the end of an object was sought in vain
+  std::uint64_t unclean_{0};     ///< and that up to which clean_line() has looked in vain
   std::uint64_t stray_line_{0};  ///< the first that is neither object nor array
   std::string stray_cause_;
 };
