@@ -9,6 +9,7 @@
 
 #include "json_object.hpp"
 #include "waybill/event.hpp"
+#include "waybill/fitted.hpp"
 
 namespace waybill {
 
@@ -30,8 +31,6 @@ inline constexpr std::string_view kKept = "waybill:";
 
 /// The head of the text, `~` and a digest of `whole`: 64 characters at most. Stores hold these, so it must not change.
 [[nodiscard]] std::string with_digest(std::string_view text, const std::string& whole);
-/// The text for a column of 64 characters: itself, or with_digest() when it is longer.
-[[nodiscard]] std::string fitted(std::string text);
 
 /// What the remark of a received event says.
 struct Receipt {

@@ -76,7 +76,8 @@ FRAMINGS = {
     "batch": lambda rows, end: "[" + ("," + end).join(cloudevents(rows)) + "]",
     "csv": lambda rows, end: table(rows[:2]) + "\ufeff" + table([row[::-1] for row in rows[2:]], COLUMNS[::-1]),
     "excel": lambda rows, end: f"sep=;{end}Orders;;{end}" + table(
-        [(*row, "x", "") for row in rows] + [[""] * 8], [key.upper().replace("_", " ") for key in COLUMNS] + ["Note", ""],
+        [(*row, "x", "") for row in rows] + [[""] * 8],
+        [key.upper().replace("_", " ") for key in COLUMNS] + ["Note", ""],
         delimiter=";"),
     "powershell": lambda rows, end: "#TYPE Object" + end + table(rows, quoting=csv.QUOTE_ALL, lineterminator=end),
     "tsv": lambda rows, end: table(rows, delimiter="\t"),

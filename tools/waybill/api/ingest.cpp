@@ -19,7 +19,6 @@ namespace waybill::cli::api {
 namespace {
 
 constexpr std::size_t kMostEvents = 10'000;     // of one request, which is one transaction
-constexpr std::size_t kQuicklyRead = 64 << 10;  // bytes: in a millisecond, for which other requests can wait
 constexpr std::size_t kMostWarningHeaders = 8;  // proxies have little room for headers
 
 /// What became of one event of a request.
@@ -295,7 +294,7 @@ HttpResponse ingest(const Context& context, const Call& call) {
 server::LateAnswer begin_ingest(const Context& context, const Call& call, std::function<void()> ready) {
   const Format* format = format_of(call.request);
   const std::string_view body = call.request.body;
-  if (format == nullptr || body.size() > kQuicklyRead || body.starts_with(input::kGzipMark)) return {};
+  if (format == nullptr || body.starts_with(input::kGzipMark)) return {};
   auto intake = take(context, call.request, body, *format, std::move(ready));
   if (intake == nullptr) return {};
   return [intake = std::move(intake)] { return answer(*intake); };
