@@ -1,5 +1,5 @@
 #pragma once
-// What an event may look like, checked on every way in. Widths are those of the seed's table (seed 000, 字段设计),
+// What an event may look like, checked on every way in. Widths are those of biz_outbox_event,
 // in characters, as MySQL counts them.
 
 #include <cstddef>

@@ -1,6 +1,7 @@
 #pragma once
 // Events of many stores in one. Each store numbers its own, so two may use one number for two events; what tells them
-// apart is their source and their origin, the name of the store that sent them first. See docs/cloudevents.md.
+// apart is their source and their origin, the name of the store that sent them first.
+// See docs/store-and-forward.md.
 
 #include <memory>
 #include <optional>
