@@ -98,11 +98,13 @@ TEST_CASE("the table is aligned in characters, long text is cut and control char
   const Cli cli;
   cli.init();
   Json odd = event_json("第一-\x1b[31mred", "1");
+  odd["event_type"] = odd["event_no"];
   odd["topic"] = std::string(60, 't');
   cli.put({event_json("E1"), odd});
   const std::string table = cli.ok({"list"});
   CHECK(table.find('\x1b') == std::string::npos);
   CHECK_THAT(table, Contains("第一-?[31mred") && Contains("tttt…"));
+  CHECK_THAT(table, Contains("-\\033\\13331mred"));  // the number, in a form that can be pasted
   CHECK(table.find(std::string(60, 't')) == std::string::npos);
   std::vector<std::size_t> starts;
   std::istringstream lines{table};

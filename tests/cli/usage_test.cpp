@@ -67,7 +67,7 @@ TEST_CASE("values that do not fit are wrong usage, and the message says what wou
       {{"relay", "--batch", "0"}, "from 1 to"},
       {{"relay", "--batch", "-1"}, "--batch"},
       {{"relay", "--workers", "many"}, "whole number"},
-      {{"list", "--since", "yesterday"}, "2026-11-30T17:38:00Z"},
+      {{"list", "--since", "01/02/2026"}, "2026-11-30T17:38:00Z"},
       {{"list", "--status", "dead", "--status", "failed"}, "stands alone"},
       {{"list", "--status", "lost"}, "expired"},
       {{"list", "--topic", ""}, "must not be empty"},

@@ -93,7 +93,7 @@ class Copies(InWorld):
         sessions = ["", "SET NAMES latin1;", "SET NAMES utf8mb3; SET sql_mode='ANSI,NO_BACKSLASH_ESCAPES';"]
         for url in mysql_servers():
             with Shop(url, "text") as shop:
-                clients = [lambda sql, first=first, shop=shop: shop.client(first + sql, shop.name) for first in sessions]
+                clients = [lambda sql, one=one, shop=shop: shop.client(one + sql, shop.name) for one in sessions]
                 self.copy_and_paste(shop.url, clients, slice(2, None, 14))
 
     def test_advice_makes_the_store_that_was_meant(self):
@@ -129,7 +129,8 @@ class Lines(InWorld):
         port = free_port()
         receiver = Application(port, lambda _: (301, {"Location": "https://127.0.0.1/sesame/order.paid"}))
         self.addCleanup(receiver.close)
-        seen = self.relay_until_error(f"http://u:{SECRET}@127.0.0.1:{port}/sesame/{{topic}}?hide_path=yes", no_proxy="*")
+        address = f"http://u:{SECRET}@127.0.0.1:{port}/sesame/{{topic}}?hide_path=yes"
+        seen = self.relay_until_error(address, no_proxy="*")
         self.assertIn("301 to https://127.0.0.1/***", seen)
         self.assertNotRegex(seen, f"{SECRET}|sesame")
 
@@ -184,7 +185,8 @@ class Filters(InWorld):
             "Mon, 30 Nov 2020 17:38:00 GMT", "Mon Nov 30 17:38:00 UTC 2020", "1606757880", "1606757880000"]
         unclear = ["01/02/2020", "20-11-30", "30.11.20", "2020-02-30", "2020-11-30 17:38 CST", "2020-11-30 25:00", "5",
                    "1M", "2020-11-301"]
-        for texts, numbers in ((days, ["E1", "E2", "E3"]), (moments, ["E3"]), (["Today", "2h ago"], []), (unclear, None)):
+        cases = [(days, ["E1", "E2", "E3"]), (moments, ["E3"]), (["Today", "2h ago"], []), (unclear, None)]
+        for texts, numbers in cases:
             for text in texts:
                 self.assertEqual(self.asked(server, created_from=text), numbers, text)
         printed = re.findall(r"2020\S+ \S+", self.world.waybill("list").stdout)[-1]
