@@ -101,6 +101,11 @@ void Proxy::before(const std::string& statement, std::function<void()> then) {
   before_ = std::move(then);
 }
 
+std::string Proxy::overheard() {
+  const std::lock_guard lock(mutex_);
+  return overheard_;
+}
+
 void Proxy::run() {
   for (;;) {
     std::vector<pollfd> watched{{stop_[0], POLLIN, 0}, {listener_, POLLIN, 0}};
@@ -144,6 +149,10 @@ void Proxy::accept_one() {
 
 void Proxy::from_client(Link& link) {
   const std::string bytes = receive(link.client);
+  if (hide_tls_) {
+    const std::lock_guard lock(mutex_);
+    overheard_ += bytes;
+  }
   Fault fault{};
   if (bytes.empty()) {
     link.ended = true;

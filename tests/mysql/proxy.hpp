@@ -38,6 +38,8 @@ class Proxy {
   /// The greeting of further connections says that the server knows no TLS.
   void hide_tls() noexcept { hide_tls_ = true; }
   void go_silent() noexcept { silent_ = true; }
+  /// All that clients have sent while TLS was hidden.
+  [[nodiscard]] std::string overheard();
   /// How often a fault has happened.
   [[nodiscard]] int faults() const noexcept { return faults_; }
 
@@ -63,7 +65,8 @@ class Proxy {
   int listener_{-1};
   int stop_[2]{-1, -1};
   std::list<Link> links_;
-  std::mutex mutex_;  // of the next four
+  std::mutex mutex_;  // of the next five
+  std::string overheard_;
   Fault fault_{};
   std::string statement_;
   std::function<void()> before_;

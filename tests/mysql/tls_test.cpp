@@ -23,14 +23,22 @@ TEST_CASE_METHOD(Tls, "tls=off goes in plain text, the others are encrypted", "[
   for (const char* query : {"", "tls=preferred", "tls=required"}) deliver_one(*open(query), std::string("by ") + query);
 }
 
-TEST_CASE_METHOD(Tls, "a server that offers no TLS is refused where it is demanded", "[tls]") {
-  (void)open("");  // MySQL knows the password from here on; Connector/C could not prove it in plain text otherwise
+TEST_CASE_METHOD(Tls, "a server that offers no TLS never sees the password, and is refused where TLS is demanded",
+                 "[tls]") {
   Proxy proxy(options.port);
   proxy.hide_tls();
   options.port = proxy.port();
   for (const char* query : {"tls=required", "tls=verify"})
     CHECK(is(error_of([&] { (void)open(query + authority()); }), ErrorCode::unavailable, {"TLS", "tls="}));
-  deliver_one(*open("tls=preferred"), "e1");
+  CHECK(proxy.overheard().empty());
+  for (const std::string& query :
+       {std::string("tls=preferred"), "tls=preferred" + authority(), "tls=off" + authority()}) {
+    value_of(server.administrator(),
+             "FLUSH PRIVILEGES");  // MySQL forgets the last login, and wants the password itself
+    CHECK(open(query)->backlog().depth() == 0);
+  }
+  CHECK(proxy.overheard().find(options.user) != std::string::npos);
+  CHECK(proxy.overheard().find(options.password) == std::string::npos);
 }
 
 TEST_CASE_METHOD(Tls, "tls=verify checks who signed the certificate, and for which host", "[tls]") {
