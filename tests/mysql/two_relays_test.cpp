@@ -89,7 +89,8 @@ TEST_CASE_METHOD(OnSharedServers, "a claim whose new events others hold still fi
   REQUIRE(settle(*open(), settlement_of(first.front(), Command::release)) == SettleStatus::applied);
   PlainClient holder(database.options());
   holder.run("BEGIN");
-  holder.run("SELECT id FROM biz_outbox_event WHERE id > " + std::to_string(first.back().id) + " FOR UPDATE");
+  holder.run("SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id > " + std::to_string(first.back().id) +
+             " FOR UPDATE");
   ClaimResult next;
   do next = store->claim(claim_request(50));
   while (next.events.empty() && next.more);

@@ -12,6 +12,7 @@ TESTED_ELSEWHERE = {"old_transactions": "tests/mysql/doctor_test.cpp"}
 # Faults, by how their names begin, in guards that follow from the others: those lead to an index, or save a write.
 ASIDE = ("without publish_status = 4", "without deleted <> 0")
 MAKES_NO_DIFFERENCE = {
+    "old_archived": ("without update_time < moment", "bound of update_time < moment"),
     "adopted_stale": "bound of d.next_retry_time > 0", "count_all": ASIDE, "list_cancelled": ASIDE,
     "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time",
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
@@ -122,6 +123,9 @@ for name in ("purge_archived", "adopted_delete"):
 case("finished", rows(lambda e: e.publish_status in (DONE, CANCELLED) and e.update_time < NOW, limit=LIMIT),
      [NOW, LIMIT])
 case("old_archived", rows(lambda e: e.update_time < NOW, of="archive", by="update_time", limit=LIMIT), [NOW, LIMIT])
+case("old_archived", rows(lambda e: e.update_time < NOW, of="archive", by="update_time", limit=99), mysql=[NOW, 99],
+     after="UPDATE biz_outbox_event_archive "
+           "SET published_time = update_time, update_time = update_time - INTERVAL 8 HOUR")
 case("drop_candidates", rows(lambda e: is_in(e, PENDING, FAILED), limit=LIMIT), sqlite=[LIMIT])
 case("inbox_forget", rows(lambda r: r.consume_time < LATER, lambda r: r.event_no, "inbox", limit=2), [LATER, 2],
      shows="event_no")

@@ -1,8 +1,8 @@
 #include "mysql/mysql_errors.hpp"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
+#include <iterator>
 #include <string_view>
 
 namespace waybill::mysql {
@@ -17,7 +17,7 @@ struct Row {
 constexpr const char* kExpired = "the password has expired; give the user a new one: ALTER USER … IDENTIFIED BY";
 constexpr const char* kLockedOut = "the account is locked; ALTER USER … ACCOUNT UNLOCK";
 
-constexpr auto kRows = std::to_array<Row>({
+constexpr Row kRows[] = {
     {1020, ErrorCode::busy,
      "changed since this transaction's snapshot (innodb_snapshot_isolation): the server rolled it back; try again"},
     {1205, ErrorCode::busy, "another session holds the lock; try again"},
@@ -86,11 +86,12 @@ constexpr auto kRows = std::to_array<Row>({
      "a CHECK of the table is broken; MariaDB takes JSON of at most 32 levels, and no half of a surrogate pair"},
     {3819, ErrorCode::invalid, "a CHECK of the table is broken"},
     {1264, ErrorCode::invalid, "out of the column's range"},
-});
+};
 
 const Row* find_row(unsigned number) noexcept {
-  const auto* row = std::find_if(kRows.begin(), kRows.end(), [&](const Row& one) { return one.number == number; });
-  return row == kRows.end() ? nullptr : row;
+  const auto* row =
+      std::find_if(std::begin(kRows), std::end(kRows), [&](const Row& one) { return one.number == number; });
+  return row == std::end(kRows) ? nullptr : row;
 }
 
 bool is_of_the_client(unsigned number) noexcept { return number >= 2000 && number < 3000; }

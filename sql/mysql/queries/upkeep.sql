@@ -23,8 +23,8 @@ WHERE id IN ({list}) AND {from:cancel} AND deleted = 0
 -- it lies that much before the last time that waybill wrote, that one counts.
 SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY)
 WHERE publish_status IN (2, 4)
-  AND IF(TIMESTAMPDIFF(SECOND, update_time, COALESCE(published_time, last_publish_time, create_time)) BETWEEN 1 AND 50400,
-         COALESCE(published_time, last_publish_time, create_time), update_time) < ?
+  AND IF(TIMESTAMPDIFF(SECOND, update_time, COALESCE(published_time, last_publish_time, create_time))
+         BETWEEN 1 AND 50400, COALESCE(published_time, last_publish_time, create_time), update_time) < ?
 ORDER BY id LIMIT ? FOR UPDATE SKIP LOCKED
 
 -- name: archive_copy
@@ -41,8 +41,8 @@ DELETE FROM biz_outbox_event WHERE id IN ({list}) ORDER BY id LIMIT ?
 SELECT id FROM biz_outbox_event_archive FORCE INDEX (idx_archive_update_time)
 CROSS JOIN (SELECT CAST(? AS DATETIME(6)) AS moment) AS given
 WHERE update_time < moment
-  AND IF(TIMESTAMPDIFF(SECOND, update_time, COALESCE(published_time, last_publish_time, create_time)) BETWEEN 1 AND 50400,
-         COALESCE(published_time, last_publish_time, create_time), update_time) < moment
+  AND IF(TIMESTAMPDIFF(SECOND, update_time, COALESCE(published_time, last_publish_time, create_time))
+         BETWEEN 1 AND 50400, COALESCE(published_time, last_publish_time, create_time), update_time) < moment
 ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
 
 -- name: purge_archived
