@@ -2,17 +2,21 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <iterator>
 #include <sstream>
 #include <utility>
 
 #include "common/event_line.hpp"
+#include "exec/child_process.hpp"
 #ifdef WAYBILL_WITH_HTTP
 #include "http/http_factory.hpp"
 #endif
 #include "waybill/transports/exec.hpp"
 #include "waybill/transports/stdout.hpp"
+#include "waybill/transports/trial.hpp"
 #ifdef WAYBILL_WITH_ZMQ
 #include "zmq/zmq_factory.hpp"
 #endif
@@ -22,12 +26,14 @@ namespace {
 
 constexpr std::array<OptionSpec, 1> kStdoutOptions{transports::kFormatOption};
 
-constexpr std::array<OptionSpec, 3> kExecOptions{{
+constexpr std::array<OptionSpec, 4> kExecOptions{{
     transports::kFormatOption,
     {"timeout", OptionType::duration, "30s", "how long one run may take; then it is killed and counts as failed",
      "1ms..24h"},
     {"other", OptionType::choice, "retry", "an exit status beside 0 and 75: try again, or give the event up",
      "retry|reject"},
+    {"env", OptionType::text, "all",
+     "the environment variables that the program inherits: all, none, or names such as PATH,LC_*"},
 }};
 
 /// These schemes name no place: anything but options behind the colon is a mistake.
@@ -51,8 +57,25 @@ TransportRegistry::Entry stdout_entry() {
           "stdout:?OPTIONS", "one line of JSON an event to standard output", kStdoutOptions};
 }
 
+std::vector<std::string> inherited_by(std::string env) {
+  if (env == "all") return {"*"};
+  if (env == "none") return {};
+  if (env.find('=') != std::string::npos) throw ConfigError("exec: env= takes names such as PATH,LC_*, and no values");
+  std::replace(env.begin(), env.end(), ',', ' ');
+  return words_of(env);
+}
+
+void warn_of_program(const std::string& program, const Options& given, const LogSink& log) {
+  if (!transports::is_program(program))
+    log(LogLevel::warning, "exec: '" + program + "' is not found or not executable; its events wait until it is");
+  if (!given.given("env") && std::getenv("WAYBILL_MYSQL_PASSWORD") != nullptr)
+    log(LogLevel::warning,
+        "exec: '" + program +
+            "' inherits WAYBILL_MYSQL_PASSWORD; say what it needs, as in env=PATH,LANG (work: --env)");
+}
+
 TransportRegistry::Entry exec_entry() {
-  return {[](const Url& url, const OpenContext&) {
+  return {[](const Url& url, const OpenContext& context) {
             if (url.has_authority)
               throw ConfigError("exec: takes a program, not a host; write exec:/path/to/program ARG, got '" +
                                 url.redacted() + "'");
@@ -62,6 +85,8 @@ TransportRegistry::Entry exec_entry() {
             options.time_limit = given.duration("timeout");
             options.reject_others = given.text("other") == "reject";
             options.format = transports::line_format(given.text("format"));
+            options.inherited = inherited_by(given.text("env"));
+            if (context.log && !options.command.empty()) warn_of_program(options.command.front(), given, context.log);
             return make_exec_transport(std::move(options));
           },
           "exec:PROGRAM ARGS", "a program of this machine, the event on its standard input", kExecOptions};
@@ -80,9 +105,8 @@ TransportRegistry::Entry handler_entry(std::shared_ptr<const HandlerMap> handler
           {}};
 }
 
-}  // namespace
-
-void register_builtin_transports(TransportRegistry& registry, std::shared_ptr<const HandlerMap> handlers) {
+void register_all(TransportRegistry& registry, std::shared_ptr<const HandlerMap> handlers,
+                  [[maybe_unused]] const WouldListen& trial) {
   registry.add("exec", exec_entry());
   registry.add("stdout", stdout_entry());
   registry.add("handler", handler_entry(std::move(handlers)));
@@ -90,8 +114,20 @@ void register_builtin_transports(TransportRegistry& registry, std::shared_ptr<co
   transports::register_http(registry);
 #endif
 #ifdef WAYBILL_WITH_ZMQ
-  transports::register_zmq(registry);
+  transports::register_zmq(registry, trial);
 #endif
+}
+
+}  // namespace
+
+void register_builtin_transports(TransportRegistry& registry, std::shared_ptr<const HandlerMap> handlers) {
+  register_all(registry, std::move(handlers), {});
+}
+
+void register_trial_transports(TransportRegistry& registry, const WouldListen& would_listen,
+                               std::shared_ptr<const HandlerMap> handlers) {
+  register_all(
+      registry, std::move(handlers), would_listen ? would_listen : [](const std::string&) {});
 }
 
 }  // namespace waybill

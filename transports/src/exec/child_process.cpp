@@ -12,9 +12,14 @@
 #include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
 #include <ctime>
+#include <filesystem>
+#include <sstream>
 #include <string_view>
 #include <utility>
+
+#include "waybill/routing.hpp"
 
 extern char** environ;  // NOLINT: POSIX gives it no header of its own
 
@@ -122,23 +127,11 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
   return list;
 }
 
-std::vector<std::string> environment_with(const std::vector<std::string>& variables) {
-  std::vector<std::string> all = variables;
-  const auto is_replaced = [&](std::string_view entry) {
-    return std::any_of(variables.begin(), variables.end(), [&](const std::string& variable) {
-      return entry.substr(0, entry.find('=')) == std::string_view(variable).substr(0, variable.find('='));
-    });
-  };
-  for (char** entry = environ; *entry != nullptr; ++entry)
-    if (!is_replaced(*entry)) all.emplace_back(*entry);
-  return all;
-}
-
 /// A started program and the ends of its pipes that are ours.
 class Child {
  public:
   /// 0, or errno.
-  int start(std::vector<std::string> command, const std::vector<std::string>& variables) {
+  int start(std::vector<std::string> command, std::vector<std::string> environment) {
     Pipe input;
     Pipe output;
     if (!open_pipe(input) || !open_pipe(output)) return errno;
@@ -146,7 +139,6 @@ class Child {
     attributes.use(input.read.get(), STDIN_FILENO);
     attributes.use(output.write.get(), STDOUT_FILENO);
     attributes.use(output.write.get(), STDERR_FILENO);
-    std::vector<std::string> environment = environment_with(variables);
     const std::vector<char*> argv = pointers(command);
     const std::vector<char*> envp = pointers(environment);
     const int error =
@@ -216,12 +208,40 @@ class Child {
 
 }  // namespace
 
-RunResult run_program(const std::vector<std::string>& command, const std::vector<std::string>& variables,
+std::vector<std::string> environment_with(const std::vector<std::string>& variables,
+                                          const std::vector<std::string>& inherited) {
+  const auto name_of = [](std::string_view entry) { return entry.substr(0, entry.find('=')); };
+  std::vector<std::string> all = variables;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view name = name_of(*entry);
+    const auto admits = [&](const std::string& glob) { return glob_match(glob, name); };
+    const auto replaces = [&](const std::string& variable) { return name_of(variable) == name; };
+    if (std::any_of(inherited.begin(), inherited.end(), admits) &&
+        std::none_of(variables.begin(), variables.end(), replaces))
+      all.emplace_back(*entry);
+  }
+  return all;
+}
+
+bool is_program(const std::string& name) {
+  const auto may_run = [](const std::filesystem::path& file) {
+    std::error_code gone;
+    return ::access(file.c_str(), X_OK) == 0 && std::filesystem::is_regular_file(file, gone);
+  };
+  if (name.find('/') != std::string::npos) return may_run(name);
+  const char* path = std::getenv("PATH");
+  std::istringstream folders(path == nullptr ? "/bin:/usr/bin" : path);
+  for (std::string folder; std::getline(folders, folder, ':');)
+    if (may_run(std::filesystem::path{folder} / name)) return true;
+  return false;
+}
+
+RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
                       const std::string& input, Duration limit) {
   RunResult result;
   const auto deadline = SteadyClock::now() + limit;
   Child child;
-  result.start_error = child.start(command, variables);
+  result.start_error = child.start(command, std::move(environment));
   if (result.start_error != 0) return result;
   result.timed_out = !child.attend(input, deadline, result.output_end);
   if (result.timed_out) child.kill();

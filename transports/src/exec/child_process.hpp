@@ -16,8 +16,15 @@ struct RunResult {
   std::string output_end;  ///< the end of standard output and error, together
 };
 
-/// `command[0]` is looked up on PATH; `variables` (NAME=VALUE) are added to this process's environment. Thread-safe.
-[[nodiscard]] RunResult run_program(const std::vector<std::string>& command, const std::vector<std::string>& variables,
+/// `variables` (NAME=VALUE), and those others of this process whose names match a glob of `inherited`.
+[[nodiscard]] std::vector<std::string> environment_with(const std::vector<std::string>& variables,
+                                                        const std::vector<std::string>& inherited);
+
+/// Whether run_program() would find it now, and may run it.
+[[nodiscard]] bool is_program(const std::string& name);
+
+/// `command[0]` is looked up on this process's PATH. Thread-safe.
+[[nodiscard]] RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
                                     const std::string& input, Duration limit);
 
 }  // namespace waybill::transports

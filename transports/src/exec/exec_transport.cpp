@@ -7,6 +7,7 @@
 #include "common/event_line.hpp"
 #include "common/shortest_try.hpp"
 #include "exec/child_process.hpp"
+#include "waybill/in_order.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/transports/exec.hpp"
 
@@ -36,20 +37,12 @@ class ExecTransport final : public ITransport {
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     const auto deadline = SteadyClock::now() + budget;
     bool first = true;
-    std::vector<Outcome> outcomes;
-    StoppedAggregates stopped;
-    for (const Event& event : events) {
-      if (stopped.contains(event)) {
-        outcomes.push_back(Outcome::not_attempted("an earlier event of its aggregate was not delivered"));
-        continue;
-      }
+    return deliver_in_order(events, [&](const Event& event) {
       const auto left = std::chrono::duration_cast<Duration>(deadline - SteadyClock::now());
-      outcomes.push_back(left < transports::shortest_try(options_.time_limit, budget)
-                             ? Outcome::not_attempted("the batch's time is up")
-                             : run(event, left, std::exchange(first, false)));
-      if (outcomes.back().kind != Outcome::Kind::delivered) stopped.stop(event);
-    }
-    return outcomes;
+      if (left < transports::shortest_try(options_.time_limit, budget))
+        return Outcome::not_attempted("the batch's time is up");
+      return run(event, left, std::exchange(first, false));
+    });
   }
 
  private:
@@ -58,7 +51,8 @@ class ExecTransport final : public ITransport {
     try {
       const std::string input = transports::encode_line(event, options_.format) + '\n';
       const Duration limit = std::min(options_.time_limit, left);
-      const transports::RunResult result = transports::run_program(options_.command, variables_of(event), input, limit);
+      const transports::RunResult result = transports::run_program(
+          options_.command, transports::environment_with(variables_of(event), options_.inherited), input, limit);
       if (result.timed_out && limit < options_.time_limit && !first)
         return Outcome::not_attempted("the batch's time was up before the program ended");
       return judge(result, limit);

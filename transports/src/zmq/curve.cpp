@@ -4,9 +4,10 @@
 
 #include <algorithm>
 #include <array>
-#include <fstream>
+#include <sstream>
 
 #include "waybill/error.hpp"
+#include "waybill/text_file.hpp"
 #include "waybill/transports/curve_keys.hpp"
 
 namespace waybill::transports {
@@ -22,8 +23,7 @@ bool is_key(const std::string& text) {
 
 /// The lines of a file without comments and blanks at either end.
 std::vector<std::string> read_lines(const std::filesystem::path& file) {
-  std::ifstream in(file);
-  if (!in) throw ConfigError("can't read the key file '" + file.string() + "'");
+  std::istringstream in(read_text_file(file.string(), "key file"));
   std::vector<std::string> lines;
   for (std::string line; std::getline(in, line);) {
     const std::size_t first = line.find_first_not_of(" \t\r");

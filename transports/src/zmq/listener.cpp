@@ -1,6 +1,7 @@
 #include "zmq/listener.hpp"
 
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -20,8 +21,25 @@ constexpr std::string_view kIpc = "ipc://";
                     "choose another endpoint");
 }
 
+/// libzmq looks for an interface of the host's name first, and aborts when it may not ask the kernel for them.
+void require_interfaces(const std::string& endpoint) {
+  if (!endpoint.starts_with("tcp://") || endpoint.starts_with("tcp://*:")) return;
+  ifaddrs* interfaces = nullptr;
+  if (::getifaddrs(&interfaces) == 0)
+    ::freeifaddrs(interfaces);
+  else if (errno == EAFNOSUPPORT || errno == EPERM || errno == EACCES)
+    throw ConfigError(
+        "can't bind " + endpoint +
+        ": ZeroMQ may not list the network interfaces; a systemd unit needs AF_NETLINK in RestrictAddressFamilies=");
+}
+
+CurveOptions curve_of(const ZmqListenOptions& options) {
+  return {options.curve_key_file, options.clients_file, {}, options.insecure};
+}
+
 void bind(zmq::socket_t& socket, const std::string& endpoint) {
   const bool is_path = endpoint.starts_with(kIpc);
+  require_interfaces(endpoint);
   try {
     // Only then: an IPv4 address would come back in IPv6's form.
     socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
@@ -51,15 +69,21 @@ void PathLocks::take(const std::string& path) {
 }
 
 Premises::Premises(const std::string& scheme, const ZmqListenOptions& options)
-    : curve{options.curve_key_file, options.clients_file, {}, options.insecure},
-      refusals(scheme + " " + options.endpoint, options.log) {
-  if (!options.clients_file.empty()) doorkeeper.emplace(context, options.clients_file, refusals);
+    : curve(curve_of(options)), refusals(scheme + " " + options.endpoint, options.log) {
+  if (options.clients_file.empty()) return;
+  doorkeeper.emplace(context, options.clients_file, refusals);
+  try {
+    (void)read_client_keys(options.clients_file);
+  } catch (const ConfigError& error) {  // it is read again for each client, so it may come later
+    if (options.log) options.log(LogLevel::warning, std::string{error.what()} + "; nobody is let in meanwhile");
+  }
 }
 
 Listener::Listener(Premises& premises, zmq::socket_type type, const std::string& endpoint, const SocketLimits& limits)
     : socket_(premises.context, type) {
   require_safe(endpoint, premises.curve);
   set_common_options(socket_, limits);
+  socket_.set(zmq::sockopt::backlog, 4096);  // who finds the queue full tries again only after a second
   if (type == zmq::socket_type::xpub)
     socket_.set(zmq::sockopt::xpub_verbose, true);
   else
@@ -69,6 +93,19 @@ Listener::Listener(Premises& premises, zmq::socket_type type, const std::string&
   if (endpoint.starts_with(kIpc)) premises.locks.take(endpoint.substr(kIpc.size()));
   bind(socket_, endpoint);
   endpoint_ = last_endpoint(socket_);
+}
+
+std::string tried_endpoint(const std::string& endpoint, const ZmqListenOptions& options) {
+  require_safe(endpoint, curve_of(options));
+  if (endpoint.starts_with(kIpc)) return endpoint;
+  // Only ZeroMQ knows what it takes for a host: an address, an interface, a star.
+  zmq::context_t context;
+  zmq::socket_t socket{context, zmq::socket_type::pub};
+  const std::size_t colon = endpoint.rfind(':');
+  const std::string any_port = endpoint.substr(0, colon) + ":*";
+  bind(socket, any_port);
+  const std::string bound = last_endpoint(socket);
+  return bound.substr(0, bound.rfind(':')) + endpoint.substr(colon);
 }
 
 }  // namespace waybill::transports

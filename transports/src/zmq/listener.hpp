@@ -57,4 +57,8 @@ class Listener {
   std::string endpoint_;
 };
 
+/// Throws ConfigError for an endpoint that no Listener could have, even if it were free; else returns it, a host as a
+/// number.
+[[nodiscard]] std::string tried_endpoint(const std::string& endpoint, const ZmqListenOptions& options);
+
 }  // namespace waybill::transports

@@ -28,6 +28,13 @@ std::size_t bytes_of(const PublishedPage& page) {
   return bytes;
 }
 
+std::unique_ptr<IEventRepository> ready_to_replay(std::unique_ptr<IEventRepository> store) {
+  PublishedRequest first;
+  first.limit = 1;
+  (void)store->published(first);
+  return store;
+}
+
 }  // namespace
 
 ReplayServer::ReplayServer(Premises& premises, const ZmqPubOptions& options, const Publication& publication)
@@ -36,7 +43,7 @@ ReplayServer::ReplayServer(Premises& premises, const ZmqPubOptions& options, con
       routes_(options.routes),
       open_store_(options.open_store),
       epochs_(options.open_store, options.endpoint, options.log) {
-  try_store();
+  require_replayable(options);
   epochs_.begin(publication.head().epoch, std::nullopt);
   listener_.emplace(premises, zmq::socket_type::router, options.replay,
                     SocketLimits{.outgoing = static_cast<int>(kMostCredit) + 100,
@@ -51,16 +58,14 @@ ReplayServer::~ReplayServer() {
   thread_.join();
 }
 
-/// Early, and not in the thread: the first look may make an index, or show that this table can't be replayed from.
-void ReplayServer::try_store() {
-  if (!open_store_) throw ConfigError("replay= needs a store to replay from, and this program gave none");
+void require_replayable(const ZmqPubOptions& options) {
+  if (!options.open_store) throw ConfigError("replay= needs a store to replay from, and this program gave none");
   try {
-    open_store();
+    (void)ready_to_replay(options.open_store());
   } catch (const StorageError& error) {
     if (error.code() == ErrorCode::invalid) throw ConfigError(std::string("replay=: ") + error.what());
     // The first request tries again, and says why it can't be served.
   }
-  store_.reset();  // the thread has its own
 }
 
 void ReplayServer::run() {
@@ -78,12 +83,7 @@ void ReplayServer::run() {
 }
 
 void ReplayServer::open_store() {
-  if (store_) return;
-  std::unique_ptr<IEventRepository> store = open_store_();
-  PublishedRequest first;
-  first.limit = 1;
-  (void)store->published(first);
-  store_ = std::move(store);
+  if (!store_) store_ = ready_to_replay(open_store_());
 }
 
 void ReplayServer::read_requests() {

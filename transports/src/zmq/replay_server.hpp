@@ -48,7 +48,6 @@ class ReplayServer {
   void run();
   /// True: another look at once.
   bool serve_all();
-  void try_store();
   void open_store();
   void read_requests();
   void take(const std::string& peer, std::string_view text);
@@ -75,5 +74,8 @@ class ReplayServer {
   std::atomic<bool> stop_{false};
   std::thread thread_;
 };
+
+/// Throws ConfigError when there is no store, or its table can't be replayed from. The first look may make an index.
+void require_replayable(const ZmqPubOptions& options);
 
 }  // namespace waybill::transports

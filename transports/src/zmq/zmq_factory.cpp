@@ -4,6 +4,8 @@
 #include <sstream>
 
 #include "waybill/transports/zmq.hpp"
+#include "zmq/listener.hpp"
+#include "zmq/replay_server.hpp"
 #include "zmq/subscriber_url.hpp"
 
 namespace waybill::transports {
@@ -60,8 +62,25 @@ std::string replay_endpoint(const std::string& text) {
   return endpoint_of(Url::parse((is_path ? "replay+ipc://" : "replay://") + text));
 }
 
-TransportRegistry::Entry pub_entry(const char* usage) {
-  return {[](const Url& url, const OpenContext& context) {
+/// For a trial: the transport listens where nobody else can reach it.
+void withhold_endpoint(ZmqListenOptions& options, const WouldListen& would_listen) {
+  would_listen(tried_endpoint(options.endpoint, options));
+  options.endpoint = "inproc://trial";
+  options.log = [log = options.log](LogLevel level, std::string_view line) {
+    if (log && level != LogLevel::info) log(level, line);
+  };
+}
+
+/// For a trial: a replay would note in the store that a new epoch has begun.
+void withhold_replay(ZmqPubOptions& options, const WouldListen& would_listen) {
+  if (options.replay.empty()) return;
+  would_listen(tried_endpoint(options.replay, options));
+  require_replayable(options);
+  options.replay.clear();
+}
+
+TransportRegistry::Entry pub_entry(const char* usage, const WouldListen& trial) {
+  return {[trial](const Url& url, const OpenContext& context) {
             const Options given(url, kPubOptions);
             ZmqPubOptions options;
             read_listen_options(url, given, context, options);
@@ -69,19 +88,22 @@ TransportRegistry::Entry pub_entry(const char* usage) {
             options.heartbeat = given.duration("heartbeat");
             options.routes = context.routes;
             options.open_store = context.open_store;
+            if (trial) withhold_replay(options, trial);
+            if (trial) withhold_endpoint(options, trial);
             return make_zmq_pub_transport(std::move(options));
           },
           usage, "ZeroMQ fan-out to subscribers; delivered means handed to ZeroMQ", kPubOptions};
 }
 
-TransportRegistry::Entry ack_entry(const char* usage) {
-  return {[](const Url& url, const OpenContext& context) {
+TransportRegistry::Entry ack_entry(const char* usage, const WouldListen& trial) {
+  return {[trial](const Url& url, const OpenContext& context) {
             const Options given(url, kAckOptions);
             ZmqAckOptions options;
             read_listen_options(url, given, context, options);
             options.required = split(given.text("required"));
             options.quorum = static_cast<std::size_t>(given.integer("quorum"));
             options.resend = given.duration("resend");
+            if (trial) withhold_endpoint(options, trial);
             return make_zmq_ack_transport(std::move(options));
           },
           usage, "ZeroMQ to named subscribers that acknowledge", kAckOptions};
@@ -89,11 +111,11 @@ TransportRegistry::Entry ack_entry(const char* usage) {
 
 }  // namespace
 
-void register_zmq(TransportRegistry& registry) {
-  registry.add("zmq+ack", ack_entry("zmq+ack://HOST:PORT?OPTIONS"));
-  registry.add("zmq+ack+ipc", ack_entry("zmq+ack+ipc:///PATH?OPTIONS"));
-  registry.add("zmq+pub", pub_entry("zmq+pub://HOST:PORT?OPTIONS"));
-  registry.add("zmq+pub+ipc", pub_entry("zmq+pub+ipc:///PATH?OPTIONS"));
+void register_zmq(TransportRegistry& registry, const WouldListen& trial) {
+  registry.add("zmq+ack", ack_entry("zmq+ack://HOST:PORT?OPTIONS", trial));
+  registry.add("zmq+ack+ipc", ack_entry("zmq+ack+ipc:///PATH?OPTIONS", trial));
+  registry.add("zmq+pub", pub_entry("zmq+pub://HOST:PORT?OPTIONS", trial));
+  registry.add("zmq+pub+ipc", pub_entry("zmq+pub+ipc:///PATH?OPTIONS", trial));
 }
 
 }  // namespace waybill::transports

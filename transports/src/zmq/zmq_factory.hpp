@@ -1,10 +1,11 @@
 #pragma once
 // The schemes of this folder.
 
-#include "waybill/transports/builtin.hpp"
+#include "waybill/transports/trial.hpp"
 
 namespace waybill::transports {
 
-void register_zmq(TransportRegistry& registry);
+/// With `trial`, as register_trial_transports() says.
+void register_zmq(TransportRegistry& registry, const WouldListen& trial);
 
 }  // namespace waybill::transports

@@ -15,6 +15,8 @@ struct ExecOptions {
   Duration time_limit{std::chrono::seconds{30}};  ///< of one run; then it and its children are killed
   bool reject_others{false};                   ///< an exit status beside 0 and 75 is final; else it counts an attempt
   LineFormat format{LineFormat::cloudevents};  ///< of the line on its standard input
+  /// Which environment variables of this process the program gets: names, with * and ?. Empty: none.
+  std::vector<std::string> inherited{"*"};
 };
 
 /// Exit status 0: delivered. 75 (EX_TEMPFAIL of sysexits.h), a signal or the time limit: tried again. Others as the
