@@ -1,89 +1,147 @@
-"""A relay as a service: what systemd hears, SIGHUP, and the unit files."""
+"""A relay as a service: what systemd hears, SIGHUP, its children, its tables, and the packaged files."""
 
 import contextlib
 import os
 import re
 import signal
 import socket
+import sqlite3
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
 from pathlib import Path
 
+from running import AS_BEFORE, DaemonTest, has
 from server import PATH, WAYBILL, Server, World, event, eventually, free_port
 
-UNITS = Path(__file__).resolve().parents[2] / "tools" / "packaging" / "systemd"
+PACKAGING = Path(__file__).resolve().parents[2] / "tools" / "packaging"
+UNITS = PACKAGING / "systemd"
+OUT = 'to = "stdout:"\n'
+SLOW = 'to = ["slow=exec:./slow?timeout=5m", "stdout:"]\nlease = "10m"\n'
+# Starts a command that is given orphans as process 1 is (PR_SET_CHILD_SUBREAPER), with SIGCHLD as the first word says.
+AS_INIT = (sys.executable, "-c", "import ctypes, os, signal, sys; ctypes.CDLL(None).prctl(36, 1, 0, 0, 0); "
+           "signal.signal(signal.SIGCHLD, getattr(signal, sys.argv[1])); os.execv(sys.argv[2], sys.argv[2:])")
 
 
-class Manager:
-    """The part of systemd that listens."""
+class Relay(DaemonTest):
+    def start_slow(self, more="", **environment):
+        """With a delivery under way, until let_go()."""
+        self.program("slow", "echo $$ > held; while [ -e held ]; do sleep 0.05; done")
+        self.world.put([event(0, topic="slow")])
+        self.start("relay", SLOW + more, **environment)
+        eventually(lambda: self.read("held"))
 
-    def __init__(self, folder):
-        self.path = str(folder / "notify")
-        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self.socket.bind(self.path)
-        self.socket.settimeout(60)
+    def let_go(self):
+        (self.folder / "held").unlink()
 
-    def hear(self, wanted):
-        while self.socket.recv(100).decode() != wanted:
-            pass
+    def begin_reload(self, text):
+        """The check has passed, and the new run has not begun."""
+        self.start_slow('shutdown-deadline = "5m"')
+        self.configure(text)
+        self.hang_up("then this holds")
 
-
-class Relay(unittest.TestCase):
-    def setUp(self):
-        self.world = World()
-        self.addCleanup(self.world.close)
-        self.folder = self.world.folder
-        self.manager = Manager(self.folder)
-        self.addCleanup(self.manager.socket.close)
-        self.configure("stdout:")
-        with open(self.folder / "out", "wb") as out, open(self.folder / "log", "wb") as log:
-            self.relay = self.world.start(
-                WAYBILL, "relay", "--config", "relay.toml", stdout=out, stderr=log,
-                env={**os.environ, "NOTIFY_SOCKET": self.manager.path, "WATCHDOG_USEC": "1500000"})
-        self.addCleanup(self.end)
-        self.manager.hear("READY=1")
-
-    def end(self):
-        self.relay.terminate()
-        self.assertEqual(self.relay.wait(timeout=20), 0)
-
-    def configure(self, url, more=""):
-        text = f'store = "sqlite:events.db"\n[[route]]\nto = "{url}"\n{more}'
-        (self.folder / "relay.toml").write_text(text, encoding="utf-8")
-
-    def hang_up(self, answer):
-        """Until the log has that answer."""
-        self.relay.send_signal(signal.SIGHUP)
-        eventually(lambda: answer in (self.folder / "log").read_text(encoding="utf-8"))
-
-    def delivers(self, number, line):
-        self.world.put([event(number, event_payload={"no": f"E{number}"})])
-        eventually(lambda: line in (self.folder / "out").read_text(encoding="utf-8"))
-
-    def test_the_watchdog_hears_of_a_relay_that_moves(self):
-        self.manager.hear("WATCHDOG=1")
-        self.manager.hear("WATCHDOG=1")
+    def test_the_watchdog_is_fed_through_a_long_delivery_and_a_long_wait(self):
+        self.start_slow('poll = "1h"\nrecovery = "1h"', WATCHDOG_USEC="60000")
+        for _ in range(20):
+            self.hear("WATCHDOG=1")
+        self.let_go()
+        self.end()
 
     def test_a_manager_that_does_not_listen_holds_nothing_up(self):
+        self.start("relay", OUT, WATCHDOG_USEC="60000")
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other, self.assertRaises(BlockingIOError):
             other.setblocking(False)
             while True:
-                other.sendto(b"x", self.manager.path)
-        time.sleep(1)  # a second beat of the watchdog's
+                other.sendto(b"x", self.manager.getsockname())
+        time.sleep(0.1)  # some beats of the watchdog's
         self.end()
 
     def test_sighup_makes_a_changed_configuration_hold_and_nothing_else(self):
-        self.delivers(1, '"id":"E1"')
+        self.start("relay", OUT)
         self.hang_up("no file has changed")
-        self.configure("stdout:", 'what = "is this"\n')
-        self.hang_up("all goes on as before")
-        self.delivers(2, '"id":"E2"')
-        self.configure("stdout:?format=payload")
-        self.hang_up("then this holds: relay.toml")
-        self.manager.hear("READY=1")
+        for bad in (OUT + 'what = "is this"', 'to = "exec:"', OUT + "check = true"):
+            self.configure(bad)
+            self.hang_up(AS_BEFORE)
+        self.hear("READY=1")  # the last one passed the check
+        self.delivers(2)
+        self.configure('to = "stdout:?format=payload"')
+        self.hang_up("then this holds: a.toml")
+        self.hear("READY=1")
         self.delivers(3, '\n{"no": "E3"}\n')
+        self.end()
+
+    def test_a_port_that_is_taken_after_the_check(self):
+        port = free_port()
+        self.begin_reload(f'to = "stdout:?format=payload"\nlisten = {port}')
+        with socket.create_server(("127.0.0.1", port)):
+            self.let_go()
+            self.logs(AS_BEFORE)
+            self.delivers(1)
+        self.hang_up(f"on port {port}")
+        self.end()
+
+    def test_a_file_that_is_spoilt_and_a_store_that_is_away_after_the_check(self):
+        self.begin_reload(OUT)
+        self.configure("to = [")
+        (self.folder / "events.db").rename(self.folder / "away")
+        self.let_go()
+        self.logs("waybill relay: a.toml", 2)
+        (self.folder / "away").rename(self.folder / "events.db")
+        self.logs(AS_BEFORE)
+        self.end()
+
+    def test_sigterm_wins_over_a_reload(self):
+        self.begin_reload(OUT)
+        self.daemon.terminate()
+        self.let_go()
+        self.assertEqual(self.daemon.wait(timeout=60), 0)
+
+    def test_a_reload_outlives_a_delivery_that_does_not_end_and_more_sighups(self):
+        self.start_slow('shutdown-deadline = "10ms"')
+        self.configure(OUT)
+        self.hang_up("then this holds")
+        eventually(lambda: self.daemon.send_signal(signal.SIGHUP) or '"id":"E0"' in self.read("out"))
+        self.end()
+
+    def test_orphans_are_reaped_and_no_exit_status_is_lost(self):
+        self.program("forks", "true & echo $! >> orphans; exec false")
+        for first, disposition in ((0, "SIG_DFL"), (10, "SIG_IGN")):
+            self.world.put([event(number, number) for number in range(first, first + 10)])
+            self.start("relay", 'to = "exec:./forks"\nbatch = 1\nworkers = 2', under=(*AS_INIT, disposition))
+            eventually(lambda first=first: len(self.read("orphans").split()) == first + 10)
+            eventually(lambda: not any(Path("/proc", pid).exists() for pid in self.read("orphans").split()))
+            self.end()
+        self.assertEqual(self.world.stats()["by_status"]["failed"], 20)
+
+    def test_a_program_inherits_what_env_names(self):
+        self.program("tells", 'echo "$WAYBILL_ATTEMPT$A_1$A_2$B$WAYBILL_MYSQL_PASSWORD" > "$1"')
+        cases = {"": "1abcd", "?env=all": "1abcd", "?env=none": "1", "?env=A_*,B": "1abc", "?env=A,A_2": "1b"}
+        self.world.put([event(number, topic=f"t{number}") for number in range(len(cases))])
+        routes = [f"--to=t{number}=exec:./tells {number}{option}" for number, option in enumerate(cases)]
+        done = self.world.waybill("relay", "--drain", *routes, A_1="a", A_2="b", B="c", WAYBILL_MYSQL_PASSWORD="d")
+        self.assertEqual([self.read(str(number)).strip() for number in range(len(cases))], list(cases.values()))
+        self.assertEqual(done.stderr.count("inherits WAYBILL_MYSQL_PASSWORD"), 1)
+
+
+class Tables(DaemonTest):
+    def test_they_are_made_for_the_group_of_a_shared_folder(self):
+        self.folder.chmod(0o2770)
+        self.configure(OUT + 'store = "sqlite:new.db?recover=quarantine"')
+        done = self.call("relay", "--create-tables", "--drain", "--quiet", umask=0o027)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        self.assertEqual({file.stat().st_mode & 0o777 for file in self.folder.glob("new.db*")}, {0o660})
+
+    def test_they_are_made_beside_those_of_an_application_and_then_left_alone(self):
+        store = self.keep(sqlite3.connect(self.folder / "shop.db"))
+        store.execute("CREATE TABLE orders (id)")
+        schemas = []
+        for indexes in ("lean", "full"):
+            self.configure(OUT + f'store = "sqlite:shop.db?indexes={indexes}"')
+            self.assertEqual(self.call("relay", "--create-tables", "--drain").returncode, 0)
+            schemas.append(store.execute("SELECT sql FROM sqlite_schema").fetchall())
+        self.assertEqual(*schemas)
 
 
 class Serve(unittest.TestCase):
@@ -117,11 +175,23 @@ class Serve(unittest.TestCase):
         self.assertEqual(self.server.process.wait(timeout=20), 0)
 
 
-class Units(unittest.TestCase):
-    def test_systemd_finds_nothing_wrong_with_them(self):
+class Packaged(DaemonTest):
+    @unittest.skipUnless(has("zmq+pub") and has("https:"), "built without ZeroMQ or HTTP")
+    def test_each_destination_of_the_example_is_sound(self):
+        text = (PACKAGING / "etc" / "default.toml").read_text(encoding="utf-8")
+        text = re.sub("/(etc|run|var/lib)/waybill", str(self.folder), re.sub(r"(127\.0\.0\.1):\d+", r"\1:0", text))
+        text = re.sub("^#(?=order|listen|audit)", "", text, flags=re.MULTILINE)
+        self.write("hooks.secret", "whsec_" + "c2VjcmV0" * 5)
+        for line in re.findall("^#(to = .*)", text, flags=re.MULTILINE):
+            self.configure(text.replace("#" + line, line))
+            done = self.call("relay", "--check")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(self.call("serve", "--check").returncode, 0)
+
+    def test_systemd_finds_nothing_wrong_with_the_units(self):
         with tempfile.TemporaryDirectory() as folder:
             for unit in UNITS.glob("*.service"):
-                text = unit.read_text(encoding="utf-8").replace("ExecStart=waybill", f"ExecStart={WAYBILL}")
+                text = unit.read_text(encoding="utf-8").replace("=waybill ", f"={WAYBILL} ")
                 text = re.sub("^Documentation=.*\n", "", text, flags=re.MULTILINE)  # the manual is not installed here
                 copy = Path(folder, unit.name.replace("@", "@test"))
                 copy.write_text(text, encoding="utf-8")

@@ -14,17 +14,21 @@ add_executable(waybill_command
   arguments.cpp
   command_line.cpp
   config_file.cpp
+  daemon/daemon.cpp
+  daemon/listen_check.cpp
+  daemon/reload.cpp
   daily.cpp
   filter.cpp
   main.cpp
   manual_change.cpp
+  relay_job.cpp
   relay_monitor.cpp
-  reload.cpp
   route_board.cpp
   routes.cpp
   session.cpp
   store_counts.cpp
   store_file.cpp
+  store_setup.cpp
   text.cpp
   verbs/bench.cpp
   verbs/check.cpp

@@ -9,6 +9,7 @@
 #include <map>
 #include <sstream>
 
+#include "daemon/reload.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
 
@@ -18,15 +19,20 @@ namespace {
 constexpr std::string_view kTableSection = "table";
 constexpr std::string_view kRouteSection = "route";
 
+std::string explanation_of(const toml::parse_error& error) {
+  const std::string what{error.description()};
+  // Without a line: the parser decodes ahead of where it stands.
+  if (what.find("utf-8") != std::string::npos) return ": its encoding is not known; save it as UTF-8";
+  return ":" + std::to_string(error.source().begin.line) + ": " + what;
+}
+
 class ConfigFile {
  public:
   ConfigFile(std::string path, std::span<const VerbNames> known) : path_(std::move(path)), known_(known) {
     try {
-      root_ = toml::parse_file(path_);
+      root_ = toml::parse(read_settings(path_, "--config"));
     } catch (const toml::parse_error& error) {
-      const auto line = error.source().begin.line;  // 0: the file could not be read at all
-      throw ConfigError(path_ + (line == 0 ? std::string{} : ":" + std::to_string(line)) + ": " +
-                        std::string{error.description()});
+      throw ConfigError(path_ + explanation_of(error));
     }
   }
 

@@ -11,6 +11,7 @@
 
 #include "command_line.hpp"
 #include "config_file.hpp"
+#include "daemon/reload.hpp"
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -245,7 +246,9 @@ int main(int argc, char** argv) {
     waybill::cli::keep_memory_between_batches();
     waybill::cli::take_arguments({argv, argv + argc});
     const std::vector<std::string>& arguments = waybill::cli::own_arguments();
-    return waybill::cli::run({arguments.begin() + 1, arguments.end()});
+    const int status = waybill::cli::run({arguments.begin() + 1, arguments.end()});
+    waybill::cli::go_back_if_reload_failed();
+    return status;
   } catch (const std::exception& error) {
     std::fprintf(stderr, "waybill: %s\n", waybill::cli::safe_text(error.what()).c_str());
     return waybill::cli::kFailed;

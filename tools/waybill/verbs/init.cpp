@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "session.hpp"
+#include "store_setup.hpp"
 #include "text.hpp"
 #include "verb.hpp"
 #include "waybill/origin.hpp"
@@ -22,7 +23,7 @@ constexpr const char* kInitExamples =
     R"(Creates the tables, brings older ones up to date, and makes again what they have lost, such as an index; running
 it again changes nothing.
   --indexes lean   what delivery needs (default on SQLite)
-  --indexes full   the whole set of the table model, for questions on big tables; costs every write (default on MySQL)
+  --indexes full   also indexes for searching big tables; costs every write (default on MySQL)
 
 Examples:
   waybill init --store sqlite:events.db
@@ -73,7 +74,7 @@ int run(const InitOptions& options, const Session& session) {
     print_schema(url, session);
     return kDone;
   }
-  const auto repository = session.open(url, OpenMode::create);
+  const auto repository = create_store(session, url);
   if (!options.origin.empty()) repository->set_note(kOriginNote, options.origin);
   if (session.common.json)
     print_line(nlohmann::ordered_json{{"store", session.store_name()}, {"ready", true}}.dump());

@@ -1,24 +1,20 @@
 // `waybill serve`: the API, ingest and metrics of one store over HTTP.
 
 #include <CLI/CLI.hpp>
-#include <csignal>
-#include <fstream>
-#include <iterator>
-#include <mutex>
-#include <semaphore>
 
 #include "api/service.hpp"
 #include "arguments.hpp"
+#include "daemon/daemon.hpp"
+#include "daemon/listen_check.hpp"
+#include "daemon/reload.hpp"
 #include "receiving_store.hpp"
-#include "reload.hpp"
-#include "server/service_manager.hpp"
 #include "server/traffic.hpp"
 #include "server/watch_pages.hpp"
 #include "session.hpp"
 #include "store_file.hpp"
+#include "store_setup.hpp"
 #include "verb.hpp"
 #include "warnings.hpp"
-#include "waybill/relay_runner.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -30,6 +26,7 @@ take and answer: GET /api/v1/openapi.json.
 
 Signals: SIGINT and SIGTERM end it; requests under way are answered. SIGHUP does the same when a file of --config,
 --tokens, --certificate or --key has changed, and then goes on as they say; for a moment it takes no connections.
+With files that fail --check, or do not start, all goes on as before.
 
 Examples:
   waybill serve --store sqlite:events.db
@@ -45,13 +42,8 @@ struct ServeArguments {
   std::string audit;
   bool hide_payloads{false};
   bool check{false};
+  bool create_tables{false};
 };
-
-std::string read_file(const std::string& path) {
-  std::ifstream stream(path, std::ios::binary);
-  if (!stream) throw ConfigError("can't read " + path);
-  return {std::istreambuf_iterator<char>(stream), {}};
-}
 
 server::HttpServerOptions server_options(const ServeArguments& arguments) {
   server::HttpServerOptions options;
@@ -60,14 +52,15 @@ server::HttpServerOptions server_options(const ServeArguments& arguments) {
   options.lowest_tls = static_cast<server::TlsVersion>(arguments.tls_min_version.back() - '0');
   if (arguments.certificate.empty() != arguments.key.empty()) throw ConfigError("--certificate and --key go together");
   if (!arguments.certificate.empty()) {
-    options.certificate = read_file(arguments.certificate);
-    options.private_key = read_file(arguments.key);
+    options.certificate = read_settings(arguments.certificate, "--certificate");
+    options.private_key = read_settings(arguments.key, "--key");
   }
   return options;
 }
 
 server::Access access_of(const ServeArguments& arguments, const server::HttpServerOptions& options) {
-  if (!arguments.tokens.empty()) return server::Access::from_file(arguments.tokens);
+  if (!arguments.tokens.empty())
+    return server::Access::from_text(read_settings(arguments.tokens, "--tokens"), arguments.tokens);
   const std::string& host = options.address.host;
   if (!server::is_this_machine(host))
     throw ConfigError("others than this machine can reach " + host +
@@ -109,14 +102,17 @@ int check(const ServeArguments& arguments, const Session& session) {
   server::HttpServerOptions options = server_options(arguments);
   (void)access_of(arguments, options);
   warn_of_open_secrets(arguments, options.address, session.log());
-  session.stores.check(session.store_url().to_string());
+  if (!arguments.audit.empty() && !could_write(arguments.audit))
+    throw ConfigError("can't write the audit file " + arguments.audit);
+  ListenCheck{"serve", session.log()}.address(options.address);
+  check_store(session, arguments.create_tables);
   options.address = {};  // the right one is in use when a running server asks
   const server::HttpServer trial{options, [](const server::HttpRequest&) { return server::HttpResponse{}; }, {}};
   session.tell("options and files are sound");
   return kDone;
 }
 
-void serve(const ServeArguments& arguments, const Session& session, Reload& reload) {
+void serve(const ServeArguments& arguments, const Session& session, Daemon& daemon) {
   server::Traffic traffic{session.log()};
   const auto open = [&] { return server::count_events(open_receiving(session), traffic); };
   server::HttpServerOptions options = server_options(arguments);
@@ -124,12 +120,6 @@ void serve(const ServeArguments& arguments, const Session& session, Reload& relo
   server::Access access = access_of(arguments, options);
   warn_of_open_secrets(arguments, options.address, session.log());
   api::Audit audit{arguments.audit, session.log()};
-  std::binary_semaphore told_to_end{0};
-  std::once_flag told;
-  const StopOnSignals signals{[&](int signal) {
-                                if (reload.ends_run(signal)) std::call_once(told, [&] { told_to_end.release(); });
-                              },
-                              {SIGHUP}};
   Appender appender{open(), {.limits = session.store_limits()}};
   server::StorePool stores{open};
   const Url url = session.store_url();
@@ -155,15 +145,15 @@ void serve(const ServeArguments& arguments, const Session& session, Reload& relo
   own.host = options.address.host;
   own.port = server.port();
   session.tell("listening on " + own.to_string());
-  server::tell_service_manager("READY=1");
-  told_to_end.acquire();
+  daemon.attend();
 }
 
 int run(const ServeArguments& arguments, const Session& session) {
   if (arguments.check) return check(arguments, session);
-  Reload reload{session, {arguments.tokens, arguments.certificate, arguments.key}};
-  serve(arguments, session, reload);
-  reload.go_on();
+  if (arguments.create_tables) create_missing_tables(session);
+  Daemon daemon{session.log()};
+  serve(arguments, session, daemon);
+  daemon.go_on();
   return kDone;
 }
 
@@ -186,7 +176,8 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_option("--audit", arguments->audit,
                  "gets a line of JSON for each retry, cancel and archive; without it the log does")
       ->type_name("FILE");
-  app.add_flag("--check", arguments->check, "only say whether options and files are sound");
+  app.add_flag("--check", arguments->check, "only open store, address and files, and say what is wrong");
+  app.add_flag("--create-tables", arguments->create_tables, kCreateTablesHelp);
   app.add_flag("--hide-payloads", arguments->hide_payloads, "never show payloads and headers of events");
   app.footer(kServeExamples);
   return [arguments, &session] { return run(*arguments, session); };

@@ -1,0 +1,171 @@
+#include "daemon/listen_check.hpp"
+
+#include <fcntl.h>
+#include <netdb.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <memory>
+#include <sstream>
+#include <system_error>
+
+#include "waybill/error.hpp"
+
+namespace waybill::cli {
+namespace {
+
+namespace fs = std::filesystem;
+
+/// A socket or a lock file that somebody has open.
+struct HeldFile {
+  std::string link;  ///< as /proc/PID/fd shows it
+  uid_t user;
+};
+
+[[noreturn]] void refuse_place(const std::string& place, const std::string& why) {
+  throw ConfigError("can't listen on " + place + ": " + why);
+}
+
+[[noreturn]] void refuse_place(const std::string& place, int error) {
+  refuse_place(place, std::generic_category().message(error));
+}
+
+[[noreturn]] void refuse_place_twice(const std::string& place) {
+  refuse_place(place, "it would be bound twice; each route needs an address of its own, and a ZeroMQ route one worker");
+}
+
+/// As far as it can be read: processes come and go.
+std::vector<fs::path> entries_in(const fs::path& folder) {
+  std::vector<fs::path> entries;
+  std::error_code error;
+  for (fs::directory_iterator at{folder, error}; at != fs::directory_iterator{}; at.increment(error))
+    entries.push_back(at->path());
+  return entries;
+}
+
+bool runs_verb(const fs::path& process, const std::string& verb) {
+  std::ifstream words(process / "cmdline");
+  std::string program;
+  std::string first;
+  std::getline(std::getline(words, program, '\0'), first, '\0');
+  const std::string name = fs::path{program}.filename().string();
+  return first == verb && (name == "waybill" || name == program_invocation_short_name);
+}
+
+/// The descriptors of another user's process can't be seen: then it is enough that the file is that user's.
+bool holds_file(const fs::path& process, const HeldFile& file) {
+  bool seen = false;
+  for (const fs::path& descriptor : entries_in(process / "fd")) {
+    std::error_code hidden;
+    if (fs::read_symlink(descriptor, hidden).native() == file.link) return true;
+    seen = seen || !hidden;
+  }
+  struct stat info {};
+  return !seen && ::stat(process.c_str(), &info) == 0 && info.st_uid == file.user;
+}
+
+void require_predecessor(const std::string& place, const std::vector<HeldFile>& files, const std::string& verb,
+                         const LogSink& log) {
+  const fs::path parent = "/proc/" + std::to_string(::getppid());
+  const bool is_reload = runs_verb(parent, verb);
+  for (const fs::path& process : is_reload ? std::vector{parent} : entries_in("/proc")) {
+    const auto is_held = [&](const HeldFile& file) { return holds_file(process, file); };
+    if (!runs_verb(process, verb) || std::none_of(files.begin(), files.end(), is_held)) continue;
+    if (!is_reload)
+      log(LogLevel::info, place + " is in use by `waybill " + verb + "`, process " + process.filename().string() +
+                              ": these settings can replace its own, but not run beside it");
+    return;
+  }
+  refuse_place(place, EADDRINUSE);
+}
+
+std::vector<HeldFile> sockets_listening_on(std::uint16_t port) {
+  enum Column : std::size_t { kLocal = 1, kState = 3, kUser = 7, kInode = 9 };  // proc(5)
+  constexpr std::string_view kListening = "0A";
+  std::vector<HeldFile> sockets;
+  for (const char* table : {"/proc/net/tcp", "/proc/net/tcp6"}) {
+    std::ifstream lines(table);
+    for (std::string line; std::getline(lines, line);) {
+      std::istringstream words(line);
+      const std::vector<std::string> row(std::istream_iterator<std::string>{words}, {});
+      if (row.size() > kInode && row[kState] == kListening &&
+          std::stoi(row[kLocal].substr(row[kLocal].find(':') + 1), nullptr, 16) == port)
+        sockets.push_back({"socket:[" + row[kInode] + "]", static_cast<uid_t>(std::stoul(row[kUser]))});
+    }
+  }
+  return sockets;
+}
+
+/// 0, or errno. Bound without listening, it is in nobody's way.
+int try_to_bind(const addrinfo& address) {
+  const int socket = ::socket(address.ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (socket < 0) return errno;
+  const int yes = 1;
+  ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+  const int error = ::bind(socket, address.ai_addr, address.ai_addrlen) == 0 ? 0 : errno;
+  ::close(socket);
+  return error;
+}
+
+bool host_covers(const std::string& wide, const std::string& host) {
+  return wide == host || wide == "::" || (wide == "0.0.0.0" && host.find(':') == std::string::npos);
+}
+
+}  // namespace
+
+void ListenCheck::address(const server::ListenAddress& address) {
+  const std::string port = std::to_string(address.port);
+  const std::string place = address.host + " port " + port;
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* first = nullptr;
+  if (const int code = ::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &first); code != 0)
+    refuse_place(place, ::gai_strerror(code));
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> found{first, ::freeaddrinfo};
+  std::array<char, NI_MAXHOST> number{};
+  ::getnameinfo(found->ai_addr, found->ai_addrlen, number.data(), NI_MAXHOST, nullptr, 0, NI_NUMERICHOST);
+  const std::string host = number.data();
+  for (const server::ListenAddress& other : addresses_)
+    if (other.port == address.port && (host_covers(host, other.host) || host_covers(other.host, host)))
+      refuse_place_twice(place);
+  if (address.port != 0) addresses_.push_back({host, address.port});
+  if (const int error = try_to_bind(*found); error == EADDRINUSE)
+    require_predecessor(place, sockets_listening_on(address.port), verb_, log_);
+  else if (error != 0)
+    refuse_place(place, error);
+}
+
+void ListenCheck::zmq_endpoint(const std::string& endpoint) {
+  const std::string place = endpoint.substr(endpoint.find("://") + 3);
+  if (endpoint.starts_with("ipc:"))
+    socket_path(place);
+  else
+    address(server::ListenAddress::parse(place));
+}
+
+void ListenCheck::socket_path(const std::string& path) {
+  if (path.size() >= sizeof(sockaddr_un::sun_path)) refuse_place(path, "the path of a socket has at most 107 bytes");
+  if (::access((fs::path{path}.parent_path() / ".").c_str(), W_OK) != 0)
+    refuse_place(path, "its folder must be there and writable");
+  if (fs::is_directory(path)) refuse_place(path, EISDIR);
+  const std::string lock = fs::weakly_canonical(path + ".lock").string();
+  if (!paths_.insert(lock).second) refuse_place_twice(path);
+  struct stat info {};
+  if (::stat(lock.c_str(), &info) != 0) return;
+  const int file = ::open(lock.c_str(), O_RDWR | O_CLOEXEC);
+  if (file < 0) refuse_place(path, "its lock file " + lock + " can't be written");
+  const bool is_free = ::flock(file, LOCK_SH | LOCK_NB) == 0;
+  ::close(file);
+  if (!is_free) require_predecessor(path, {{lock, info.st_uid}}, verb_, log_);
+}
+
+}  // namespace waybill::cli
