@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 from running import AS_BEFORE, DaemonTest, has
-from server import PATH, WAYBILL, Server, World, event, eventually, free_port
+from server import PATH, WAYBILL, Server, Shop, World, event, eventually, free_port, mysql_servers
 
 PACKAGING = Path(__file__).resolve().parents[2] / "tools" / "packaging"
 UNITS = PACKAGING / "systemd"
@@ -142,6 +142,16 @@ class Tables(DaemonTest):
             self.assertEqual(self.call("relay", "--create-tables", "--drain").returncode, 0)
             schemas.append(store.execute("SELECT sql FROM sqlite_schema").fetchall())
         self.assertEqual(*schemas)
+
+    @unittest.skipUnless(has("mysql:"), "built without MySQL")
+    def test_on_mysql_a_start_makes_them_and_a_check_does_not(self):
+        steps = (("--check --create-tables", 0), ("--check", 1), ("--drain --create-tables", 0), ("--check", 0))
+        for url in mysql_servers():
+            with Shop(url, "service") as shop:
+                self.configure(OUT + f'store = "{shop.url}"')
+                for words, status in steps:
+                    done = self.call("relay", *words.split())
+                    self.assertEqual(done.returncode, status, done.stderr)
 
 
 class Serve(unittest.TestCase):
