@@ -18,6 +18,7 @@ constexpr milliseconds kIdleGrace = kLongQueue + kGrace;
 constexpr milliseconds kShortestStay{10};  // for one that used up its grace in the queue
 constexpr milliseconds kPaidByByte{50};    // 20 bytes a second are progress
 constexpr std::chrono::seconds kMostPaidAhead{10};
+constexpr int kSeniority = 8;  // how many times its age a transfer may be ahead
 
 std::optional<Phase> crowded_phase(const std::list<Seat>& seats) {
   std::array<std::size_t, static_cast<std::size_t>(Phase::closing) + 1> counts{};
@@ -54,9 +55,9 @@ void Seat::enter(Phase next, Moment now) {
     spared_until = std::max(spared_until, now + kShortestStay);
 }
 
-// Never further ahead than it has lasted: a burst at the start buys nothing, and a long transfer outlives new ones.
+// Bounded by its age: a burst at the start buys nothing, and a long transfer outlives new ones.
 void Seat::advance(std::size_t bytes, Moment now) {
-  const Moment most = now + std::min<Moment::duration>(now - entered, kMostPaidAhead);
+  const Moment most = now + std::min<Moment::duration>(kSeniority * (now - entered), kMostPaidAhead);
   paid_until = std::min(paid_until + kPaidByByte * static_cast<milliseconds::rep>(bytes), most);
 }
 
