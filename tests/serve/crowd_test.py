@@ -5,8 +5,10 @@ Waits are printed, not asserted: a server that made no room would keep a client 
 import contextlib
 import http.client
 import json
+import os
 import re
 import resource
+import signal
 import socket
 import sqlite3
 import time
@@ -112,11 +114,23 @@ class CrowdTest(unittest.TestCase):
                 self.start("serve", files=128)
                 crowd = self.crowd(130, says)
                 self.check_answered(get("/api/v1/events"))
-                self.assertEqual(self.log.read_text().count("closed to make room"), 1)
+                eventually(lambda: "closed to make room" in self.log.read_text())
                 self.assertLess(len(self.log.read_text().splitlines()), 15)
                 for client in crowd:
                     client.close()
                 self.assertEqual(stop(self.process), 0)
+
+    def test_a_request_among_just_128_that_come_at_once_is_answered(self):
+        self.start("serve")
+        crowd = self.crowd(128, get("/livez"))
+        for client in crowd:
+            answer_on(client)
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.process.pid, os.WUNTRACED)
+        for client in crowd:
+            client.sendall(get("/livez"))
+        self.process.send_signal(signal.SIGCONT)
+        self.assertEqual(answer_on(crowd[0])[0], 200)
 
     def test_a_relay_stays_alive_and_delivers(self):
         self.start("relay", "--to", "exec:true", files=256)

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "content_coding.hpp"
+#include "input/compression.hpp"
 
 namespace waybill::cli::api {
 namespace {
@@ -79,7 +80,12 @@ FoundEndpoint find_endpoint(const HttpRequest& request) {
 
 server::Load load_of(const HttpRequest& request, std::size_t body_bytes) {
   if (request.path == "/livez") return {"alive"};  // not behind those who wait for the store
-  if (body_bytes > server::HttpServerOptions::kShortBody) return {"long bodies", body_bytes};
+  constexpr std::size_t kUnpacksTo =
+      100;  // times its size: more than events do, and enough that bombs go two at a time
+  if (!request.header("Content-Encoding").empty() || request.body.starts_with(input::kGzipMark))
+    return {"packed bodies", kUnpacksTo * body_bytes};
+  // By half: beside a full batch that is written and one that waits, a third must get in to be told 429.
+  if (body_bytes > server::HttpServerOptions::kShortBody) return {"long bodies", body_bytes / 2};
   const Endpoint* endpoint = find_endpoint(request).endpoint;
   return endpoint != nullptr && endpoint->load != nullptr ? endpoint->load(request) : server::Load{};
 }

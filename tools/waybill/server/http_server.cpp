@@ -17,6 +17,7 @@
 #include <mutex>
 #include <optional>
 
+#include "server/epoll_nudge.hpp"
 #include "server/sockets.hpp"
 #include "server/sparse_log.hpp"
 #include "server/spool.hpp"
@@ -209,6 +210,7 @@ struct HttpServer::Impl {
   SparseLog old_clients{log};
   const ListeningSocket listener{options.address};
   MHD_Daemon* daemon{nullptr};
+  std::optional<EpollNudge> nudge;
   std::atomic<bool> ending{false};
   std::atomic<bool> has_no_time_left{false};  ///< for requests that still wait in a lane
   Usher usher{listener.descriptor(), options, troubles};
@@ -226,11 +228,12 @@ void HttpServer::Impl::start(int socket) {
                                     {MHD_OPTION_CONNECTION_TIMEOUT, as_value(seconds), nullptr},
                                     {MHD_OPTION_CONNECTION_MEMORY_LIMIT, as_value(kMemoryPerConnection), nullptr}};
   const std::string priorities = priorities_from(options.lowest_tls);
-  // Not epoll: with it libmicrohttpd 0.9.75 spins while a TLS handshake stalls, and sleeps on when just 128 sockets
-  // become ready at once.
-  unsigned flags = MHD_USE_POLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
-  if (!options.certificate.empty()) {
-    flags |= MHD_USE_TLS;
+  unsigned flags = MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
+  if (options.certificate.empty()) {
+    flags |= MHD_USE_EPOLL_INTERNAL_THREAD;
+  } else {
+    // With epoll, libmicrohttpd 0.9.75 spins for as long as any handshake waits for its client.
+    flags |= MHD_USE_TLS | MHD_USE_POLL_INTERNAL_THREAD;
     if (options.lowest_tls != TlsVersion::v1_0)
       items.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(priorities.c_str())});
     items.push_back({MHD_OPTION_HTTPS_MEM_CERT, 0, const_cast<char*>(options.certificate.c_str())});
@@ -241,6 +244,8 @@ void HttpServer::Impl::start(int socket) {
                             MHD_OPTION_NOTIFY_CONNECTION, &on_connection, this, MHD_OPTION_NOTIFY_COMPLETED,
                             &on_completed, this, MHD_OPTION_URI_LOG_CALLBACK, &on_request_line, this, MHD_OPTION_ARRAY,
                             items.data(), MHD_OPTION_END);
+  if (daemon != nullptr && options.certificate.empty())
+    nudge.emplace(MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
 }
 
 void HttpServer::Impl::on_connection(void* self, MHD_Connection* connection, void** seat,

@@ -12,6 +12,7 @@ namespace {
 constexpr std::chrono::milliseconds kLookWithRoom{500};
 constexpr std::chrono::milliseconds kLookWhenFull{50};
 constexpr std::chrono::milliseconds kLookWithQueue{5};
+constexpr std::chrono::seconds kLongPause{5};
 constexpr unsigned kFilesPerSeat = 3;  // its socket, a spool, and one left for stores and destinations
 
 void show_out(Seat& seat) {
@@ -54,7 +55,9 @@ void Usher::leave(const Seat& seat) {
 
 void Usher::enter(Seat& seat, Phase phase) {
   const std::lock_guard lock{mutex_};
-  seat.enter(phase, Moment::clock::now());
+  const Moment now = Moment::clock::now();
+  if (phase == Phase::reader && seat.phase != Phase::closing) last_answer_ = now;
+  seat.enter(phase, now);
 }
 
 void Usher::advance(Seat& seat, std::size_t bytes) {
@@ -94,6 +97,8 @@ void Usher::make_room(std::size_t waiting, Moment now) {
   for (std::size_t wanted = staying + std::min<std::size_t>(waiting, 1 + capacity_ / 4); wanted > capacity_; --wanted) {
     Seat* seat = first_to_go(seats_, now);
     if (seat == nullptr) return;
+    // While answers go out, they will free seats, and no client that only pauses has to lose a request for it.
+    if (seat->phase == Phase::idle && now - last_answer_ < kLongQueue && now - seat->entered < kLongPause) return;
     if (seat->phase != Phase::reader && has_unread_bytes(seat->socket)) {
       seat->paid_until = std::max(seat->paid_until, now);  // it is the server that is behind
       continue;

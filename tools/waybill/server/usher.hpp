@@ -48,6 +48,7 @@ class Usher {
   std::condition_variable changed_;
   std::list<Seat> seats_;
   std::optional<Moment> queue_since_;  ///< nobody in the listener's queue came earlier; nullopt: it is empty
+  Moment last_answer_{};
   std::atomic<bool> has_long_queue_{false};
   bool ended_{false};
   std::thread thread_;
