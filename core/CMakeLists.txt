@@ -11,14 +11,17 @@ waybill_library(core SOURCES
   src/event.cpp
   src/event_repository.cpp
   src/gate.cpp
+  src/json.cpp
   src/json_grammar.cpp
   src/json_object.cpp
   src/lifecycle.cpp
   src/limits.cpp
   src/options.cpp
   src/origin.cpp
+  src/owner.cpp
   src/published.cpp
   src/quick_json.cpp
+  src/quoting.cpp
   src/rate_limit.cpp
   src/relay.cpp
   src/relay_runner.cpp
@@ -28,6 +31,7 @@ waybill_library(core SOURCES
   src/snowflake.cpp
   src/stop_on_signals.cpp
   src/table_model.cpp
+  src/text_file.cpp
   src/time.cpp
   src/url.cpp
   src/wait.cpp)

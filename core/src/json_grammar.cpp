@@ -1,8 +1,10 @@
-#include "json_grammar.hpp"
+// JSON as RFC 8259's grammar has it, and as the tables take it: numbers of any size, and escapes for half of a
+// surrogate pair. Both libraries refuse those, since they want a value of each; a payload is only handed on.
 
 #include "ascii.hpp"
 #include "quick_json.hpp"
 #include "utf8.hpp"
+#include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -50,6 +52,8 @@ class GrammarWalk {
     while (is_json_blank(next())) ++at_;
   }
   bool wrong(std::string_view cause) {
+    const std::string_view two = text_.substr(at_, 2);
+    if (two == "//" || two == "/*" || two == "# ") cause = "a comment, which JSON does not have; remove it";
     cause_ = at_ == text_.size() ? "it ends too early" : next() == '\0' ? "a NUL byte" : cause;
     return false;
   }
@@ -80,6 +84,8 @@ class GrammarWalk {
     for (blanks(); !closers_.empty() && skip(closers_.back()); blanks()) closers_.pop_back();
     if (closers_.empty()) return at_ == text_.size() || wrong("something stands behind the value");
     if (!skip(',')) return wrong("a comma or the closing bracket is expected");
+    blanks();
+    if (next() == closers_.back()) return wrong("a comma stands before the closing bracket; remove it");
     return closers_.back() == ']' || key();
   }
 

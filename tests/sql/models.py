@@ -12,6 +12,7 @@ TESTED_ELSEWHERE = {"old_transactions": "tests/mysql/doctor_test.cpp"}
 # Faults, by how their names begin, in guards that follow from the others: those lead to an index, or save a write.
 ASIDE = ("without publish_status = 4", "without deleted <> 0")
 MAKES_NO_DIFFERENCE = {
+    "old_archived": ("without update_time < moment", "bound of update_time < moment"),
     "adopted_stale": "bound of d.next_retry_time > 0", "count_all": ASIDE, "list_cancelled": ASIDE,
     "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time",
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
@@ -112,7 +113,7 @@ case("restart_wait", rows(lambda e: (e.id, e.publish_status, e.next_retry_time) 
 
 change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
 change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
-change("delete_row", lambda e: True, [], [99])
+change("delete_rows", lambda e: True, [], [99])
 change("archive_copy", lambda e: True, [NOW], [])
 case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),
      sqlite=[NOW, SOME_JSON])
@@ -122,6 +123,9 @@ for name in ("purge_archived", "adopted_delete"):
 case("finished", rows(lambda e: e.publish_status in (DONE, CANCELLED) and e.update_time < NOW, limit=LIMIT),
      [NOW, LIMIT])
 case("old_archived", rows(lambda e: e.update_time < NOW, of="archive", by="update_time", limit=LIMIT), [NOW, LIMIT])
+case("old_archived", rows(lambda e: e.update_time < NOW, of="archive", by="update_time", limit=99), mysql=[NOW, 99],
+     after="UPDATE biz_outbox_event_archive "
+           "SET published_time = update_time, update_time = update_time - INTERVAL 8 HOUR")
 case("drop_candidates", rows(lambda e: is_in(e, PENDING, FAILED), limit=LIMIT), sqlite=[LIMIT])
 case("inbox_forget", rows(lambda r: r.consume_time < LATER, lambda r: r.event_no, "inbox", limit=2), [LATER, 2],
      shows="event_no")
@@ -311,7 +315,7 @@ def shown(w):
 BY_KEY = {"order": "t.id"}
 case("adopted_register", unregistered(0, 7), sqlite=[NOW, 2], names=BY_KEY)
 case("adopted_register", unregistered(0), mysql=[2], names=BY_KEY)
-case("adopted_register_behind", unregistered(ONE, 7), sqlite=[NOW, 2, ONE], names=BY_KEY)
+case("adopted_register_behind", unregistered(ONE, 7), sqlite=[NOW, ONE, 2], names=BY_KEY)
 case("adopted_register_behind", unregistered(ONE), mysql=[ONE, 2], names=BY_KEY)
 case("adopted_newest_key", lambda w: [max((t.id for t in w.archive if t.id != 7), default=0)], sqlite=[])
 case("adopted_done", rows(lambda e: e.publish_status == DONE and e.update_time != NOW), [NOW, 99])
@@ -372,14 +376,15 @@ case("room_to_deliver", room, sqlite=[],
 
 # --- the catalogue; databases.py makes the table `sample`
 
-case("has_table", lambda w: [1], ["sample"])
-case("has_table", lambda w: [0], ["partial"])
+case("has_table", lambda w: [1], sqlite=["sample"])
+case("has_table", lambda w: [0], sqlite=["partial"])
 case("has_index", lambda w: [1], sqlite=["partial"])
 case("has_index", lambda w: [0], sqlite=["sample"])
 case("table_columns", lambda w: ["a", "b"], ["sample"])
 case("table_indexes", lambda w: ["sqlite_autoindex_sample_1"], sqlite=["sample"])
 case("table_indexes", lambda w: ["PRIMARY"], mysql=["sample"])
 case("index_columns", lambda w: [("PRIMARY", "a")], mysql=["sample"], columns=2)
+case("table_engine", lambda w: ["InnoDB"], mysql=["sample"])
 case("table_collation", lambda w: ["utf8mb4_bin"], mysql=["sample"])
 case("store_birth", lambda w: [1], sqlite=[])
 case("last_event_id", lambda w: [max((e.id for e in w.event), default=0)], sqlite=["biz_outbox_event"])

@@ -33,6 +33,11 @@ constexpr Duration kLongestWait = std::chrono::hours{24};
          (!filter.min_retry_count || event.retry_count >= *filter.min_retry_count);
 }
 
+[[nodiscard]] Event without_payload(Event event) {
+  std::string().swap(event.event_payload);  // clear() would keep its memory
+  return event;
+}
+
 [[nodiscard]] bool is_old(const Event& event, Timestamp before) {
   return is_final(event.publish_status) && event.update_time < before;
 }
@@ -128,9 +133,7 @@ std::vector<AppendResult> MemoryRepository::append(std::span<const NewEvent> eve
     const auto earlier = in_batch.find(event.event_no);
     const Event* stored = earlier != in_batch.end() ? &rows[earlier->second] : db_->find(event.event_no);
     if (stored != nullptr) {
-      std::string difference = content_difference(*stored, event);
-      const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;
-      results.push_back({status, stored->id, std::move(difference)});
+      results.push_back(backends::repetition_of(*stored, event));
       continue;
     }
     const std::int64_t id = db_->last_id + static_cast<std::int64_t>(rows.size()) + 1;
@@ -298,7 +301,8 @@ std::vector<Event> MemoryRepository::query(const EventFilter& filter, const Page
   std::vector<Event> events;
   const auto collect = [&](auto row, auto end) {
     for (; row != end && events.size() < page.limit; ++row)
-      if (matches(filter, row->second, at)) events.push_back(row->second);
+      if (matches(filter, row->second, at))
+        events.push_back(page.payloads ? row->second : without_payload(row->second));
   };
   if (page.newest_first)
     collect(page.after_id ? std::make_reverse_iterator(rows.lower_bound(*page.after_id)) : rows.rbegin(), rows.rend());

@@ -5,8 +5,9 @@
 #include <algorithm>
 #include <limits>
 
+#include "common/schema.hpp"
 #include "mysql/mysql_connection.hpp"
-#include "mysql/mysql_schema.hpp"
+#include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -16,8 +17,8 @@ namespace {
 namespace texts = sql::mysql;
 
 /// One name for all: a further one takes the place of the one before, and the last goes with the transaction.
-constexpr std::string_view kSavepoint = "SAVEPOINT waybill_append";
-constexpr std::string_view kBackToSavepoint = "ROLLBACK TO SAVEPOINT waybill_append";
+constexpr const char* kSavepoint = "SAVEPOINT waybill_append";
+constexpr const char* kBackToSavepoint = "ROLLBACK TO SAVEPOINT waybill_append";
 
 // Bits of the protocol, which both libraries keep in their structures but name in different headers.
 constexpr unsigned kInTransaction = 1;
@@ -32,13 +33,10 @@ void require_transaction(MYSQL* connection, const char* what) {
                          "and this in it, and commit both");
 }
 
-void execute(MYSQL* connection, std::string_view sql, const char* doing) {
-  if (mysql_real_query(connection, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
-    mysql::throw_last_error(connection, doing);
-}
-
-void require_utf8mb4(MYSQL* connection) {
-  const std::string_view name = mysql_character_set_name(connection);
+/// The server is asked: its init_connect may have changed what the client library believes.
+void require_utf8mb4(mysql::Statements& statements) {
+  const mysql::Query row(statements.get(texts::session_charset));
+  const std::string_view name = row->next() ? row->text(0) : "unknown";
   if (name != "utf8mb4")
     throw StorageError(ErrorCode::invalid, "the connection's character set is " + std::string(name) +
                                                ", which can't carry every event; call mysql_set_character_set(mysql, "
@@ -58,14 +56,15 @@ void require_whole(const char* name, std::string_view text) {
 struct MysqlOutbox::Impl {
   MYSQL* connection;
   mysql::Statements statements;
-  Options options;
+  Limits limits;
+  mysql::DigitWatch digits;
   std::optional<mysql::InsertFacts> facts{};
   bool lost{false};  ///< the server took the caller's transaction away
 
   /// An append that fails leaves nothing behind, so that the caller's transaction may go on without it.
   void undo() noexcept {
     try {
-      execute(connection, kBackToSavepoint, "append");
+      statements.driver().execute(kBackToSavepoint, "append");
     } catch (const StorageError&) {
       lost = true;
     }
@@ -73,9 +72,10 @@ struct MysqlOutbox::Impl {
 };
 
 MysqlOutbox::MysqlOutbox(MYSQL* connection, Options options)
-    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(connection), options})) {
-  require_utf8mb4(connection);
-  mysql::require_current(impl_->statements, "this database");
+    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(mysql::driver_of(connection)), options.limits,
+                                        mysql::DigitWatch(std::move(options.log))})) {
+  require_utf8mb4(impl_->statements);
+  require_current(impl_->statements, "this database");
   impl_->facts.emplace(impl_->statements);
 }
 
@@ -92,16 +92,18 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
                        "append: a deadlock or a broken connection has rolled this transaction back; roll back, call "
                        "rolled_back() and begin again with everything that was in it");
   require_transaction(impl.connection, "append");
-  require_valid(events, impl.options.limits);
+  require_valid(events, impl.limits);
   if (events.empty()) return {};
-  mysql::BatchWriter batch(events, *impl.facts);
-  execute(impl.connection, kSavepoint, "append");
+  backends::Batch batch{events};
+  mysql::BatchWriter writer(batch, *impl.facts);
+  impl.statements.driver().execute(kSavepoint, "append");
   // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
   require_transaction(impl.connection, "append");
   try {
-    return batch.run(impl.statements);
+    impl.digits.look(impl.statements, events);
+    return writer.run(impl.statements);
   } catch (const mysql::ServerError& error) {
-    impl.lost = error.number() == mysql::kDeadlock || mysql::breaks_connection(error.number());
+    impl.lost = error.number() == mysql::kDeadlock || error.code() == ErrorCode::unavailable;
     if (!impl.lost) impl.undo();
     throw;
   } catch (const StorageError&) {
@@ -118,16 +120,16 @@ struct MysqlInbox::Impl {
 };
 
 MysqlInbox::MysqlInbox(MYSQL* connection)
-    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(connection)})) {
-  require_utf8mb4(connection);
-  mysql::require_current(impl_->statements, "this database");
+    : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(mysql::driver_of(connection))})) {
+  require_utf8mb4(impl_->statements);
+  require_current(impl_->statements, "this database");
 }
 
 MysqlInbox::~MysqlInbox() = default;
 
 bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_no) {
   // Asked afresh: after a failure (a deadlock in a statement of the caller's) the library does not know.
-  execute(impl_->connection, "DO 0", "consume_once");
+  impl_->statements.driver().execute("DO 0", "consume_once");
   require_transaction(impl_->connection, "consume_once");
   require_whole("consumer", consumer);
   require_whole("event_no", event_no);

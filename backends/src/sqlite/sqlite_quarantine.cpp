@@ -41,7 +41,7 @@ State look_at(SqliteOptions options) {
     if (connection.statements().integer("SELECT count(*) FROM sqlite_schema") == 0) return State::empty;
     if (fs::file_size(options.path) > kLargestCheck) return State::sound;
     const Query check(connection.statements().get("PRAGMA quick_check(1)"));
-    return check->step() && check->text(0) != "ok" ? State::damaged : State::sound;
+    return check->next() && check->text(0) != "ok" ? State::damaged : State::sound;
   } catch (const StorageError& error) {
     if (error.code() == ErrorCode::corrupt) return State::damaged;
     throw;
@@ -65,7 +65,7 @@ void set_aside(const std::string& path, const std::string& name) {
 }  // namespace
 
 Recovery recover_if_damaged(const SqliteOptions& options, const std::function<void()>& start_fresh) {
-  const std::string& path = options.path;
+  const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};
   const FolderLock lock(folder);
