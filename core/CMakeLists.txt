@@ -23,6 +23,7 @@ waybill_library(core SOURCES
   src/quick_json.cpp
   src/quoting.cpp
   src/rate_limit.cpp
+  src/redaction.cpp
   src/relay.cpp
   src/relay_runner.cpp
   src/retry_policy.cpp

@@ -43,6 +43,7 @@ add_test(NAME soak.books COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_
 
 if(TARGET waybill_manual AND WAYBILL_WITH_SQLITE AND NOT WAYBILL_SANITIZE)
   add_test(NAME package COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/package_test.sh ${PROJECT_BINARY_DIR})
+  set_tests_properties(package PROPERTIES SKIP_REGULAR_EXPRESSION "TEST SKIPPED")
 endif()
 
 # Installs this build and uses it from a project of its own (tests/consumer is not part of this one).
@@ -50,9 +51,12 @@ set(consumer_flags "${CMAKE_CXX_FLAGS}")
 if(WAYBILL_SANITIZE)
   string(APPEND consumer_flags " -fsanitize=${WAYBILL_SANITIZE}")
 endif()
-add_test(NAME consumer
-  COMMAND ${CMAKE_COMMAND}
-    -DROOT=${PROJECT_SOURCE_DIR} -DBUILD=${PROJECT_BINARY_DIR} -DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/consumer
-    -DWORK=${CMAKE_CURRENT_BINARY_DIR}/consumer -DGENERATOR=${CMAKE_GENERATOR} -DCXX=${CMAKE_CXX_COMPILER}
-    -DCONFIG=$<CONFIG> -DFLAGS=${consumer_flags} -DLAUNCHER=${CMAKE_CXX_COMPILER_LAUNCHER}
-    -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run_consumer.cmake)
+set(outside ${CMAKE_COMMAND} -DROOT=${PROJECT_SOURCE_DIR} -DGENERATOR=${CMAKE_GENERATOR} -DCXX=${CMAKE_CXX_COMPILER}
+  -DLAUNCHER=${CMAKE_CXX_COMPILER_LAUNCHER})
+if(WAYBILL_WITH_SQLITE AND WAYBILL_INSTALL)
+  add_test(NAME consumer COMMAND ${outside} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/consumer -DBUILD=${PROJECT_BINARY_DIR}
+    -DFLAGS=${consumer_flags} -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run_consumer.cmake)
+  add_test(NAME consumer.embedded COMMAND ${outside} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/embedded
+    -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run_embedded.cmake)
+  set_tests_properties(consumer.embedded PROPERTIES COST 100)
+endif()

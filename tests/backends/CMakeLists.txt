@@ -23,6 +23,7 @@ waybill_test(backends LIBS waybill::backends waybill::sql SQLiteCpp SOURCES
   inbox_guard_test.cpp
   inbox_test.cpp
   io_fault_test.cpp
+  link_test.cpp
   list_test.cpp
   lock_test.cpp
   losses_test.cpp

@@ -49,7 +49,9 @@ TEST_CASE("the shell completes verbs, flags and their values") {
       {"waybill relay --order ''", "none aggregate"},
       {"waybill relay --order = ag", "aggregate"},
       {"waybill relay --order =", "none aggregate"},
-      {"waybill put --order ''", "--format --batch --store --config --json --quiet --log-level --log-format --help"},
+      {"waybill put --order ''",
+       "--format --encoding --backslash --decode-payload --stop-on-error --batch --store --config --json --quiet "
+       "--log-level --log-format --help"},
       {"waybill put --config ''", ""},
       {"waybill help sto", ""},
       {"waybill help stat", "stats"},

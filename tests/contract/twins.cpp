@@ -302,7 +302,7 @@ void Twins::compare() {
   check_books(rows, stats);
 }
 
-/// DESIGN §10.2, and what must hold of every row.
+/// The accounting of events, and what must hold of every row.
 void Twins::check_books(const std::vector<Event>& rows, const Stats& stats) {
   std::uint64_t found = stats.archived + stats.purged + stats.dropped;
   for (const Status status : kAllStatuses) found += stats.of(status);

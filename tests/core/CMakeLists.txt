@@ -7,6 +7,7 @@ waybill_test(core LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   lifecycle_test.cpp
   limits_test.cpp
   options_test.cpp
+  quoting_test.cpp
   rate_limit_test.cpp
   retry_policy_test.cpp
   routing_test.cpp

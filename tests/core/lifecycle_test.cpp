@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// DESIGN §2, written down a second time.
+/// The transitions, written down a second time.
 const std::map<Command, std::pair<std::vector<Status>, Status>> kExpected{
     {Command::claim, {{Status::pending, Status::failed}, Status::in_progress}},
     {Command::succeed, {{Status::in_progress}, Status::succeeded}},

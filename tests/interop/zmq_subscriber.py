@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """zmq_subscriber.py PUBLISHER REPLAY COUNT: prints COUNT events as lines, every one, once, in order.
 
-By transports/README.md, with nothing of waybill: PUBLISHER and REPLAY are ZeroMQ endpoints.
+By docs/zeromq-protocol.md, with nothing of waybill: PUBLISHER and REPLAY are ZeroMQ endpoints.
 """
 import json
 import sys

@@ -24,6 +24,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   rollup_test.cpp
   schema_test.cpp
   session_test.cpp
+  settings_test.cpp
   statement_trace.cpp
   statements_test.cpp
   tls_test.cpp

@@ -1,5 +1,5 @@
 #pragma once
-// Decides whether a history was right. It knows the contract (DESIGN, the ports' comments) and what it observes: the
+// Decides whether a history was right. It knows the contract (docs, the ports' comments) and what it observes: the
 // store's answers and what reaches the destinations. Nothing of the engine is used but its vocabulary of types.
 
 #include <map>

@@ -1,5 +1,6 @@
-waybill_test(transports LIBS waybill::transports nlohmann_json::nlohmann_json SOURCES
+waybill_test(transports LIBS waybill::backends waybill::transports nlohmann_json::nlohmann_json SOURCES
   exec_transport_test.cpp
+  handler_relay_test.cpp
   handler_transport_test.cpp
   line_transport_test.cpp
   registry_test.cpp
@@ -27,5 +28,5 @@ if(WAYBILL_WITH_ZMQ)
     zmq_pub_test.cpp
     zmq_stream_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_ZMQ=1)
-  target_link_libraries(waybill_transports_tests PRIVATE waybill::backends PkgConfig::WAYBILL_ZMQ)
+  target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ)
 endif()

@@ -45,6 +45,7 @@ add_executable(waybill_command
   verbs/stats.cpp
   verbs/upkeep.cpp
   verbs/urls.cpp
+  time_spellings.cpp
   warnings.cpp)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)

@@ -157,7 +157,7 @@ struct Page {
   std::size_t limit{100};
   bool newest_first{false};
   std::optional<std::int64_t> after_id;  ///< the last id of the page before
-  bool payloads{true};                   ///< false: payloads and headers are not needed, and may come back empty
+  bool payloads{true};                   ///< false: payloads are not needed, and may come back empty
 };
 
 struct StatsRequest {

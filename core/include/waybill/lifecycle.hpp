@@ -1,5 +1,5 @@
 #pragma once
-// The one table of state transitions (DESIGN §2). The in-memory store applies it, the guards in SQL are rendered from
+// The one table of state transitions. The in-memory store applies it, the guards in SQL are rendered from
 // it, the property tests check it.
 
 #include <array>

@@ -13,7 +13,7 @@ namespace waybill {
 /// Delay before attempt n+1, by the number of failed attempts so far. Copyable, thread-safe to read.
 class RetryPolicy {
  public:
-  /// The seed's schedule: 1 m, 5 m, 30 m, 2 h, then 2 h for ever; 10 % jitter.
+  /// The default schedule: 1 m, 5 m, 30 m, 2 h, then 2 h for ever; 10 % jitter.
   RetryPolicy();
   /// One delay per failure, the last one repeats. `delays` is not empty. Throws ConfigError otherwise.
   [[nodiscard]] static RetryPolicy fixed(std::vector<Duration> delays, double jitter = 0.1);

@@ -1,5 +1,5 @@
 #pragma once
-// What an outbox table that is already there looks like, so that waybill can deliver from it (DESIGN §6: adopted).
+// What an outbox table that is already there looks like, so that waybill can deliver from it (an adopted table).
 
 #include <map>
 #include <optional>

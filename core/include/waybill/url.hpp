@@ -26,7 +26,7 @@ struct Url {
   std::vector<std::pair<std::string, std::string>> query;  ///< in order; keys unique
 
   [[nodiscard]] static Url parse(std::string_view text);
-  /// As text, without the password and the values of secret-looking keys (password, token, secret, key).
+  /// As text, without its secrets (redaction.hpp).
   [[nodiscard]] std::string redacted() const;
   [[nodiscard]] std::string to_string() const;
   /// What the query says for this key; nullptr: nothing.
@@ -38,7 +38,7 @@ struct Url {
 /// The text with its percent escapes undone; nullopt for a bad escape. Any byte may come out.
 [[nodiscard]] std::optional<std::string> percent_decode(std::string_view text);
 
-/// For messages about text that may not even parse: everything between `://` and `@` and secret values become `***`.
+/// For messages about text that may not even parse: its secrets (redaction.hpp) become `***`.
 [[nodiscard]] std::string redact_url(std::string_view text);
 
 }  // namespace waybill
