@@ -148,7 +148,7 @@ TEST_CASE("finished events that a bounded buffer forgets stay in their day") {
 
 // --- Plans ---
 
-Rows plan_of(SQLite::Database& database, const std::string& text) {
+Rows planned(SQLite::Database& database, const std::string& text) {
   SQLite::Statement query(database, "EXPLAIN QUERY PLAN " + text);
   Rows steps;
   while (query.executeStep()) steps.push_back(query.getColumn(3).getString());
@@ -175,7 +175,7 @@ TEST_CASE("a rollup scans no table of events, whatever ANALYZE says") {
       if (!fits(text, even_space(query))) continue;
       ++looked_at;
       INFO(text);
-      for (const std::string& step : plan_of(database, text)) {
+      for (const std::string& step : planned(database, text)) {
         INFO(step);
         CHECK(step.find("SCAN biz_outbox_event") == std::string::npos);
       }

@@ -17,9 +17,9 @@ namespace {
 constexpr std::array kSteering{U'\n', U'\r', U'\x1b', U'\x7f', U'\x9b', U'\x200f', U'\x2028', U'\x202e', U'\x2066'};
 
 std::string steering_character() {
-  std::array<char, 16> json{};
-  std::snprintf(json.data(), json.size(), R"("\u%04x")", static_cast<unsigned>(*rc::gen::elementOf(kSteering)));
-  return nlohmann::json::parse(json.data()).get<std::string>();
+  std::array<char, 16> escaped{};
+  std::snprintf(escaped.data(), escaped.size(), R"("\u%04x")", static_cast<unsigned>(*rc::gen::elementOf(kSteering)));
+  return nlohmann::json::parse(escaped.data()).get<std::string>();
 }
 
 TEST_CASE("a printable line is valid text that steers nothing") {
@@ -38,9 +38,9 @@ TEST_CASE("a printable line is valid text that steers nothing") {
 TEST_CASE("printable JSON keeps its meaning") {
   check_property("read back", [] {
     const std::string text = *any_text(0, 8) + steering_character() + *any_text(0, 8);
-    const std::string json = printable_json(nlohmann::json(text).dump());
-    RC_ASSERT(printable_line(json) == json);
-    RC_ASSERT(nlohmann::json::parse(json).get<std::string>() == text);
+    const std::string escaped = printable_json(nlohmann::json(text).dump());
+    RC_ASSERT(printable_line(escaped) == escaped);
+    RC_ASSERT(nlohmann::json::parse(escaped).get<std::string>() == text);
   });
 }
 

@@ -8,7 +8,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-RouteFilter all_but(const std::string& topic) {
+RouteFilter without_topic(const std::string& topic) {
   RouteRule down;
   down.pattern.topic = topic;
   down.take = false;
@@ -41,7 +41,7 @@ void claim_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)store.claim(request);  // the run behind it, by a hint
   request.dead_head = DeadHead::skip;
   (void)store.claim(request);
-  request.routes = all_but("closed");
+  request.routes = without_topic("closed");
   (void)store.exchange({}, request);
   const Event plain = store.claim(claim_request(1)).events.at(0);
   Settlement failed = settlement_of(plain, Command::fail);
