@@ -56,8 +56,9 @@ if(WAYBILL_BUILD_COMMAND)
   find_package(CLI11 REQUIRED)
   find_package(tomlplusplus REQUIRED)
   # The command is a program, not a library; these of its files read the configuration.
-  add_library(waybill_config_text OBJECT
-    config_text.cpp "${PROJECT_SOURCE_DIR}/tools/waybill/arguments.cpp" "${PROJECT_SOURCE_DIR}/tools/waybill/config_file.cpp")
+  set(config_sources arguments.cpp config_file.cpp text.cpp time_spellings.cpp)
+  list(TRANSFORM config_sources PREPEND "${PROJECT_SOURCE_DIR}/tools/waybill/")
+  add_library(waybill_config_text OBJECT config_text.cpp ${config_sources})
   waybill_target(waybill_config_text)
   waybill_quick_to_build(waybill_config_text)
   target_include_directories(waybill_config_text PUBLIC "${PROJECT_SOURCE_DIR}/tools/waybill")

@@ -8,6 +8,13 @@
 
 #include "arguments.hpp"
 #include "config_file.hpp"
+#include "daemon/reload.hpp"
+#include "waybill/text_file.hpp"
+
+// Nothing is reloaded here, so no text is kept for a way back.
+std::string waybill::cli::read_settings(const std::string& path, std::string_view what) {
+  return read_text_file(path, what);
+}
 
 namespace waybill::fuzz {
 namespace {
