@@ -2,6 +2,7 @@
 
 #include "config_text.hpp"
 #include "fuzz.hpp"
+#include "time_spellings.hpp"
 
 namespace waybill::fuzz {
 
@@ -11,7 +12,7 @@ void check(std::string_view input) {
   must(config->batch >= 1 && config->batch <= kMostBatch, "a number is within its range");
   must(config->lease >= kShortestLease, "a duration is within its range");
   must(config->order == "none" || config->order == "aggregate", "a choice is one of its words");
-  must(config->since.empty() || parse_time(config->since) || parse_duration(config->since), "a time is a time");
+  must(config->since.empty() || cli::read_time(config->since, {}), "a time is a time");
   for (const cli::RouteArgument& route : config->common.routes) {
     must(!route.url.empty(), "a route leads somewhere");
     must(!route.deadline || *route.deadline > Duration{0}, "a route has time to deliver");
