@@ -18,32 +18,36 @@ StoreCounts count_store(const Stats& stats, Timestamp now, const std::vector<Rou
 }
 
 nlohmann::ordered_json to_json(const StoreCounts& counts) {
-  using Json = nlohmann::ordered_json;
-  Json by_status;
+  using nlohmann::ordered_json;
+  ordered_json by_status;
   for (const Status status : kAllStatuses) by_status[std::string{to_string(status)}] = counts.stats.of(status);
-  Json object;
+  ordered_json object;
   object["by_status"] = std::move(by_status);
   object["dead"] = counts.stats.dead;
   object["backlog"] = counts.backlog;
   object["oldest_pending_age_s"] =
-      counts.oldest_pending ? Json(std::chrono::duration_cast<std::chrono::seconds>(*counts.oldest_pending).count())
-                            : Json(nullptr);
-  object["unroutable"] = counts.routes.empty() ? Json(nullptr) : Json(counts.by_route.back());
+      counts.oldest_pending
+          ? ordered_json(std::chrono::duration_cast<std::chrono::seconds>(*counts.oldest_pending).count())
+          : ordered_json(nullptr);
+  object["unroutable"] = counts.routes.empty() ? ordered_json(nullptr) : ordered_json(counts.by_route.back());
   object["archived"] = counts.stats.archived;
   object["purged"] = counts.stats.purged;
   object["dropped"] = counts.stats.dropped;
-  object["routes"] = Json::array();
-  const auto time = [](const std::optional<Timestamp>& at) { return at ? Json(format_time(*at)) : Json(nullptr); };
+  object["routes"] = ordered_json::array();
+  const auto time = [](const std::optional<Timestamp>& at) {
+    return at ? ordered_json(format_time(*at)) : ordered_json(nullptr);
+  };
   for (std::size_t at = 0; at < counts.routes.size(); ++at) {
     const RouteState& route = counts.routes[at];
     const DestinationState& state = route.destination;
-    object["routes"].push_back({{"route", route.name},
-                                {"backlog", counts.by_route[at]},
-                                {"destination", state.down_since ? "down" : "up"},
-                                {"since", time(state.down_since)},
-                                {"next_try", time(state.next_try)},
-                                {"last_error", state.last_error_time ? Json(state.last_error) : Json(nullptr)},
-                                {"last_error_time", time(state.last_error_time)}});
+    object["routes"].push_back(
+        {{"route", route.name},
+         {"backlog", counts.by_route[at]},
+         {"destination", state.down_since ? "down" : "up"},
+         {"since", time(state.down_since)},
+         {"next_try", time(state.next_try)},
+         {"last_error", state.last_error_time ? ordered_json(state.last_error) : ordered_json(nullptr)},
+         {"last_error_time", time(state.last_error_time)}});
     if (state.endpoints_paused == 0) continue;
     object["routes"].back()["endpoints_paused"] = state.endpoints_paused;
     object["routes"].back()["endpoints"] = endpoints_json(state);
