@@ -1,0 +1,150 @@
+#pragma once
+// What the client of one kind of broker implements. Order, the window, time limits, outcomes, CloudEvents and
+// reconnecting are not its business: they are the same for all.
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "waybill/error.hpp"
+#include "waybill/options.hpp"
+#include "waybill/time.hpp"
+
+namespace waybill::brokers {
+
+/// A message on its way out or in. A client leaves out what its protocol has no place for.
+struct Message {
+  std::string topic{};         ///< Kafka, MQTT, RocketMQ: the topic; NATS: the subject; RabbitMQ: the exchange
+  std::string routing_key{};   ///< RabbitMQ: the routing key; RocketMQ: the tag
+  std::string key{};           ///< chooses the partition or queue; empty: any
+  std::string id{};            ///< out: the event number. In: the same at each redelivery, unique in `topic`; or empty
+  std::string type{};          ///< out: the event type
+  std::string content_type{};  ///< only where Binding::content_type is empty
+  std::vector<std::pair<std::string, std::string>> headers{};  ///< any bytes
+  std::string body{};
+};
+
+/// The broker's word on one message.
+struct Receipt {
+  enum class Kind {
+    confirmed,
+    rejected,   ///< it will never take this message
+    suspect,    ///< it will never take one of those in flight: each is sent again alone, and rejected if that fails so
+    no_topic,   ///< topic, exchange or queue is missing, forbidden or full; others may work
+    no_broker,  ///< it takes nothing now: as if TransportError were thrown
+    again,      ///< lost with another message, which has a receipt that says why: is sent again
+  };
+  std::size_t tag{0};
+  Kind kind{Kind::confirmed};
+  std::string reason{};  ///< no payload, no secret; the broker's address is put in front
+};
+
+/// One connection that sends. Thread-compatible. After a TransportError, and whenever receipts are waited for in vain,
+/// it is destroyed: that must be quick, and send nothing more. Nobody calls it while there is nothing to send.
+class IProducer {
+ public:
+  virtual ~IProducer() = default;
+  /// Begins to send, without waiting for the broker. Exactly one receipt with this tag follows; until then the message
+  /// stays where it is. Blocks for Settings::timeout at most.
+  virtual void send(std::size_t tag, const Message& message) = 0;
+  /// Sends what is buffered, waits up to `wait` for a receipt and appends all that have come; may return early with
+  /// none. Those appended before it throws count.
+  virtual void collect(Duration wait, std::vector<Receipt>& receipts) = 0;
+  /// What it knows of why receipts don't come; may be empty.
+  [[nodiscard]] virtual std::string trouble() const { return {}; }
+};
+
+/// One connection that receives. Thread-compatible; destroyed after a TransportError. What was not acknowledged goes
+/// to the next one, in order.
+class IConsumer {
+ public:
+  virtual ~IConsumer() = default;
+  /// Waits up to `wait` for a message and returns those that have come: about Settings::in_flight, and kMostReceived
+  /// bytes, at most.
+  [[nodiscard]] virtual std::vector<Message> receive(Duration wait) = 0;
+  /// All that receive() has returned is stored. Called after each receive() that returned something.
+  virtual void acknowledge() = 0;
+  /// False while an empty receive() doesn't yet mean that there is nothing, as when a group is being joined.
+  [[nodiscard]] virtual bool ready() const { return true; }
+};
+
+inline constexpr std::size_t kMostReceived = std::size_t{8} << 20U;
+
+struct Host {
+  std::string name{};  ///< IPv6 without brackets
+  std::uint16_t port{0};
+
+  /// `name:port`, `[::1]:port`.
+  [[nodiscard]] std::string text() const {
+    return (name.find(':') == std::string::npos ? name : '[' + name + ']') + ':' + std::to_string(port);
+  }
+};
+
+struct Tls {
+  bool on{false};
+  bool verify{true};
+  std::string ca_file{};  ///< empty: the system's
+  std::string cert_file{};
+  std::string key_file{};
+};
+
+/// A broker's URL, read.
+struct Settings {
+  Options options;            ///< also those of Broker::Side::options
+  std::vector<Host> hosts{};  ///< one or more
+  std::string path{};         ///< without the first slash; placeholders are not filled in
+  std::string user{};
+  std::string password{};
+  Tls tls{};
+  Duration connect_timeout{};
+  Duration timeout{};  ///< for any answer
+  std::size_t in_flight{1};
+};
+
+/// How a protocol carries CloudEvents in binary mode.
+struct Binding {
+  std::string_view prefix{};        ///< of the headers that are attributes
+  std::string_view content_type{};  ///< the header that says it; empty: Message::content_type
+  bool percent_encoded{false};      ///< values are written as in HTTP
+};
+
+/// One kind of broker.
+struct Broker {
+  template <class Client>
+  struct Side {
+    std::string_view usage{};               ///< the URL behind `scheme://`
+    std::span<const OptionSpec> options{};  ///< beside the common ones
+    /// Connects, within Settings::connect_timeout. Throws TransportError. The settings outlive the client.
+    std::unique_ptr<Client> (*connect)(const Settings&){nullptr};
+    /// At the start, without the network: loads the library, throws ConfigError for what can never work. May be null.
+    void (*check)(const Settings&){nullptr};
+  };
+
+  std::string_view name{};  ///< for people: `Kafka`
+  std::string_view scheme{};
+  std::uint16_t port{0};
+  std::string_view tls_scheme{};  ///< means `tls=yes`; may be empty
+  std::uint16_t tls_port{0};      ///< 0: no TLS, and none of its options
+  Binding binding{};
+  /// The options, with placeholders, from which these fields of a Message are made. Empty: the topic is the URL's path,
+  /// and the others stay empty.
+  std::string_view topic_option{};
+  std::string_view routing_key_option{};
+  std::string_view key_option{};
+  Side<IProducer> producer{};
+  Side<IConsumer> consumer{};
+};
+
+/// Each is defined if its switch is on.
+[[nodiscard]] const Broker& amqp_broker();
+[[nodiscard]] const Broker& kafka_broker();
+[[nodiscard]] const Broker& mqtt_broker();
+[[nodiscard]] const Broker& nats_broker();
+[[nodiscard]] const Broker& rocketmq_broker();
+
+}  // namespace waybill::brokers
