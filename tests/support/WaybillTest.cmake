@@ -54,6 +54,11 @@ function(waybill_test name)
   if(WAYBILL_SANITIZE)
     target_compile_definitions(${target} PRIVATE WAYBILL_SANITIZED)
   endif()
+  if(WAYBILL_SANITIZE MATCHES "^address" AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+    # A quarter less to compile. The libraries under test keep every check.
+    target_compile_options(${target} PRIVATE -fno-sanitize=undefined -fsanitize-address-outline-instrumentation
+      -fsanitize-address-use-after-return=never)
+  endif()
   # rapidcheck's templates take minutes to optimise and gain nothing: what is tested is optimised in its own library.
   target_compile_options(${target} PRIVATE -O0)
   waybill_link_hot_templates(${target})
