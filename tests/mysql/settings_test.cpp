@@ -102,7 +102,9 @@ TEST_CASE_METHOD(SetUpServer, "what keeps a user out is named, and what doctor a
   CHECK_NOTHROW(open_mysql(user)->rollup(10));
   {
     const GlobalSetting replica(server, "read_only", "1");
-    CHECK(diagnosed(user, "writes").level == Finding::Level::warning);
+    const Finding writes = diagnosed(user, "writes");
+    CHECK(writes.level == Finding::Level::ok);
+    CHECK(writes.detail.find("read-only") != std::string::npos);
   }
   {
     const GlobalSetting failing(server, "init_connect", "DO nothing");
@@ -117,6 +119,13 @@ TEST_CASE_METHOD(SetUpServer, "what keeps a user out is named, and what doctor a
   CHECK(is(refusal(), ErrorCode::denied, {"has expired"}));
   value("ALTER USER " + user.user + " ACCOUNT LOCK");
   CHECK(is(refusal(), ErrorCode::denied, {"UNLOCK"}));
+}
+
+TEST_CASE_METHOD(SetUpServer, "doctor tells a monitor's account what a relay needs, without a warning", "[settings]") {
+  const Finding rights = diagnosed(user_with("SELECT"), "rights");
+  CHECK(rights.level == Finding::Level::ok);
+  CHECK(rights.detail.find("may only read") != std::string::npos);
+  CHECK(rights.advice.starts_with("GRANT INSERT, UPDATE, DELETE ON"));
 }
 
 TEST_CASE("a binary log of statements is refused at the start, and found by doctor", "[settings]") {

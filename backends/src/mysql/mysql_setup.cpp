@@ -14,9 +14,9 @@ Finding writes_finding(Connection& connection) {
   if (connection.refusal_under_statement_log() != 0)
     return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};
   const Query row(connection.statements().get(texts::write_settings));
-  if (row->next() && row->integer(0) != 0)
-    return {Level::warning, "writes", "the server is read-only: a replica, or a failover is under way",
-            "name the primary in the URL; a relay waits until it may write"};
+  if (row->next() && row->integer(0) != 0)  // no fault in itself: monitors ask replicas
+    return {Level::ok, "writes", "the server is read-only: a replica, or a failover is under way",
+            "for a relay, name the primary in the URL; it waits until it may write"};
   return {Level::ok,
           "writes",
           row->integer(1) != 0 ? "allowed; a commit waits for the disk"
@@ -31,19 +31,19 @@ struct NeededRights {
 };
 
 std::vector<NeededRights> needed_rights(backends::Table& table) {
-  constexpr std::string_view kAll = "SELECT INSERT UPDATE DELETE";
+  constexpr std::string_view kAll = "SELECT, INSERT, UPDATE, DELETE";
   std::vector<NeededRights> needed{{table.rows().texts().table, kAll, "publish_status"},
-                                   {"waybill_note", "SELECT INSERT UPDATE", "value"},
-                                   {"waybill_counter", "SELECT INSERT UPDATE", "value"},
-                                   {"waybill_attempt", "SELECT INSERT DELETE"}};
+                                   {"waybill_note", "SELECT, INSERT, UPDATE", "value"},
+                                   {"waybill_counter", "SELECT, INSERT, UPDATE", "value"},
+                                   {"waybill_attempt", "SELECT, INSERT, DELETE"}};
   const backends::TableTexts& source = table.upkeep().texts();
   // Its owner may well keep INSERT and DELETE to himself.
   if (source.table != needed.front().table)
-    needed.push_back({source.table, "SELECT UPDATE", source.name_of("publish_status")});
+    needed.push_back({source.table, "SELECT, UPDATE", source.name_of("publish_status")});
   if (!table.traits().archive) return needed;
   for (const std::string_view beside : {"biz_outbox_event_archive", "biz_event_stat", "waybill_stat_day"})
     needed.push_back(
-        {source.name_of(beside), beside.ends_with("_archive") ? "SELECT INSERT DELETE" : kAll, "stat_date"});
+        {source.name_of(beside), beside.ends_with("_archive") ? "SELECT, INSERT, DELETE" : kAll, "stat_date"});
   return needed;
 }
 
@@ -70,13 +70,17 @@ Finding rights_finding(Statements& plain, backends::Table& table) {
   const std::string database(names->text(0));
   const std::string account(names->text(1));
   Finding finding{Level::warning, "rights", account + " lacks ", {}};
+  bool only_reads = true;
   for (const NeededRights& needed : needed_rights(table)) {
     const std::string lacking = lacking_rights(plain, needed);
+    only_reads = only_reads && needed.rights == "SELECT, " + lacking;
     if (lacking.empty()) continue;
     const std::string between = finding.advice.empty() ? "" : "; ";
     finding.detail += between + lacking + " on " + needed.table;
     finding.advice += between + "GRANT " + lacking + " ON " + database + ".`" + needed.table + "` TO " + account;
   }
+  // The account of a monitor, as it should be.
+  if (only_reads) return {Level::ok, "rights", account + " may only read: too little for a relay", finding.advice};
   return finding.advice.empty() ? Finding{Level::ok, "rights", account + " has what delivery needs", {}} : finding;
 }
 
