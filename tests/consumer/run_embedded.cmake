@@ -19,6 +19,12 @@ build_project("${CMAKE_CURRENT_LIST_DIR}/embedded" "-DREPOSITORY=file://${WORK}/
   -DCMAKE_UNITY_BUILD_BATCH_SIZE=0)
 require_delivery("${WORK}/build/shop")
 
+run("${CMAKE_COMMAND}" --install build --prefix whole)
+if(NOT EXISTS "${WORK}/whole/share/shop/shop.cmake" OR NOT EXISTS "${WORK}/whole/include/waybill/event.hpp")
+  message(FATAL_ERROR "the outer project can't export a target that links waybill")
+endif()
+
+run("${CMAKE_COMMAND}" -DWAYBILL_INSTALL=OFF build)
 run("${CMAKE_COMMAND}" --install build --prefix prefix)
 file(GLOB_RECURSE installed RELATIVE "${WORK}/prefix" "${WORK}/prefix/*")
 if(NOT installed STREQUAL "bin/shop")
