@@ -1,0 +1,48 @@
+#pragma once
+// As much of an event as a search through very many of them needs.
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+
+#include "waybill/event.hpp"
+#include "waybill/lifecycle.hpp"
+
+namespace waybill {
+
+/// Its texts are borrowed; what is NULL in the row is empty.
+struct Glance {
+  std::int64_t id{0};
+  std::string_view event_no{};
+  std::string_view aggregate_type{};
+  std::string_view aggregate_id{};
+  std::string_view event_type{};
+  std::string_view publish_channel{};
+  std::string_view topic{};
+  std::string_view trace_id{};
+  std::string_view fail_reason{};
+  bool dead{false};
+  Timestamp time{};  ///< of the last attempt; without one, of creation
+
+  bool operator==(const Glance&) const = default;
+};
+
+/// The glance is valid during the call, which must not use the store. False: enough.
+using GlanceVisitor = std::function<bool(const Glance&)>;
+
+[[nodiscard]] inline Glance glance_at(const Event& event) {
+  const auto or_empty = [](const auto& text) { return text ? std::string_view{*text} : std::string_view{}; };
+  return {event.id,
+          event.event_no,
+          event.aggregate_type,
+          event.aggregate_id,
+          event.event_type,
+          event.publish_channel,
+          or_empty(event.topic),
+          or_empty(event.trace_id),
+          or_empty(event.fail_reason),
+          is_dead(event),
+          event.last_publish_time.value_or(event.create_time)};
+}
+
+}  // namespace waybill
