@@ -25,6 +25,14 @@ class Conditions {
     values_.push_back(std::move(value));
   }
   void add_id(std::string_view text, std::int64_t id) { add(text, static_cast<std::uint64_t>(id)); }
+  void add_ids(const std::vector<std::int64_t>& ids, bool with_sign) {
+    std::string places;
+    for (const std::int64_t id : ids) {
+      places += places.empty() ? "?" : ", ?";
+      with_sign ? values_.emplace_back(id) : values_.emplace_back(static_cast<std::uint64_t>(id));
+    }
+    add(ids.empty() ? "FALSE" : "id IN (" + places + ")");
+  }
   template <class T>
   void add_if(std::string_view text, const std::optional<T>& value) {
     if (value) add(text, *value);

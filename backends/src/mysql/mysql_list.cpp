@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "common/event_row.hpp"
+#include "common/glance_row.hpp"
 #include "common/requests.hpp"
 #include "mysql/mysql_conditions.hpp"
 #include "mysql/mysql_queries.hpp"
@@ -34,6 +35,7 @@ Conditions conditions_of(const EventFilter& filter, const Page& page, bool signe
     conditions.add_if(behind, page.after_id);
   else if (page.after_id)
     conditions.add_id(behind, *page.after_id);
+  if (filter.ids) conditions.add_ids(*filter.ids, signed_ids);
   if (!filter.statuses.empty()) conditions.add(status_list(filter.statuses));
   if (filter.dead) conditions.add(*filter.dead ? "{dead}" : "NOT {dead}");
   if (filter.due) conditions.add(kDue);
@@ -59,8 +61,8 @@ struct Part {
 };
 
 /// All parts as of one moment; each in id order, up to the page's limit.
-std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& parts, const Page& page) {
-  const std::string columns = statements.texts().listed_columns(page.payloads);
+std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& parts, const Page& page,
+                              std::string_view columns) {
   std::string text;
   for (const Part& part : parts) {
     const std::string hint = part.index.empty() ? "" : "FORCE INDEX (" + std::string(part.index) + ")";
@@ -81,10 +83,15 @@ std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& p
 /// How a page of biz_outbox_event is found. The server's own choice would often be to walk a table of any size.
 class Listing {
  public:
-  Listing(Statements& statements, const EventFilter& filter, const Page& page)
-      : statements_(statements), filter_(filter), page_(page), conditions_(conditions_of(filter, page)) {}
+  Listing(Statements& statements, const EventFilter& filter, const Page& page, std::string_view columns)
+      : statements_(statements),
+        filter_(filter),
+        page_(page),
+        columns_(columns),
+        conditions_(conditions_of(filter, page)) {}
 
   std::vector<Event> run() {
+    if (filter_.ids) return read(conditions_, "PRIMARY");
     if (filter_.event_no || filter_.trace_id || filter_.aggregate_id) return by_key();
     const auto indexes = indexes_of(statements_, "biz_outbox_event");
     std::vector<const Narrow*> narrow;
@@ -147,7 +154,7 @@ class Listing {
   }
 
   std::vector<Event> read(const Conditions& conditions, std::string_view index) {
-    return read_parts(statements_, {{conditions, index}}, page_);
+    return read_parts(statements_, {{conditions, index}}, page_, columns_);
   }
 
   /// An aggregate's id alone is looked up with each type there is.
@@ -172,7 +179,7 @@ class Listing {
       }
     }
     if (parts.empty()) return {};
-    std::vector<Event> events = read_parts(statements_, parts, page_);
+    std::vector<Event> events = read_parts(statements_, parts, page_, columns_);
     std::sort(events.begin(), events.end(), [&](const Event& a, const Event& b) {
       return page_.newest_first ? id_before(b.id, a.id) : id_before(a.id, b.id);
     });
@@ -205,18 +212,44 @@ class Listing {
   Statements& statements_;
   const EventFilter& filter_;
   const Page& page_;
+  std::string_view columns_;
   Conditions conditions_;
 };
+
+Statements& listed_view(Store& store, const EventFilter& filter) {
+  const bool by_key = filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id);
+  const bool any = by_key || may_have(filter, Status::succeeded) || may_have(filter, Status::cancelled);
+  return store.table().view(any ? View::listed : View::listed_unfinished);
+}
+
+std::vector<Event> read_listed(Store& store, const EventFilter& filter, const Page& page, std::string_view columns) {
+  Statements& view = listed_view(store, filter);
+  if (view.texts().has_indexes) return Listing(view, filter, page, columns).run();
+  return read_parts(view, {{conditions_of(filter, page, store.table().traits().signed_ids), ""}}, page, columns);
+}
 
 }  // namespace
 
 std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page) {
   if (page.limit == 0) return {};
-  const bool by_key = filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id);
-  const bool any = by_key || may_have(filter, Status::succeeded) || may_have(filter, Status::cancelled);
-  Statements& view = store.table().view(any ? View::listed : View::listed_unfinished);
-  if (view.texts().has_indexes) return Listing(view, filter, page).run();
-  return read_parts(view, {{conditions_of(filter, page, store.table().traits().signed_ids), ""}}, page);
+  return read_listed(store, filter, page, listed_view(store, filter).texts().listed_columns(page.payloads));
+}
+
+// The client library holds a whole result, so it comes in parts: small ones first, as most searches end early.
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
+  constexpr std::size_t kFirstPart = 128;
+  constexpr std::size_t kLargestPart = 8192;
+  const std::string columns = backends::glance_columns(listed_view(store, filter).texts());
+  for (std::size_t rows = kFirstPart; rest.limit > 0; rows = std::min(4 * rows, kLargestPart)) {
+    const Page part{std::min(rows, rest.limit), rest.newest_first, rest.after_id, false};
+    const std::vector<Event> events = read_listed(store, filter, part, columns);
+    for (const Event& event : events) {
+      rest.after_id = event.id;
+      --rest.limit;
+      if (!visit(glance_at(event))) return;
+    }
+    if (events.size() < part.limit) return;
+  }
 }
 
 }  // namespace waybill::mysql

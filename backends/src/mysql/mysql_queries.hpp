@@ -2,6 +2,7 @@
 // What a person or a subscriber asks.
 
 #include "mysql/mysql_store.hpp"
+#include "waybill/glance.hpp"
 
 namespace waybill::mysql {
 
@@ -10,6 +11,8 @@ namespace waybill::mysql {
 [[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
 [[nodiscard]] Backlog count_backlog(Store& store);
 [[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
+/// `rest` moves on with each event, so work that is run again shows none twice.
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
 
 [[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
 

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <limits>
+#include <list>
+#include <set>
 
 #include "common/event_row.hpp"
+#include "common/glance_row.hpp"
 #include "common/questions.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
@@ -67,17 +70,33 @@ void add_filter(Statement& row, const EventFilter& filter, Timestamp now) {
   row.add(filter.publish_channel, filter.trace_id, filter.created_from, filter.created_until, filter.min_retry_count);
 }
 
-void run_list(Statements& statements, std::string_view text, const EventFilter& filter, const Page& page,
-              const Span& span, Timestamp now, std::vector<Event>& events) {
+/// A query that has events of a page, in its order.
+struct ListSource {
+  Statements* statements;
+  std::string_view text;
+  Span span;
+};
+
+enum class Detail { whole, no_payload, glance };
+
+Statement& bound_list(const ListSource& source, const EventFilter& filter, const Page& page, Timestamp now,
+                      Detail detail) {
   const PageText& order = text_of(page);
-  const std::string_view place = is_in_order(text) ? order.by_key : order.filtered;
-  const std::string columns = statements.texts().listed_columns(page.payloads);
-  Statement& list =
-      statements.get(text, order.direction.data(),
-                     {{"columns", columns}, {"filter", texts::filter}, {"page", place}, {"direction", order.direction}},
-                     page.payloads);
-  add_filter(list.add(span.before), filter, now);
-  const Query query(list.add(page.limit, span.last));
+  const std::string_view place = is_in_order(source.text) ? order.by_key : order.filtered;
+  const backends::TableTexts& about = source.statements->texts();
+  const std::string columns =
+      detail == Detail::glance ? backends::glance_columns(about) : about.listed_columns(detail == Detail::whole);
+  Statement& list = source.statements->get(
+      source.text, order.direction.data(),
+      {{"columns", columns}, {"filter", texts::filter}, {"page", place}, {"direction", order.direction}},
+      static_cast<std::size_t>(detail));
+  add_filter(list.add(source.span.before), filter, now);
+  return list.add(page.limit, source.span.last);
+}
+
+void run_list(const ListSource& source, const EventFilter& filter, const Page& page, Timestamp now,
+              std::vector<Event>& events) {
+  const Query query(bound_list(source, filter, page, now, page.payloads ? Detail::whole : Detail::no_payload));
   while (query->next()) events.push_back(backends::read_event(*query));
 }
 
@@ -150,6 +169,35 @@ std::string_view narrow_query(Statements& statements, const EventFilter& filter,
   return texts::list_by_id;
 }
 
+bool may_narrow(const Statements& listed, const EventFilter& filter) {
+  return !filter.ids && driving_query(filter) == texts::list_by_id && listed.texts().has_indexes && is_narrow(filter);
+}
+
+/// Together they have the page, and no event twice.
+std::vector<ListSource> list_sources(Store& store, const EventFilter& filter, const Page& page) {
+  Statements& listed = store.table().view(View::listed);
+  Span span = span_of(page);
+  std::vector<ListSource> sources;
+  if (filter.ids) {
+    for (const std::int64_t id : std::set(filter.ids->begin(), filter.ids->end()))
+      if (page.newest_first ? id < span.before : id > span.before)
+        sources.push_back({&listed, texts::list_by_id, {page.newest_first ? id + 1 : id - 1, id}});
+    return sources;
+  }
+  if (std::string_view text = driving_query(filter); !text.empty()) {
+    if (may_narrow(listed, filter)) text = narrow_query(listed, filter, page, span);
+    return {{&listed, text, span}};
+  }
+  const StatusSet possible = backends::possible_statuses(filter);
+  const bool may_be_dead = !filter.due && filter.dead != false;
+  for (const StatusQuery& one : kStatusQueries) {
+    if (!possible.contains(one.status) || (one.text == texts::list_given_up && !may_be_dead)) continue;
+    Statements& asked = one.status == Status::cancelled ? listed : store.table().view(View::listed_unfinished);
+    sources.push_back({&asked, one.text, span});
+  }
+  return sources;
+}
+
 /// A file that may not be written does without, and so does a full disk.
 void try_published_index(Store& store) {
   constexpr std::string_view kIndex = "idx_outbox_published";
@@ -169,32 +217,43 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
   std::vector<Event> events;
   if (page.limit == 0) return events;
   const Timestamp time = store.now();
-  if (std::string_view text = driving_query(filter); !text.empty()) {
-    Statements& listed = store.table().view(View::listed);
-    Span span = span_of(page);
-    if (text == texts::list_by_id && listed.texts().has_indexes && is_narrow(filter)) {
-      run_list(listed, text, filter, page, first_ids(listed, page), time, events);
-      if (events.size() == page.limit) return events;
-      events.clear();
-      text = narrow_query(listed, filter, page, span);
-    }
-    run_list(listed, text, filter, page, span, time, events);
-    return events;
+  if (Statements& listed = store.table().view(View::listed); may_narrow(listed, filter)) {
+    run_list({&listed, texts::list_by_id, first_ids(listed, page)}, filter, page, time, events);
+    if (events.size() == page.limit) return events;
+    events.clear();
   }
-  const StatusSet possible = backends::possible_statuses(filter);
-  const bool may_be_dead = !filter.due && filter.dead != false;
-  for (const StatusQuery& one : kStatusQueries) {
-    if (!possible.contains(one.status) || (one.text == texts::list_given_up && !may_be_dead)) continue;
-    Statements& asked = store.table().view(one.status == Status::cancelled ? View::listed : View::listed_unfinished);
-    run_list(asked, one.text, filter, page, span_of(page), time, events);
-  }
+  for (const ListSource& source : list_sources(store, filter, page)) run_list(source, filter, page, time, events);
   backends::make_page(events, page);
   return events;
 }
 
+// The sources are merged as they are read: page by page, the events that wait for a time would be sorted for each page.
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
+  rest.payloads = false;
+  if (filter.ids) {  // their sources share one statement
+    for (const Event& event : list_events(store, filter, rest))
+      if (!visit(glance_at(event))) break;
+    return;
+  }
+  const Timestamp time = store.now();
+  std::list<Query> open;
+  for (const ListSource& source : list_sources(store, filter, rest))
+    if (!open.emplace_back(bound_list(source, filter, rest, time, Detail::glance))->next()) open.pop_back();
+  const auto comes_first = [&](const Query& a, const Query& b) {
+    return rest.newest_first ? a->integer(0) > b->integer(0) : a->integer(0) < b->integer(0);
+  };
+  while (!open.empty() && rest.limit > 0) {
+    const auto first = std::min_element(open.begin(), open.end(), comes_first);
+    const Glance glance = backends::read_glance(**first);
+    rest.after_id = glance.id;
+    rest.limit = visit(glance) ? rest.limit - 1 : 0;
+    if (rest.limit > 0 && !(*first)->next()) open.erase(first);
+  }
+}
+
 bool still_matches(Store& store, const EventFilter& filter, std::int64_t id) {
   std::vector<Event> events;
-  run_list(store.rows(), texts::list_by_id, filter, Page{1, false, std::nullopt, false}, Span{id - 1, id}, store.now(),
+  run_list({&store.rows(), texts::list_by_id, {id - 1, id}}, filter, {1, false, std::nullopt, false}, store.now(),
            events);
   return !events.empty();
 }
