@@ -123,7 +123,7 @@ std::vector<std::string> ConfigFile::values(const toml::node& node) const {
   return texts;
 }
 
-/// Options that have a value already (from the command line or a table before this one) keep it.
+/// Options that have a value already (from a flag, a variable or a table before this one) keep it.
 void ConfigFile::give(const toml::table* table, CLI::App& app) const {
   if (table == nullptr) return;
   for (const auto& [key, node] : *table) {
@@ -288,6 +288,7 @@ void apply_config(const std::string& path, const Verb& verb, std::span<const Ver
   file.give(file.root()[verb.name].as_table(), app);
   file.give(&file.root(), app);
   if (!verb.also_table.empty()) file.give(file.root()[verb.also_table].as_table(), app);
+  common.store_in_file = file.root()[verb.name]["store"].value_or(file.root()["store"].value_or(std::string{}));
   common.table = file.read_table();
   common.routes = file.read_routes();
 }

@@ -83,10 +83,23 @@ void Session::add_common_options(CLI::App& app) {
       ->group(kCommonGroup);
 }
 
+void Session::add_otlp_option(CLI::App& app) {
+  app.add_option("--otlp", common.otlp,
+                 "export spans and metrics to this OpenTelemetry collector (OTLP/HTTP); env: to that of "
+                 "OTEL_EXPORTER_OTLP_ENDPOINT")
+      ->type_name("URL");
+}
+
+std::unique_ptr<Observer> Session::observer() const {
+  if (common.otlp.empty()) return std::make_unique<Observer>();
+  throw ConfigError("--otlp: this build has no OpenTelemetry; build with -DWAYBILL_WITH_OTLP=ON");
+}
+
 Url Session::store_url() const {
   if (common.store.empty())
     throw ConfigError(
-        "no store given: say --store URL, such as --store sqlite:events.db, or store = \"…\" in --config");
+        "no store given: say --store URL, such as --store sqlite:events.db, or store = \"…\" in --config, or set "
+        "WAYBILL_STORE");
   return Url::parse(common.store);
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "observer.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/relay.hpp"
@@ -41,6 +42,10 @@ struct CommonOptions {
   bool json{false};
   std::optional<TableModel> table{};    ///< the configuration file's [table]
   std::vector<RouteArgument> routes{};  ///< and its [[route]]s
+  std::string store_in_file{};          ///< and its store, also where a flag or a variable wins
+  std::string store_variable{};         ///< the environment variable that gave `store`, if one did
+  std::string otlp{};                   ///< of the verbs that have add_otlp_option()
+  std::vector<std::string> warnings{};  ///< from reading the settings, when the log was not set up yet
 };
 
 /// One run of the command. Thread-confined, but for log() and open(), which are thread-safe.
@@ -50,6 +55,10 @@ class Session {
 
   /// --store, --config, --json, --quiet, --log-level, --log-format.
   void add_common_options(CLI::App& app);
+  /// --otlp, for verbs that use observer().
+  void add_otlp_option(CLI::App& app);
+  /// A new one, as --otlp says. Throws ConfigError.
+  [[nodiscard]] std::unique_ptr<Observer> observer() const;
   /// Throws ConfigError when no store was named, and what the store's factory throws.
   [[nodiscard]] std::unique_ptr<IEventRepository> open(OpenMode mode) const;
   /// The same for a URL that was changed on the way.

@@ -60,9 +60,15 @@ void warn_of_url(const LogSink& log, std::string_view text) {
 void warn_of_settings(const Session& session) {
   const CommonOptions& common = session.common;
   const LogSink log = session.log();
+  for (const std::string& warning : common.warnings) log(LogLevel::warning, warning);
+  // Who names a file may have forgotten the variable, and be about to purge another store.
+  if (!common.store_variable.empty() && !common.store_in_file.empty() && common.store_in_file != common.store &&
+      is_among_arguments(common.config))
+    log(LogLevel::warning,
+        common.store_variable + " wins over the store in '" + common.config + "': using " + session.store_name());
   warn_of_url(log, common.store);
   const auto has_secret = [](const RouteArgument& route) { return !secrets_of_url(route.url).empty(); };
-  if ((!secrets_of_url(common.store).empty() && !is_among_arguments(common.store)) ||
+  if (!secrets_of_url(common.store_in_file).empty() ||
       std::any_of(common.routes.begin(), common.routes.end(), has_secret))
     warn_if_all_may_read(log, common.config);
 }

@@ -55,23 +55,34 @@ std::string number(double value) {
 }  // namespace
 
 MetricsPage& MetricsPage::metric(std::string_view name, Type type, std::string_view help) {
-  constexpr std::array<std::string_view, 3> kTypes{"counter", "gauge", "histogram"};
-  name_ = name;
-  text_.append("# HELP ").append(name_).append(" ").append(help).append("\n# TYPE ").append(name_).append(" ");
-  text_.append(kTypes[static_cast<std::size_t>(type)]).append("\n");
+  families_.push_back({std::string{name}, type, std::string{help}, {}});
   return *this;
 }
 
 MetricsPage& MetricsPage::sample(double value, const LabelList& labels, std::string_view suffix) {
-  text_.append(name_).append(suffix);
-  char before = '{';
-  for (const auto& [name, text] : labels) {
-    if (text.empty()) continue;
-    text_.append(1, std::exchange(before, ',')).append(name).append("=\"").append(escaped(text)).append("\"");
-  }
-  if (before == ',') text_.append("}");
-  text_.append(" ").append(number(value)).append("\n");
+  Sample added{value, {}, std::string{suffix}};
+  for (const auto& [name, label] : labels)
+    if (!label.empty()) added.labels.emplace_back(name, label);
+  families_.back().samples.push_back(std::move(added));
   return *this;
+}
+
+std::string MetricsPage::text() const {
+  constexpr std::array<std::string_view, 3> kTypes{"counter", "gauge", "histogram"};
+  std::string out;
+  for (const Family& family : families_) {
+    out.append("# HELP ").append(family.name).append(" ").append(family.help);
+    out.append("\n# TYPE ").append(family.name).append(" ").append(kTypes[static_cast<std::size_t>(family.type)]);
+    out.append("\n");
+    for (const Sample& one : family.samples) {
+      out.append(family.name).append(one.suffix);
+      char before = '{';
+      for (const auto& [name, label] : one.labels)
+        out.append(1, std::exchange(before, ',')).append(name).append("=\"").append(escaped(label)).append("\"");
+      out.append(one.labels.empty() ? " " : "} ").append(number(one.value)).append("\n");
+    }
+  }
+  return out;
 }
 
 void Counter::write(MetricsPage& page) const {

@@ -23,15 +23,26 @@ class MetricsPage {
  public:
   using LabelList = std::vector<std::pair<std::string_view, std::string_view>>;
   enum class Type { counter, gauge, histogram };
+  struct Sample {
+    double value{0};
+    std::vector<std::pair<std::string, std::string>> labels{};  ///< none with an empty value
+    std::string suffix{};  ///< a histogram has _bucket for each bound, then _sum, then _count
+  };
+  struct Family {
+    std::string name{};
+    Type type{};
+    std::string help{};
+    std::vector<Sample> samples{};
+  };
 
   /// The samples that follow belong to it.
   MetricsPage& metric(std::string_view name, Type type, std::string_view help);
   MetricsPage& sample(double value, const LabelList& labels = {}, std::string_view suffix = {});
-  [[nodiscard]] const std::string& text() const noexcept { return text_; }
+  [[nodiscard]] const std::vector<Family>& families() const noexcept { return families_; }
+  [[nodiscard]] std::string text() const;
 
  private:
-  std::string text_;
-  std::string name_;
+  std::vector<Family> families_;
 };
 
 /// One counter with one label of few values. Thread-safe.

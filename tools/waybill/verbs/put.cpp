@@ -115,11 +115,11 @@ class OrderGaps {
 /// One run: lines in, batches out.
 class PutJob {
  public:
-  PutJob(const PutOptions& options, const Session& session)
+  PutJob(const PutOptions& options, const Session& session, Observer& observer)
       : options_(options),
         session_(session),
         limits_(session.store_limits()),
-        repository_(open_receiving(session)),
+        repository_(observer.trace_store(open_receiving(session))),
         input_(options.file) {}
 
   int run();
@@ -372,8 +372,13 @@ Action define_put(CLI::App& app, Session& session) {
                "a payload that is a string with JSON in it becomes that JSON");
   app.add_flag("--stop-on-error", options->stop_on_error, "store nothing behind the first refusal or conflict");
   add_count(app, "--batch", options->batch, "events in one transaction", {1, 10000});
+  session.add_otlp_option(app);
   app.footer(kPutExamples);
-  return [options, &session] { return PutJob{*options, session}.run(); };
+  return [options, &session] {
+    const std::unique_ptr<Observer> observer = session.observer();
+    const auto exporting = observer->start({});
+    return PutJob{*options, session, *observer}.run();
+  };
 }
 
 }  // namespace waybill::cli
