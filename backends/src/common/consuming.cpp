@@ -1,0 +1,49 @@
+#include "common/consuming.hpp"
+
+namespace waybill::backends {
+namespace {
+
+bool inbox_holds(Statements& statements, std::string_view consumer, std::string_view event_no) {
+  return first_text(statements.named("inbox_find").add(consumer, event_no)).has_value();
+}
+
+}  // namespace
+
+std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEvent> events,
+                                       std::span<const std::string> reasons, Timestamp now, const Table::Ask& ask) {
+  const std::string owner = "consume";
+  Batch batch{events};
+  return store.write("append", [&] {
+    std::vector<Settlement> rejections;
+    const std::vector<AppendResult> results = store.table().append(batch);
+    for (std::size_t at = 0; at < events.size(); ++at) {
+      if (results[at].status != AppendStatus::inserted) continue;
+      EventFilter filter;
+      filter.event_no = events[at].event_no;
+      filter.statuses = {Status::pending};
+      const std::vector<std::int64_t> ids = store.table().to_change(filter, Command::cancel, 1, ask);
+      if (ids.empty()) continue;
+      Statement& claim = store.rows().get_list(store.rows().text("claim_rows"), 1);
+      claim.add(owner, now + ClaimRequest{}.lease, now);
+      if (store.rows().driver().dialect == Dialect::mysql) claim.add(now);  // its places have no numbers
+      claim.add_list(ids).run();
+      store.table().show(ids);
+      rejections.push_back({Token{ids.front(), 1, owner}, Command::reject, std::nullopt, reasons[at]});
+    }
+    return rejections;
+  });
+}
+
+bool in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no) {
+  return store.guarded("inbox", [&] { return inbox_holds(store.rows(), consumer, event_no); });
+}
+
+void add_to_inbox(OpenStore& store, std::string_view consumer, std::span<const std::string> numbers) {
+  store.write("inbox", [&] {
+    for (const std::string& number : numbers)
+      if (!inbox_holds(store.rows(), consumer, number))
+        store.rows().named("inbox_add").add(consumer, number).add_now().run();
+  });
+}
+
+}  // namespace waybill::backends

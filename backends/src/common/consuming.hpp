@@ -1,0 +1,20 @@
+#pragma once
+// IConsumingStore, in every dialect.
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/open_store.hpp"
+
+namespace waybill::backends {
+
+/// Appends and claims in one transaction; returns what rejects the new ones.
+[[nodiscard]] std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEvent> events,
+                                                     std::span<const std::string> reasons, Timestamp now,
+                                                     const Table::Ask& ask);
+[[nodiscard]] bool in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no);
+void add_to_inbox(OpenStore& store, std::string_view consumer, std::span<const std::string> numbers);
+
+}  // namespace waybill::backends
