@@ -16,6 +16,7 @@ waybill_library(core SOURCES
   src/json_object.cpp
   src/lifecycle.cpp
   src/limits.cpp
+  src/memory_budget.cpp
   src/options.cpp
   src/origin.cpp
   src/owner.cpp
@@ -37,3 +38,8 @@ waybill_library(core SOURCES
   src/url.cpp
   src/wait.cpp)
 target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)
+if(CMAKE_SIZEOF_VOID_P EQUAL 4)
+  # Files over 2 GB, times after 2038. PUBLIC: the linker keeps one copy of the standard library's inline functions,
+  # some of which take a timespec.
+  target_compile_definitions(waybill_core PUBLIC _FILE_OFFSET_BITS=64 _TIME_BITS=64)
+endif()

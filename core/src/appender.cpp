@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <condition_variable>
 #include <deque>
-#include <iterator>
 #include <mutex>
 #include <thread>
 #include <vector>
+
+#include "waybill/memory_budget.hpp"
 
 namespace waybill {
 namespace {
@@ -29,6 +30,10 @@ struct Group {
   }
 };
 
+std::size_t queued_size(const NewEvent& event) {
+  return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0);
+}
+
 void fail(std::span<Waiting> waiting, const std::exception_ptr& error) {
   for (Waiting& one : waiting) one.answer(error);
 }
@@ -42,9 +47,17 @@ struct Appender::Impl {
   std::condition_variable filled;
   std::condition_variable drained;
   std::deque<Waiting> queue;
+  std::size_t queue_bytes{0};
   bool ending{false};
   std::thread writer;
 
+  [[nodiscard]] bool is_full() const {
+    return queue.size() >= options.max_queue || queue_bytes >= options.max_queue_bytes;
+  }
+  void enqueue(Waiting&& waiting) {
+    queue.push_back(std::move(waiting));
+    queue_bytes += queued_size(queue.back().event);
+  }
   [[nodiscard]] std::vector<Waiting> take_batch();
   bool write(std::span<const NewEvent> events, std::span<Waiting> waiting);
   void run();
@@ -55,9 +68,10 @@ std::vector<Waiting> Appender::Impl::take_batch() {
   std::unique_lock lock(mutex);
   filled.wait(lock, [&] { return ending || !queue.empty(); });
   if (options.linger > Duration{0} && !ending)
-    filled.wait_for(lock, options.linger, [&] { return ending || queue.size() >= options.max_batch; });
+    filled.wait_for(lock, options.linger, [&] { return ending || is_full() || queue.size() >= options.max_batch; });
   std::vector<Waiting> batch;
   while (!queue.empty() && (batch.size() < options.max_batch || queue.front().joined)) {
+    queue_bytes -= queued_size(queue.front().event);
     batch.push_back(std::move(queue.front()));
     queue.pop_front();
   }
@@ -104,6 +118,7 @@ Appender::Appender(std::unique_ptr<IEventRepository> repository, AppenderOptions
     : impl_(std::make_unique<Impl>()) {
   impl_->repository = std::move(repository);
   impl_->options = options;
+  impl_->options.max_queue_bytes = queue_budget(options.max_queue_bytes);
   impl_->writer = std::thread([impl = impl_.get()] { impl->run(); });
 }
 
@@ -130,8 +145,8 @@ std::future<AppendResult> Appender::submit(NewEvent event) {
   };
   {
     std::unique_lock lock(impl_->mutex);
-    impl_->drained.wait(lock, [&] { return impl_->queue.size() < impl_->options.max_queue; });
-    impl_->queue.push_back({std::move(event), keep});
+    impl_->drained.wait(lock, [&] { return !impl_->is_full(); });
+    impl_->enqueue({std::move(event), keep});
   }
   impl_->filled.notify_one();
   return result;
@@ -155,8 +170,8 @@ bool Appender::try_submit(std::vector<NewEvent> events, std::function<void(std::
   }
   {
     const std::lock_guard lock(impl_->mutex);
-    if (impl_->queue.size() >= impl_->options.max_queue) return false;
-    std::move(taken.begin(), taken.end(), std::back_inserter(impl_->queue));
+    if (impl_->is_full()) return false;
+    for (Waiting& waiting : taken) impl_->enqueue(std::move(waiting));
   }
   impl_->filled.notify_one();
   return true;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <ctime>
 #include <limits>
 
 #include "ascii.hpp"
@@ -113,7 +114,12 @@ std::optional<std::uint64_t> read_quantity(std::string_view text, const std::arr
 
 }  // namespace
 
-Timestamp SystemClock::now() const { return std::chrono::floor<microseconds>(std::chrono::system_clock::now()); }
+// Not std::chrono's clock: a libstdc++ that was built with a time_t of 32 bits says 1970 from 2038 on.
+Timestamp SystemClock::now() const {
+  timespec time{};
+  ::clock_gettime(CLOCK_REALTIME, &time);
+  return Timestamp{seconds{time.tv_sec} + microseconds{time.tv_nsec / 1000}};
+}
 
 std::string format_time(Timestamp time) {
   const Timestamp shown = std::clamp(time, kFirstTime, kEndOfTime - microseconds{1});

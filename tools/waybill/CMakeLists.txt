@@ -1,16 +1,7 @@
-add_subdirectory(bench)
 add_subdirectory(input)
 add_subdirectory(server)
 
 add_executable(waybill_command
-  api/audit.cpp
-  api/content_coding.cpp
-  api/ingest.cpp
-  api/operate.cpp
-  api/pages.cpp
-  api/parameters.cpp
-  api/read.cpp
-  api/service.cpp
   arguments.cpp
   command_line.cpp
   config_file.cpp
@@ -22,7 +13,6 @@ add_executable(waybill_command
   main.cpp
   manual_change.cpp
   relay_job.cpp
-  relay_monitor.cpp
   route_board.cpp
   routes.cpp
   session.cpp
@@ -30,7 +20,6 @@ add_executable(waybill_command
   store_file.cpp
   store_setup.cpp
   text.cpp
-  verbs/bench.cpp
   verbs/check.cpp
   verbs/doctor.cpp
   verbs/init.cpp
@@ -40,7 +29,6 @@ add_executable(waybill_command
   verbs/relay.cpp
   verbs/retry.cpp
   verbs/rollup.cpp
-  verbs/serve.cpp
   verbs/show.cpp
   verbs/stats.cpp
   verbs/upkeep.cpp
@@ -49,13 +37,33 @@ add_executable(waybill_command
   warnings.cpp)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
-waybill_embed(waybill_command api_description.hpp api/openapi.json)
 set_target_properties(waybill_command PROPERTIES OUTPUT_NAME waybill)
 target_compile_definitions(waybill_command PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
-find_file(WAYBILL_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED
-  DOC "Chart.js 3.9, which the dashboard draws with (Debian: libjs-chart.js)")
-file(GLOB dashboard CONFIGURE_DEPENDS dashboard/*)
-waybill_embed(waybill_command dashboard.hpp ${dashboard} "${WAYBILL_CHART_JS}")
+if(WAYBILL_WITH_SERVE)
+  target_sources(waybill_command PRIVATE
+    api/audit.cpp
+    api/content_coding.cpp
+    api/ingest.cpp
+    api/operate.cpp
+    api/pages.cpp
+    api/parameters.cpp
+    api/read.cpp
+    api/service.cpp
+    relay_monitor.cpp
+    verbs/serve.cpp)
+  target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SERVE=1)
+  waybill_embed(waybill_command api_description.hpp api/openapi.json)
+  find_file(WAYBILL_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED
+    DOC "Chart.js 3.9, which the dashboard draws with (Debian: libjs-chart.js)")
+  file(GLOB dashboard CONFIGURE_DEPENDS dashboard/*)
+  waybill_embed(waybill_command dashboard.hpp ${dashboard} "${WAYBILL_CHART_JS}")
+endif()
+if(WAYBILL_WITH_BENCH)
+  add_subdirectory(bench)
+  target_sources(waybill_command PRIVATE verbs/bench.cpp)
+  target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_BENCH=1)
+  target_link_libraries(waybill_command PRIVATE waybill::bench)
+endif()
 if(WAYBILL_WITH_ZMQ)
   target_sources(waybill_command PRIVATE verbs/keygen.cpp verbs/subscribe.cpp)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_ZMQ=1)
@@ -78,5 +86,5 @@ if(NOT CMAKE_CROSSCOMPILING)
   add_custom_target(waybill_manual ALL DEPENDS "${manual}/waybill.1" "${manual}/waybill.bash")
 endif()
 target_link_libraries(waybill_command PRIVATE
-  waybill::core waybill::backends waybill::transports waybill::bench waybill::input waybill::server
+  waybill::core waybill::backends waybill::transports waybill::input waybill::server
   CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog nlohmann_json::nlohmann_json)

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <utility>
 
 #include "command_line.hpp"
 #include "config_file.hpp"
@@ -34,16 +35,28 @@ constexpr auto kVerbs = std::to_array<Verb>({
     {"archive", "moves old finished events to the archive table", define_archive},
     {"purge", "removes old finished events", define_purge},
     {"rollup", "brings the daily counts up to date", define_rollup},
+#ifdef WAYBILL_WITH_SERVE
     {"serve", "answers questions about a store, and takes events, over HTTP", define_serve},
+#endif
     {"check", "backlog, age and dead events against thresholds, for monitoring", define_check, {}, true},
     {"doctor", "looks for what is wrong with a store", define_doctor, {}, true},
+#ifdef WAYBILL_WITH_BENCH
     {"bench", "measures a store on this machine", define_bench},
+#endif
 #ifdef WAYBILL_WITH_ZMQ
     {"subscribe", "prints the events of a ZeroMQ publisher, without gaps", define_subscribe},
     {"keygen", "makes keys for ZeroMQ's encryption", define_keygen},
 #endif
     {"urls", "lists the stores and transports of this build with their options", define_urls},
     {"manual", "prints the man page, or the shell's completion", define_manual},
+});
+
+/// The verbs that a build may lack, and the CMake switch for each.
+constexpr auto kVerbSwitches = std::to_array<std::pair<std::string_view, std::string_view>>({
+    {"serve", "WAYBILL_WITH_SERVE"},
+    {"bench", "WAYBILL_WITH_BENCH"},
+    {"subscribe", "WAYBILL_WITH_ZMQ"},
+    {"keygen", "WAYBILL_WITH_ZMQ"},
 });
 
 std::vector<std::string> verb_names() {
@@ -148,6 +161,8 @@ VerbApp make_app(const Verb& verb) {
 std::vector<VerbNames> all_option_names() {
   std::vector<VerbNames> names;
   for (const VerbApp& one : all_verbs()) names.push_back({one.verb->name, option_names(*one.app)});
+  for (const auto& [verb, option] : kVerbSwitches)
+    if (find_verb(verb) == nullptr) names.push_back({verb, {}});
   return names;
 }
 
@@ -195,6 +210,8 @@ int unknown_verb(const std::string& name) {
   const std::string near = nearest_name(name, verb_names());
   std::string advice = near.empty() ? "`waybill help` lists them" : "did you mean '" + near + "'?";
   if (name.starts_with("-")) advice = "flags stand behind the verb, as in: waybill stats --store sqlite:events.db";
+  for (const auto& [verb, option] : kVerbSwitches)
+    if (verb == name) advice = "this build leaves it out; build with -D" + std::string{option} + "=ON";
   std::fprintf(stderr, "waybill: no verb '%s'; %s\n", safe_text(name).c_str(), advice.c_str());
   return kUsage;
 }

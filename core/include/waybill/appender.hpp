@@ -18,6 +18,7 @@ struct AppenderOptions {
   std::size_t max_queue{10000};  ///< events waiting; submit() blocks above it
   Duration linger{0};  ///< how long a transaction waits for company; 0: whatever came while the last one committed
   Limits limits{};
+  std::size_t max_queue_bytes{0};  ///< as max_queue, for payloads and headers; 0: queue_budget() of memory_budget.hpp
 };
 
 /// What became of an event, or what append() would throw.
@@ -36,7 +37,7 @@ class Appender {
   /// The same, without waiting for the commit.
   [[nodiscard]] std::future<AppendResult> submit(NewEvent event);
   /// The same for many that stay together, in order: when the transaction fails, none of them has overtaken another.
-  /// Never blocks; false when max_queue events wait already, and nothing was taken. Otherwise `answered` is called
+  /// Never blocks; false when the queue is full already, and nothing was taken. Otherwise `answered` is called
   /// once, when all have their answers, mostly on the writer's thread: it must not wait or throw.
   [[nodiscard]] bool try_submit(std::vector<NewEvent> events, std::function<void(std::vector<AppendAnswer>)> answered);
 

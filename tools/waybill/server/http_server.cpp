@@ -152,19 +152,6 @@ std::string_view HttpRequest::header(std::string_view name) const {
   return found == headers.end() ? std::string_view{} : std::string_view{found->second};
 }
 
-ListenAddress ListenAddress::parse(const std::string& text) {
-  const bool bare = !text.empty() && text.find_first_not_of("0123456789") == std::string::npos;
-  const std::string wrong = "'" + text + "' is no address to listen on, such as 127.0.0.1:9464, [::1]:9464 or 9464";
-  try {
-    const Url url = Url::parse("tcp://" + (bare ? "127.0.0.1:" + text : text));
-    if (url.host.empty() || !url.port || !url.path.empty() || !url.query.empty() || !url.user.empty())
-      throw ConfigError(wrong);
-    return {url.host, *url.port};
-  } catch (const ConfigError&) {
-    throw ConfigError(wrong);
-  }
-}
-
 struct HttpServer::Impl {
   Impl(const HttpServerOptions& server_options, Handler request_handler, LogSink sink)
       : options(server_options), handler(std::move(request_handler)), log(std::move(sink)) {

@@ -29,6 +29,9 @@ struct ZmqPubOptions : ZmqListenOptions {
   RouteFilter routes;                           ///< which of the store's events go to this transport
   /// Another connection to the relay's store, for the replay's own thread.
   std::function<std::unique_ptr<IEventRepository>()> open_store;
+  /// Of all that waits for subscribers. Beyond it they get a second to catch up, then those who lag are disconnected.
+  /// 0: queue_budget() of waybill/memory_budget.hpp.
+  std::size_t high_water_bytes{0};
 };
 
 /// XPUB fan-out. Delivered means handed to ZeroMQ: with nobody there, or somebody slow, it is delivered all the same.
@@ -41,6 +44,7 @@ struct ZmqAckOptions : ZmqListenOptions {
   std::vector<std::string> required;         ///< names of those that must acknowledge each event
   std::size_t quorum{0};                     ///< or how many of any; one of the two must be given
   Duration resend{std::chrono::seconds{5}};  ///< what is not acknowledged is sent again
+  std::size_t high_water_bytes{0};           ///< waiting for one subscriber, who gets more later; 0: queue_budget()
 };
 
 /// ROUTER to named subscribers. Delivered means acknowledged by all required ones, or by the quorum. A required one

@@ -1,0 +1,43 @@
+#include "waybill/memory_budget.hpp"
+
+#include <sys/resource.h>
+#include <sys/sysinfo.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <fstream>
+#include <limits>
+#include <string>
+
+namespace waybill {
+namespace {
+
+constexpr std::uint64_t kQueuesInMemory = 8;
+
+/// A group is held to the limits of all groups above it.
+std::uint64_t within_control_group(std::uint64_t bytes) {
+  std::ifstream groups("/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {
+    if (!line.starts_with("0::")) continue;
+    const std::string path = line.substr(3) + "/";
+    for (std::size_t end = path.find('/'); end != std::string::npos; end = path.find('/', end + 1)) {
+      std::ifstream file("/sys/fs/cgroup" + path.substr(0, end) + "/memory.max");
+      if (std::uint64_t most = 0; file >> most) bytes = std::min(bytes, most);
+    }
+  }
+  return bytes;
+}
+
+}  // namespace
+
+std::size_t queue_budget(std::size_t wanted) {
+  if (wanted > 0) return wanted;
+  std::uint64_t bytes = within_control_group(std::numeric_limits<std::size_t>::max());
+  struct sysinfo machine {};
+  if (::sysinfo(&machine) == 0) bytes = std::min(bytes, std::uint64_t{machine.totalram} * machine.mem_unit);
+  for (const auto resource : {RLIMIT_DATA, RLIMIT_AS})
+    if (rlimit limit{}; ::getrlimit(resource, &limit) == 0) bytes = std::min<std::uint64_t>(bytes, limit.rlim_cur);
+  return static_cast<std::size_t>(bytes / kQueuesInMemory);
+}
+
+}  // namespace waybill
