@@ -1,6 +1,8 @@
 # What makes a service of the command: units, their user, a configuration to begin with.
-install(FILES systemd/waybill-relay@.service systemd/waybill-serve@.service
-  DESTINATION lib/systemd/system COMPONENT command)
+install(FILES systemd/waybill-relay@.service DESTINATION lib/systemd/system COMPONENT command)
+if(WAYBILL_WITH_SERVE)
+  install(FILES systemd/waybill-serve@.service DESTINATION lib/systemd/system COMPONENT command)
+endif()
 install(FILES systemd/waybill.conf DESTINATION lib/sysusers.d COMPONENT command)
 
 # Decided when installing, since `cmake --install --prefix` and cpack have prefixes of their own: /etc belongs to /usr

@@ -94,6 +94,7 @@ void ConfigFile::check_names() const {
     if (const toml::table* table = node.as_table()) {
       const VerbNames* verb = find_verb(key.str());
       if (verb == nullptr) fail_unknown(node, "table", key.str(), verbs);
+      if (verb->options.empty()) continue;  // this build leaves the verb out
       check_table(*table, "[" + std::string{key.str()} + "]", verb->options);
     } else if (std::find(everywhere.begin(), everywhere.end(), key.str()) == everywhere.end()) {
       fail_unknown(node, "key", key.str(), everywhere);

@@ -27,15 +27,14 @@ spdlog::level::level_enum spdlog_level(LogLevel level) {
   return spdlog::level::err;
 }
 
-std::string json_line(std::chrono::system_clock::time_point time, std::string_view level, std::string_view message) {
-  const nlohmann::ordered_json object{{"time", format_time(std::chrono::floor<Duration>(time))},
-                                      {"level", level},
-                                      {"message", without_secrets(message)}};
+std::string json_line(std::string_view level, std::string_view message) {
+  const nlohmann::ordered_json object{
+      {"time", format_time(SystemClock{}.now())}, {"level", level}, {"message", without_secrets(message)}};
   return printable_json(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)) + "\n";
 }
 
-std::string text_line(std::chrono::system_clock::time_point time, std::string_view level, std::string_view message) {
-  return format_time(std::chrono::floor<Duration>(time)) + " " + std::string{level} + " " + safe_text(message) + "\n";
+std::string text_line(std::string_view level, std::string_view message) {
+  return format_time(SystemClock{}.now()) + " " + std::string{level} + " " + safe_text(message) + "\n";
 }
 
 class LogLines final : public spdlog::formatter {
@@ -44,8 +43,8 @@ class LogLines final : public spdlog::formatter {
 
   void format(const spdlog::details::log_msg& line, spdlog::memory_buf_t& out) override {
     const auto level = spdlog::level::to_string_view(line.level);
-    const std::string text = (json_ ? json_line : text_line)(line.time, {level.data(), level.size()},
-                                                             {line.payload.data(), line.payload.size()});
+    const std::string text =
+        (json_ ? json_line : text_line)({level.data(), level.size()}, {line.payload.data(), line.payload.size()});
     out.append(text.data(), text.data() + text.size());
   }
   [[nodiscard]] std::unique_ptr<spdlog::formatter> clone() const override { return std::make_unique<LogLines>(json_); }
@@ -71,9 +70,9 @@ void Session::add_common_options(CLI::App& app) {
   app.add_flag("--json", common.json, "results as JSON")->group(kCommonGroup);
   app.add_flag("--quiet", common.quiet, "no summary, no progress, only warnings and errors in the log")
       ->group(kCommonGroup);
-  app.add_option("--log-level", common.log_level, "info, warning, error or off")
+  app.add_option("--log-level", common.log_level, "debug, info, warning, error or off")
       ->type_name("LEVEL")
-      ->check(CLI::IsMember({"info", "warning", "error", "off"}))
+      ->check(CLI::IsMember({"debug", "info", "warning", "error", "off"}))
       ->capture_default_str()
       ->group(kCommonGroup);
   app.add_option("--log-format", common.log_format, "text, or json: one object a line")
@@ -136,6 +135,13 @@ LogSink Session::log() const {
   return [logger](LogLevel line_level, std::string_view line) { logger->log(spdlog_level(line_level), "{}", line); };
 }
 
+std::function<void(std::string_view)> Session::debug_log() const {
+  if (common.log_level != "debug" || common.quiet) return {};
+  return [json = common.log_format == "json"](std::string_view line) {
+    std::fputs((json ? json_line : text_line)("debug", line).c_str(), stderr);
+  };
+}
+
 void Session::tell(const std::string& line) const {
   if (!common.quiet) write_line("info", line);
 }
@@ -145,8 +151,7 @@ void Session::complain(std::string_view verb, const std::string& message) const 
 }
 
 void Session::write_line(std::string_view level, const std::string& text) const {
-  const std::string line =
-      common.log_format == "json" ? json_line(std::chrono::system_clock::now(), level, text) : safe_text(text) + "\n";
+  const std::string line = common.log_format == "json" ? json_line(level, text) : safe_text(text) + "\n";
   std::fputs(line.c_str(), stderr);
 }
 

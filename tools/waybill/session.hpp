@@ -1,6 +1,7 @@
 #pragma once
 // What every verb works with: the common options, the registries, logging, the way to open the store.
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -70,6 +71,8 @@ class Session {
   [[nodiscard]] std::string store_name() const;
   /// To standard error through spdlog, from the level asked for.
   [[nodiscard]] LogSink log() const;
+  /// Takes the lines of --log-level debug; empty at any other level.
+  [[nodiscard]] std::function<void(std::string_view)> debug_log() const;
   /// A line for people on standard error; not with --quiet.
   void tell(const std::string& line) const;
   /// Why the verb ends, on standard error, as a line of the log where that is JSON.
