@@ -8,6 +8,7 @@ waybill_library(backends SOURCES
   src/common/adopted_values.cpp
   src/common/books.cpp
   src/common/clock_watch.cpp
+  src/common/consuming.cpp
   src/common/new_event_cursor.cpp
   src/common/questions.cpp
   src/common/requests.cpp

@@ -9,13 +9,16 @@ add_executable(waybill_command
   daemon/listen_check.cpp
   daemon/reload.cpp
   daily.cpp
+  environment.cpp
   filter.cpp
   main.cpp
   manual_change.cpp
+  process_memory.cpp
   relay_job.cpp
   route_board.cpp
   routes.cpp
   session.cpp
+  stat_after_2038.cpp
   store_counts.cpp
   store_file.cpp
   store_setup.cpp
@@ -39,6 +42,9 @@ waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
 set_target_properties(waybill_command PROPERTIES OUTPUT_NAME waybill)
 target_compile_definitions(waybill_command PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
+if(WAYBILL_SANITIZE)
+  target_compile_definitions(waybill_command PRIVATE WAYBILL_SANITIZED)
+endif()
 if(WAYBILL_WITH_SERVE)
   target_sources(waybill_command PRIVATE
     api/audit.cpp
@@ -63,6 +69,10 @@ if(WAYBILL_WITH_BENCH)
   target_sources(waybill_command PRIVATE verbs/bench.cpp)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_BENCH=1)
   target_link_libraries(waybill_command PRIVATE waybill::bench)
+endif()
+if(WAYBILL_WITH_OTLP)
+  add_subdirectory(otlp)
+  target_link_libraries(waybill_command PRIVATE waybill::otlp)
 endif()
 if(WAYBILL_WITH_ZMQ)
   target_sources(waybill_command PRIVATE verbs/keygen.cpp verbs/subscribe.cpp)

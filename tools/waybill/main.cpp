@@ -1,7 +1,6 @@
 // `waybill VERB …`: finds the verb, reads its options from command line and file, turns errors into exit statuses.
 
 #include <fcntl.h>
-#include <malloc.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -13,6 +12,8 @@
 #include "command_line.hpp"
 #include "config_file.hpp"
 #include "daemon/reload.hpp"
+#include "environment.hpp"
+#include "process_memory.hpp"
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -171,6 +172,7 @@ std::optional<int> read_options(const Verb& verb, Session& session, CLI::App& ap
   try {
     std::reverse(arguments.begin(), arguments.end());  // CLI11 takes them from the back
     app.parse(std::move(arguments));
+    apply_environment(verb, app, session.common);
     if (!session.common.config.empty())
       apply_config(session.common.config, verb, all_option_names(), app, session.common);
     return std::nullopt;
@@ -240,14 +242,6 @@ int run(const std::vector<std::string>& arguments) {
                               : std::vector<std::string>{arguments.begin() + 1, arguments.end()});
 }
 
-/// Each batch takes memory and gives it back. By default glibc hands it to the kernel every time, which was a quarter
-/// of a relay's CPU time; now it keeps up to so much.
-void keep_memory_between_batches() {
-#ifdef __GLIBC__
-  mallopt(M_TRIM_THRESHOLD, 8 << 20);
-#endif
-}
-
 }  // namespace
 
 std::vector<VerbApp> all_verbs() {
@@ -260,7 +254,7 @@ std::vector<VerbApp> all_verbs() {
 
 int main(int argc, char** argv) {
   try {
-    waybill::cli::keep_memory_between_batches();
+    waybill::cli::set_up_memory();
     waybill::cli::take_arguments({argv, argv + argc});
     const std::vector<std::string>& arguments = waybill::cli::own_arguments();
     const int status = waybill::cli::run({arguments.begin() + 1, arguments.end()});

@@ -22,6 +22,7 @@ enum Exit : int { kDone = 0, kFailed = 1, kUsage = 2, kNotAccepted = 3 };
 constexpr const char* kConventions =
     R"(Durations are written 250ms, 2s, 5m, 12h, 30d; times like 2026-11-30T17:38:00Z. Results go to standard output,
 everything else to standard error.
+Environment: WAYBILL_STORE, WAYBILL_CONFIG, and WAYBILL_VERB_FLAG for any flag. Flags win over them, they over the file.
 Exit status: 0 done, 1 failed, 2 wrong usage, 3 some events not accepted; check and doctor have those of monitoring
 plug-ins.)";
 
@@ -49,6 +50,7 @@ struct VerbApp {
 
 Action define_init(CLI::App& app, Session& session);
 Action define_put(CLI::App& app, Session& session);
+Action define_consume(CLI::App& app, Session& session);
 Action define_relay(CLI::App& app, Session& session);
 Action define_work(CLI::App& app, Session& session);
 Action define_list(CLI::App& app, Session& session);
@@ -56,6 +58,10 @@ Action define_show(CLI::App& app, Session& session);
 Action define_stats(CLI::App& app, Session& session);
 Action define_retry(CLI::App& app, Session& session);
 Action define_cancel(CLI::App& app, Session& session);
+Action define_pause(CLI::App& app, Session& session);
+Action define_resume(CLI::App& app, Session& session);
+Action define_try(CLI::App& app, Session& session);
+Action define_relays(CLI::App& app, Session& session);
 Action define_archive(CLI::App& app, Session& session);
 Action define_purge(CLI::App& app, Session& session);
 Action define_rollup(CLI::App& app, Session& session);

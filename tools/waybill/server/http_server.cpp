@@ -24,7 +24,6 @@
 #include "server/usher.hpp"
 #include "server/workers.hpp"
 #include "waybill/error.hpp"
-#include "waybill/url.hpp"
 
 namespace waybill::server {
 namespace {

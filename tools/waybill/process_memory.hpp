@@ -1,0 +1,9 @@
+#pragma once
+// What the command tells the C library about memory. The libraries leave that to the program that links them.
+
+namespace waybill::cli {
+
+/// Once, before any thread starts.
+void set_up_memory();
+
+}  // namespace waybill::cli
