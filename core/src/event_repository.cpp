@@ -11,6 +11,25 @@ ExchangeResult IDeliveryStore::exchange(std::span<const Settlement> settlements,
   return result;
 }
 
+void IEventQueries::scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) {
+  constexpr std::size_t kAtOnce = 500;
+  page.payloads = false;
+  for (std::size_t left = page.limit; left > 0; left -= page.limit) {
+    page.limit = std::min(left, kAtOnce);
+    const std::vector<Event> events = query(filter, page);
+    for (const Event& event : events)
+      if (!visit(glance_at(event))) return;
+    if (events.size() < page.limit) return;
+    page.after_id = events.back().id;
+  }
+}
+
+bool IEventQueries::replace_note(std::string_view name, std::string_view expected, std::string_view value) {
+  if (note(name).value_or("") != expected) return false;
+  set_note(name, value);
+  return true;
+}
+
 ClaimShares claim_shares(std::size_t limit, unsigned retry_percent, std::uint64_t turn) noexcept {
   if (limit < 3) {
     switch (turn % 3) {

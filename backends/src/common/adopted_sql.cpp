@@ -313,6 +313,10 @@ void AdoptedTable::name_parts() {
   // Dead and cancelled events whose row says otherwise by now. Only a table with a word for it can say "again".
   parts_["again"] = status.failed.empty() ? "1 = 0" : status_list({&status.pending});
   parts_["finished_time"] = finished_time().empty() ? "NULL" : finished_time();
+  std::string& redated = parts_["redated"];
+  for (const char* time : {"update_time", "published_time", "last_publish_time"})
+    if (redated.empty() && has(time))
+      redated = quoted(model_.columns.at(time)) + " = " + time_for(time, dialect_ == Dialect::mysql ? "?" : "?1");
   name_registration();
 }
 

@@ -71,6 +71,24 @@ std::string_view AdoptedStore::text(std::string_view name) {
   return kept;
 }
 
+std::optional<Timestamp> AdoptedStore::latest_change() {
+  constexpr std::chrono::hours kFarthestZone{14};  // its writers may use their local time
+  const std::optional<Timestamp> time = first_time(named("adopted_latest_change"));
+  return time && *time > Timestamp{} ? std::optional(*time - kFarthestZone) : std::nullopt;
+}
+
+std::size_t AdoptedStore::count_finished(Timestamp before, std::size_t most) {
+  table_.require_finished_time();
+  return static_cast<std::size_t>(first_integer(named("adopted_count_finished").add(before, most)).value_or(0));
+}
+
+std::size_t AdoptedStore::redate(const WrongTimes& wrong, Timestamp time, std::size_t most) {
+  if (table_.render("{redated}").empty()) return 0;
+  // The column may keep less than microseconds, and a row must not fall among the wrong ones again.
+  const Timestamp until = std::min<Timestamp>(wrong.until, time - std::chrono::seconds{1});
+  return named("adopted_redate").add(time, wrong.from, until, most).run();
+}
+
 void AdoptedStore::run_on(std::string_view name, std::span<const std::int64_t> ids) {
   in_parts(ids, [&](auto part) { rows_.get_list(text(name), part.size()).add_list(part).run(); });
 }

@@ -35,4 +35,16 @@ void write_note(OpenStore& store, std::string_view name, std::string_view value,
   store.write("set note", [&] { store.rows().named(text).add(note_name(store.table(), name), value).run(); });
 }
 
+bool exchange_note(OpenStore& store, std::string_view name, std::string_view expected, std::string_view value) {
+  return store.write("set note", [&] {
+    const std::string kept = note_name(store.table(), name);
+    const auto is_expected = [&] { return first_text(store.rows().named("note").add(kept)).value_or("") == expected; };
+    if (!is_expected()) return false;
+    store.rows().named("add_note").add(kept, "").run();  // on a server this locks it, be it there or not
+    if (!is_expected()) return false;
+    store.rows().named("set_note").add(kept, value).run();
+    return true;
+  });
+}
+
 }  // namespace waybill::backends

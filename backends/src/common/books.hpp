@@ -17,5 +17,8 @@ enum class NoteChange {
 /// Each in a transaction of its own.
 [[nodiscard]] std::optional<std::string> read_note(OpenStore& store, std::string_view name);
 void write_note(OpenStore& store, std::string_view name, std::string_view value, NoteChange change = NoteChange::set);
+/// IEventQueries::replace_note().
+[[nodiscard]] bool exchange_note(OpenStore& store, std::string_view name, std::string_view expected,
+                                 std::string_view value);
 
 }  // namespace waybill::backends

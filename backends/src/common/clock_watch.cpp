@@ -115,14 +115,15 @@ std::size_t ClockWatch::patrol(WaitRows& rows, Round& round, Timestamp now) {
   return restart_those_ahead(rows, in_turn, now);
 }
 
-std::size_t ClockWatch::count_ahead(WaitRows& rows) {
+std::size_t ClockWatch::count_ahead(WaitRows& rows, bool lifted) {
   std::size_t count = 0;
   for (const Status status : {Status::in_progress, Status::failed, Status::pending}) {
     WaitPlace place;
     (void)each_page_of_waits(rows, status, rows.now(), place, [&](const std::vector<StoredWait>& page) {
       const Timestamp now = rows.now();
       for (const StoredWait& row : page)
-        if ((status == Status::in_progress && is_ahead(row.wait.claimed, now)) || believed_length(rows, row, now))
+        if ((status == Status::in_progress && !lifted && is_ahead(row.wait.claimed, now)) ||
+            believed_length(rows, row, now))
           ++count;
     });
   }

@@ -62,8 +62,8 @@ class ClockWatch {
 
   /// One look, and the leases that have run out after it.
   [[nodiscard]] std::vector<ExpiredLease> expired(WaitRows& rows, std::size_t limit);
-  /// IEventQueries::waits_ahead().
-  [[nodiscard]] static std::size_t count_ahead(WaitRows& rows);
+  /// IEventQueries::waits_ahead(). `lifted`: new claims have times ahead, too (positions.hpp).
+  [[nodiscard]] static std::size_t count_ahead(WaitRows& rows, bool lifted = false);
 
  private:
   struct Round {

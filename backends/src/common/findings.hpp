@@ -7,6 +7,7 @@
 #include "common/schema.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event_repository.hpp"
+#include "waybill/wait.hpp"
 
 namespace waybill::backends {
 
@@ -24,6 +25,11 @@ template <class Check>
 
 [[nodiscard]] inline Finding schema_finding(Statements& statements) {
   return {Finding::Level::ok, "schema", "version " + std::to_string(schema_version(statements)), {}};
+}
+
+[[nodiscard]] inline Finding unset_clock_finding(Timestamp now) {
+  return {Finding::Level::warning, "clock", "the store's clock is not set: it says " + format_time(now),
+          "set it; until then events are delivered in order, but carry this time, and their ages are not known"};
 }
 
 /// `leaked`: the statement `count_expired` with its parameters.

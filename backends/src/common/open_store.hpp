@@ -5,6 +5,9 @@
 
 namespace waybill::backends {
 
+/// Of upkeep: somebody waits for its end, or IStoreCare::work_in_background().
+enum class Manner { asked, background };
+
 /// Thread-confined.
 ///
 /// All work runs on a sound connection, which is opened again after a failure that broke it: keep nothing of table()

@@ -2,6 +2,7 @@
 // biz_outbox_event: an event and the state of its delivery are one row.
 
 #include "common/event_row.hpp"
+#include "common/positions.hpp"
 #include "common/table.hpp"
 
 namespace waybill::backends {
@@ -21,7 +22,14 @@ class OwnTable : public Table {
   Statements& rows() final { return statements_; }
   Statements& view(View /*which*/) final { return statements_; }
   Statements& upkeep() final { return statements_; }
-  ClaimResult claim(const ClaimRequest& /*request*/, const Scan& scan) final { return scan(); }
+  ClaimResult claim(const ClaimRequest& request, const Scan& scan) final {
+    ClaimResult result = scan();
+    if (!request.probe) positions_.lift(result.events);  // a probe may leave its row as it is
+    return result;
+  }
+  void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final {
+    positions_.lower(settlements, statuses);
+  }
 
   std::optional<Event> find(std::string_view event_no) final {
     if (auto event = first_event(statements_.named("find").add(event_no))) return event;
@@ -37,6 +45,7 @@ class OwnTable : public Table {
 
  private:
   Statements& statements_;
+  RisingPositions positions_{statements_};
 };
 
 }  // namespace waybill::backends

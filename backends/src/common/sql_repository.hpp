@@ -3,8 +3,12 @@
 
 #include "common/books.hpp"
 #include "common/clock_watch.hpp"
+#include "common/consuming.hpp"
+#include "common/positions.hpp"
 #include "common/questions.hpp"
 #include "common/requests.hpp"
+#include "common/stored_ages.hpp"
+#include "waybill/consuming_store.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/registry.hpp"
@@ -14,7 +18,7 @@ namespace waybill::backends {
 /// `Store` is a dialect's OpenStore; the functions that take it are found in its namespace. Those that write open their
 /// transactions themselves: a full disk or a lost COMMIT may take several. Thread-compatible: one per thread.
 template <class Store>
-class SqlRepository final : public IEventRepository, public IOriginStore {
+class SqlRepository final : public IEventRepository, public IOriginStore, public IConsumingStore, public IStoreCare {
  public:
   explicit SqlRepository(const typename Store::Options& options) : store_(options) {}
 
@@ -24,15 +28,18 @@ class SqlRepository final : public IEventRepository, public IOriginStore {
   }
   ClaimResult claim(const ClaimRequest& request) override {
     require_sensible(request);
+    ages_.before_claim("claim");
     return claim_events(store_, request);
   }
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
     require_sensible(settlements);
+    if (!settlements.empty()) ages_.before_settling("settle", settlements);
     return settle_events(store_, settlements);
   }
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
     require_sensible(settlements);
     require_sensible(request);
+    ages_.before_settling("exchange", settlements);
     return exchange_events(store_, settlements, request);
   }
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override {
@@ -54,14 +61,18 @@ class SqlRepository final : public IEventRepository, public IOriginStore {
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
     return store_.read("list", [&] { return list_events(store_, filter, page); });
   }
+  void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) override {
+    store_.read("search", [&] { scan_events(store_, filter, page, visit); });
+  }
   Stats stats(const StatsRequest& request) override {
-    return store_.read("stats", [&] { return with_gone(store_.table(), count_events(store_, request)); });
+    const auto count = [&] { return with_gone(store_.table(), count_events(store_, request)); };
+    return with_true_oldest(store_.read("stats", count), request, *this);
   }
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override {
     return store_.read("daily stats", [&] { return daily_counts(store_, request); });
   }
   Backlog backlog() override {
-    return store_.read("backlog", [&] { return count_backlog(store_); });
+    return with_true_oldest(store_.read("backlog", [&] { return count_backlog(store_); }), *this);
   }
   std::vector<ChannelBacklog> backlog_by_channel() override {
     return store_.read("backlog", [&] { return count_by_channel(store_.table()); });
@@ -71,14 +82,23 @@ class SqlRepository final : public IEventRepository, public IOriginStore {
   }
   PublishedPage published(const PublishedRequest& request) override {
     require_sensible(request);
-    return replay(store_, request);
+    PublishedPage page = replay(store_, request);
+    if (!replayed_ && store_.options().mode != OpenMode::read_only) mark_replayed(store_);
+    replayed_ = true;
+    return page;
   }
   std::vector<Finding> diagnose() override {
     return store_.guarded("doctor", [&] { return findings_of(store_); });
   }
-  std::size_t waits_ahead() override { return ClockWatch::count_ahead(*waits_); }
+  std::size_t waits_ahead() override {
+    const auto reached = store_.read("read waits", [&] { return last_position_time(store_.rows()); });
+    return ClockWatch::count_ahead(*waits_, is_ahead(reached, now()));
+  }
   std::optional<std::string> note(std::string_view name) override { return read_note(store_, name); }
   void set_note(std::string_view name, std::string_view value) override { write_note(store_, name, value); }
+  bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
+    return exchange_note(store_, name, expected, value);
+  }
   void add_note(std::string_view name, std::string_view value) override {
     write_note(store_, name, value, NoteChange::add);
   }
@@ -87,15 +107,42 @@ class SqlRepository final : public IEventRepository, public IOriginStore {
     return change(filter, Command::requeue, {}, limit);
   }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
+    ages_.before_cancel();
     return change(filter, Command::cancel, reason, limit);
   }
   std::size_t archive(Timestamp before, std::size_t limit) override {
-    return limit == 0 ? 0 : archive_events(store_, before, limit);
+    if (limit == 0) return 0;
+    ages_.start_ages();
+    return archive_events(store_, before, limit, manner_);
   }
   std::size_t purge(Timestamp before, std::size_t limit) override {
-    return limit == 0 ? 0 : purge_events(store_, before, limit);
+    if (limit == 0) return 0;
+    ages_.start_ages();
+    return purge_events(store_, before, limit, manner_);
   }
-  RollupResult rollup(std::size_t limit) override { return limit == 0 ? RollupResult{} : roll_up(store_, limit); }
+  RollupResult rollup(std::size_t limit) override {
+    return limit == 0 ? RollupResult{} : roll_up(store_, limit, manner_);
+  }
+
+  IStoreCare* care() override { return this; }
+  std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
+    return ages_.count_due(removal, before, most);
+  }
+  void work_in_background() override { manner_ = Manner::background; }
+  std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
+  bool has_undated() override { return ages_.has_undated(); }
+
+  void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) override {
+    require_valid(events, store_.options().limits);
+    const auto ask = [&](const EventFilter& filter, const Page& page) { return list_events(store_, filter, page); };
+    static_cast<void>(settle(append_claimed(store_, events, reasons, now(), ask)));
+  }
+  bool is_consumed(std::string_view consumer, std::string_view event_no) override {
+    return in_inbox(store_, consumer, event_no);
+  }
+  void mark_consumed(std::string_view consumer, std::span<const std::string> numbers) override {
+    add_to_inbox(store_, consumer, numbers);
+  }
 
  private:
   std::size_t change(const EventFilter& filter, Command command, std::string_view reason, std::size_t limit) {
@@ -108,6 +155,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore {
   Store store_;
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
+  StoredAges ages_{store_, *this};
+  Manner manner_{Manner::asked};
+  bool replayed_{false};
 };
 
 }  // namespace waybill::backends

@@ -1,6 +1,7 @@
 #pragma once
 // The rows of an in-memory database and the orders they are walked in.
 
+#include <algorithm>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
@@ -11,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "common/ages.hpp"
 #include "memory_stats.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/lifecycle.hpp"
@@ -70,6 +72,9 @@ class MemoryTable {
     event.last_publish_time = wait.claimed;
     index(event, true);
   }
+
+  void set_claim_time(std::int64_t id, Timestamp time) { rows_.at(id).last_publish_time = time; }
+  void set_update_time(std::int64_t id, Timestamp time) { rows_.at(id).update_time = time; }
 
   [[nodiscard]] const std::map<std::int64_t, Event>& rows() const { return rows_; }
   [[nodiscard]] const Event& at(std::int64_t id) const { return rows_.at(id); }
@@ -146,6 +151,34 @@ class MemoryDatabase {
     return row != table.rows().end() ? &row->second : &archive.at(found->second);
   }
 
+  /// The time of a claim's positions: see common/positions.hpp.
+  Timestamp position_time(Timestamp now) {
+    return last_claim = replayed && now < last_claim ? last_claim + Duration{1} : now;
+  }
+
+  /// WrongTimesLog::Redate. Takes the mutex.
+  void redate(const backends::WrongTimes& wrong, Timestamp time) {
+    const std::lock_guard lock(mutex);
+    const auto is_meant = [&](const Event& event) {
+      return is_final(event.publish_status) && event.update_time >= wrong.from && event.update_time < wrong.until;
+    };
+    for (const auto& [id, event] : table.rows())
+      if (is_meant(event)) table.set_update_time(id, time);
+    for (auto& [id, event] : archive)
+      if (is_meant(event)) event.update_time = time;
+  }
+
+  /// Of the newest events. Takes the mutex.
+  [[nodiscard]] Timestamp latest_change() {
+    constexpr int kNewest = 8;
+    const std::lock_guard lock(mutex);
+    Timestamp latest = last_claim;
+    auto row = table.rows().rbegin();
+    for (int seen = 0; seen < kNewest && row != table.rows().rend(); ++seen, ++row)
+      latest = std::max(latest, row->second.update_time);
+    return latest;
+  }
+
   /// There may be new work: ends every wait.
   void announce() {
     ++changes;
@@ -163,6 +196,8 @@ class MemoryDatabase {
   std::int64_t last_id{0};
   std::uint64_t purged{0};
   Position last_gone{};  ///< the last delivered event, in the order of publication, that was archived or purged
+  Timestamp last_claim{};
+  bool replayed{false};
   std::uint64_t dropped{0};
   MemoryStats stats;
   std::map<std::string, std::string, std::less<>> notes;

@@ -1,54 +1,28 @@
 // The reference model of all stores: each method says what the port means, in the plainest way that is still fast.
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 
 #include "common/requests.hpp"
 #include "memory_database.hpp"
+#include "memory_filter.hpp"
 #include "memory_selection.hpp"
 #include "memory_waits.hpp"
 
 namespace waybill {
 namespace {
 
+using in_memory::is_old;
+using in_memory::matches;
+using in_memory::old_ids;
+
 /// The condition variable can't add much more than this to its clock; the caller just looks again.
 constexpr Duration kLongestWait = std::chrono::hours{24};
-
-[[nodiscard]] bool fits(const std::optional<std::string>& wanted, const std::optional<std::string>& value) {
-  return !wanted || wanted == value;
-}
-
-[[nodiscard]] bool matches(const EventFilter& filter, const Event& event, Timestamp now) {
-  if (!filter.statuses.empty() &&
-      std::find(filter.statuses.begin(), filter.statuses.end(), event.publish_status) == filter.statuses.end())
-    return false;
-  if (filter.dead && *filter.dead != is_dead(event)) return false;
-  if (filter.due && !is_claimable(event, now)) return false;
-  if (filter.lease_expired && !(event.publish_status == Status::in_progress && event.lock_until <= now)) return false;
-  return fits(filter.event_no, event.event_no) && fits(filter.aggregate_type, event.aggregate_type) &&
-         fits(filter.aggregate_id, event.aggregate_id) && fits(filter.event_type, event.event_type) &&
-         fits(filter.topic, event.topic) && fits(filter.publish_channel, event.publish_channel) &&
-         fits(filter.trace_id, event.trace_id) && (!filter.created_from || event.create_time >= *filter.created_from) &&
-         (!filter.created_until || event.create_time < *filter.created_until) &&
-         (!filter.min_retry_count || event.retry_count >= *filter.min_retry_count);
-}
 
 [[nodiscard]] Event without_payload(Event event) {
   std::string().swap(event.event_payload);  // clear() would keep its memory
   return event;
-}
-
-[[nodiscard]] bool is_old(const Event& event, Timestamp before) {
-  return is_final(event.publish_status) && event.update_time < before;
-}
-
-/// The first `limit` finished rows last changed before `before`, by id.
-[[nodiscard]] std::vector<std::int64_t> old_ids(const std::map<std::int64_t, Event>& rows, Timestamp before,
-                                                std::size_t limit) {
-  std::vector<std::int64_t> ids;
-  for (auto row = rows.begin(); row != rows.end() && ids.size() < limit; ++row)
-    if (is_old(row->second, before)) ids.push_back(row->first);
-  return ids;
 }
 
 [[nodiscard]] Event make_event(const NewEvent& from, std::int64_t id, Timestamp now) {
@@ -76,7 +50,9 @@ constexpr Duration kLongestWait = std::chrono::hours{24};
 
 class MemoryRepository final : public IEventRepository {
  public:
-  explicit MemoryRepository(std::shared_ptr<MemoryDatabase> database) : db_(std::move(database)) {}
+  explicit MemoryRepository(std::shared_ptr<MemoryDatabase> database) : db_(std::move(database)) {
+    wrong_times_.learn(db_->latest_change());
+  }
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override;
   ClaimResult claim(const ClaimRequest& request) override;
@@ -100,6 +76,7 @@ class MemoryRepository final : public IEventRepository {
   std::size_t waits_ahead() override;
   std::optional<std::string> note(std::string_view name) override;
   void set_note(std::string_view name, std::string_view value) override;
+  bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override;
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override;
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override;
@@ -115,7 +92,9 @@ class MemoryRepository final : public IEventRepository {
   void note_gone(const Event& event) {
     if (event.publish_status == Status::succeeded) db_->last_gone = std::max(db_->last_gone, position_of(event));
   }
+  void start_ages() { wrong_times_.start_ages(now(), std::bind_front(&MemoryDatabase::redate, db_.get())); }
   std::shared_ptr<MemoryDatabase> db_;
+  backends::WrongTimesLog wrong_times_{*this};
   backends::ClockWatch clock_watch_{db_->options.clock.get()};
   std::uint64_t turn_{0};  ///< claims made
   std::uint64_t seen_{0};  ///< the database's `changes` as of the last claim
@@ -126,6 +105,7 @@ std::vector<AppendResult> MemoryRepository::append(std::span<const NewEvent> eve
   waybill::require_valid(events, db_->options.limits);
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
+  wrong_times_.learn(at);
   std::vector<AppendResult> results;
   std::vector<Event> rows;
   std::map<std::string_view, std::size_t> in_batch;  // number -> place in rows
@@ -193,6 +173,8 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
   for (const std::int64_t id : selection.taken())
     if (table.run(id, input)) result.events.push_back(table.at(id));
   if (!result.events.empty()) db_->announce();
+  if (!result.events.empty() && db_->position_time(at) != at)
+    for (Event& event : result.events) table.set_claim_time(event.id, event.last_publish_time.emplace(db_->last_claim));
   seen_ = db_->changes;
   result.more = selection.full();
   if (!result.more) result.next_due = earliest(first_after(table.retries(), at), first_after(table.scheduled(), at));
@@ -201,6 +183,7 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
 
 std::vector<SettleStatus> MemoryRepository::settle(std::span<const Settlement> settlements) {
   backends::require_sensible(settlements);
+  wrong_times_.note(now());
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
   std::vector<SettleStatus> statuses;
@@ -225,6 +208,8 @@ bool MemoryRepository::settle_one(const Settlement& settlement, Timestamp now) {
   const std::int64_t id = settlement.token.id;
   if (!db_->table.run(id, input)) return false;
   const Event& event = db_->table.at(id);
+  if (settlement.command != Command::succeed && db_->replayed && event.last_publish_time > now)
+    db_->table.set_claim_time(id, now);
   if (is_failure(settlement.command)) {
     db_->attempts.emplace_back(
         id, Attempt{now, settlement.command, settlement.route, settlement.took, clip_reason(settlement.reason)});
@@ -270,7 +255,7 @@ std::vector<ExpiredLease> MemoryRepository::expired(std::size_t limit) {
 
 std::size_t MemoryRepository::waits_ahead() {
   MemoryWaits waits(*db_);
-  return backends::ClockWatch::count_ahead(waits);
+  return backends::ClockWatch::count_ahead(waits, db_->replayed && is_ahead(db_->last_claim, now()));
 }
 
 bool MemoryRepository::wait_for_work(Duration timeout) {
@@ -317,7 +302,7 @@ Stats MemoryRepository::stats(const StatsRequest& request) {
   filter.topic = request.topic;
   filter.created_from = request.created_from;
   filter.created_until = request.created_until;
-  const std::lock_guard lock(db_->mutex);
+  std::unique_lock lock(db_->mutex);
   const Timestamp at = now();
   Stats stats;
   for (const auto& [id, event] : db_->table.rows()) {
@@ -329,7 +314,8 @@ Stats MemoryRepository::stats(const StatsRequest& request) {
   stats.archived = db_->archive.size();
   stats.purged = db_->purged;
   stats.dropped = db_->dropped;
-  return stats;
+  lock.unlock();
+  return backends::with_true_oldest(stats, request, *this);
 }
 
 std::vector<DailyCount> MemoryRepository::daily_stats(const DailyStatsRequest& request) {
@@ -338,7 +324,7 @@ std::vector<DailyCount> MemoryRepository::daily_stats(const DailyStatsRequest& r
 }
 
 Backlog MemoryRepository::backlog() {
-  const std::lock_guard lock(db_->mutex);
+  std::unique_lock lock(db_->mutex);
   Backlog backlog;
   for (const auto& [id, event] : db_->table.rows()) {
     if (is_final(event.publish_status) || is_dead(event)) continue;
@@ -347,7 +333,8 @@ Backlog MemoryRepository::backlog() {
     if (event.publish_status == Status::failed) ++backlog.retryable;
     if (!backlog.oldest) backlog.oldest = event.create_time;
   }
-  return backlog;
+  lock.unlock();
+  return backends::with_true_oldest(backlog, *this);
 }
 
 std::vector<ChannelBacklog> MemoryRepository::backlog_by_channel() {
@@ -363,6 +350,7 @@ std::vector<ChannelBacklog> MemoryRepository::backlog_by_channel() {
 PublishedPage MemoryRepository::published(const PublishedRequest& request) {
   backends::require_sensible(request);
   const std::lock_guard lock(db_->mutex);
+  db_->replayed = true;
   std::map<Position, const Event*> succeeded;
   PublishedPage page{.seen = request.after};
   for (const auto& [id, event] : db_->table.rows()) {
@@ -402,6 +390,14 @@ void MemoryRepository::set_note(std::string_view name, std::string_view value) {
   db_->notes.insert_or_assign(std::string(name), std::string(value));
 }
 
+bool MemoryRepository::replace_note(std::string_view name, std::string_view expected, std::string_view value) {
+  const std::lock_guard lock(db_->mutex);
+  const auto found = db_->notes.find(name);
+  if (found == db_->notes.end() ? !expected.empty() : found->second != expected) return false;
+  db_->notes.insert_or_assign(std::string(name), std::string(value));
+  return true;
+}
+
 std::size_t MemoryRepository::requeue(const EventFilter& filter, std::size_t limit) {
   CommandInput input;
   input.command = Command::requeue;
@@ -412,6 +408,7 @@ std::size_t MemoryRepository::cancel(const EventFilter& filter, std::string_view
   CommandInput input;
   input.command = Command::cancel;
   input.reason = std::string(reason);
+  wrong_times_.note(now());
   return run_on(filter, input, limit);
 }
 
@@ -431,6 +428,7 @@ std::size_t MemoryRepository::run_on(const EventFilter& filter, const CommandInp
 }
 
 std::size_t MemoryRepository::archive(Timestamp before, std::size_t limit) {
+  start_ages();
   const std::lock_guard lock(db_->mutex);
   const auto ids = old_ids(db_->table.rows(), before, limit);
   for (const std::int64_t id : ids) {
@@ -444,6 +442,7 @@ std::size_t MemoryRepository::archive(Timestamp before, std::size_t limit) {
 }
 
 std::size_t MemoryRepository::purge(Timestamp before, std::size_t limit) {
+  start_ages();
   const std::lock_guard lock(db_->mutex);
   // Archived ones first, and of those the ones that rest longest.
   IdsByTime archived;

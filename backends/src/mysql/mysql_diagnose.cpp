@@ -86,6 +86,7 @@ Finding charset_finding(Statements& statements, const std::string& table) {
 }
 
 Finding clock_finding(Timestamp server) {
+  if (server < kEarliestSetClock) return backends::unset_clock_finding(server);
   const Duration offset = SystemClock{}.now() - server;
   const std::string seen = "this machine is " + number(std::chrono::abs(offset).count() / 1000) + " ms " +
                            (offset.count() >= 0 ? "ahead of" : "behind") + " the server";

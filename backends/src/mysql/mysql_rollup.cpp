@@ -69,7 +69,7 @@ void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
 RollupResult run_rollup(Statements& statements, Timestamp now, std::size_t limit) {
   const std::int64_t cursor = lock_rollup_cursor(statements);
   const std::int64_t last_over = backends::day_number(day_of(now - kLongestTransaction)) - 1;
-  const LastClosed closed{counter(statements, kClosed), std::max(last_over, counter(statements, kClosed))};
+  const LastClosed closed{counter(statements, kClosed), last_over};  // it goes back with the clock
   Days days(statements, closed);
   const backends::RollupPlan plan = backends::plan_rollup(statements, days, cursor, limit);
   const RollupResult result = backends::write_rollup(statements, plan);
@@ -86,7 +86,7 @@ std::int64_t lock_rollup_cursor(Statements& statements) {
   return counter(statements, kCursor);
 }
 
-RollupResult roll_up(Store& store, std::size_t limit) {
+RollupResult roll_up(Store& store, std::size_t limit, backends::Manner /*manner*/) {
   return store.write_repeatable("rollup", [&] {
     return run_rollup(store.table().require(backends::Table::Use::daily_counts), store.connection().now(), limit);
   });

@@ -43,7 +43,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
   });
 }
 
-std::size_t archive_events(Store& store, Timestamp before, std::size_t limit) {
+std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Manner /*manner*/) {
   return store.write("archive", [&] {
     Statements& statements = store.table().require(backends::Table::Use::archive);
     const std::vector<std::int64_t> ids = integers(statements.get(texts::finished).add(before, limit));
@@ -56,7 +56,7 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit) {
   });
 }
 
-std::size_t purge_events(Store& store, Timestamp before, std::size_t limit) {
+std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Manner /*manner*/) {
   const std::size_t purged = store.write("purge", [&] {
     backends::Table& table = store.table();
     const std::size_t count =

@@ -45,7 +45,11 @@ Finding version_finding() {
           {}};
 }
 
-Finding journal_finding(Statements& statements) {
+Finding journal_finding(Statements& statements, const Connection& connection) {
+  if (connection.is_immutable())
+    return {Level::warning, "journal-mode",
+            "not known: the folder is read-only, so the store can be read but not written",
+            "to put or relay, make the folder writable: SQLite keeps its WAL there"};
   const std::string mode = first_text(statements.get("PRAGMA journal_mode")).value_or("");
   if (mode == "wal") return {Level::ok, "journal-mode", mode, {}};
   return {Level::error, "journal-mode", mode + " instead of wal",
@@ -86,6 +90,7 @@ Finding order_finding(Statements& statements) {
 }
 
 Finding clock_finding(Statements& statements, Timestamp now) {
+  if (now < kEarliestSetClock) return backends::unset_clock_finding(now);
   const Query newest(statements.get(texts::newest_time));
   if (!newest->next() || newest->time(0) <= now + kClockSlack) return {Level::ok, "clock", format_time(now), {}};
   return {Level::warning, "clock",
@@ -99,7 +104,7 @@ Finding integrity_finding(Statements& statements, const std::string& path) {
     return {Level::ok, "integrity", "not checked: the file is large", {}};
   const std::string result = first_text(statements.get("PRAGMA quick_check(1)")).value_or("");
   if (result == "ok") return {Level::ok, "integrity", "quick_check: ok", {}};
-  return {Level::error, "integrity", result, "restore a copy, or open the file with recover=quarantine"};
+  return {Level::error, "integrity", result, "restore a copy, or run `waybill init` with recover=quarantine"};
 }
 
 Finding disk_finding(const std::string& path, std::int64_t reserved) {
@@ -143,7 +148,7 @@ std::vector<Finding> findings_of(Store& store) {
   std::vector<Finding> findings{
       version_finding(),
       schema_finding(rows),
-      journal_finding(rows),
+      journal_finding(rows, store.connection()),
       vacuum_finding(rows, path),
       checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
       checked("claim-plan", [&] { return plan_finding(rows); }),

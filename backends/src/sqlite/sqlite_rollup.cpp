@@ -136,12 +136,14 @@ std::optional<RollupResult> keep_rollup(Statements& statements, const RollupLook
 // To count a day of many events takes a while, so it is done without the write lock first. Should others keep changing
 // the counts meanwhile (a purge at work, say), it is done under the lock: soon when that is quick, else only after a
 // long time.
-RollupResult roll_up(Store& store, std::size_t limit) {
+RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner) {
   constexpr int kLooksWithoutLock = 3;
   constexpr std::chrono::milliseconds kQuickLook{50};
   constexpr std::chrono::minutes kLongTime{1};
+  const bool background = manner == backends::Manner::background;
   store.guarded("rollup", [&] {
     Statements& statements = store.table().require(backends::Table::Use::daily_counts);
+    if (background) return;  // every append would pay for the index
     if (!has_index(statements, kDayIndex) && is_quickly_indexed(statements) && !store.reserve().is_low())
       store.transact(Purpose::change, [&] { ensure_index(statements, kDayIndex, texts::create_time_index); });
   });
@@ -151,6 +153,7 @@ RollupResult roll_up(Store& store, std::size_t limit) {
     if (backends::changes_nothing(seen.plan, seen.cursor)) return {0, !seen.plan.left.empty()};
     const auto kept = store.write("rollup", [&] { return keep_rollup(store.table().upkeep(), seen); });
     if (kept) return *kept;
+    if (background) return {0, true};
     const auto took = std::chrono::steady_clock::now() - begun;
     if (look >= kLooksWithoutLock && (took < look * kQuickLook || took > kLongTime)) break;
   }

@@ -1,8 +1,10 @@
 #include "sqlite/sqlite_upkeep.hpp"
 
 #include <algorithm>
+#include <thread>
 
 #include "common/books.hpp"
+#include "common/stored_ages.hpp"
 #include "sqlite/sqlite_buffer.hpp"
 #include "sqlite/sqlite_queries.hpp"
 #include "waybill/lifecycle.hpp"
@@ -13,11 +15,15 @@ namespace {
 
 namespace texts = sql::sqlite;
 using backends::EventTable;
+using backends::Manner;
 
 // Bounds that keep a transaction short.
 constexpr std::int64_t kPagesReturned = 2000;
 constexpr std::size_t kPartEvents = 1000;
 constexpr std::size_t kPartBytes = 4U << 20;
+constexpr std::size_t kBackgroundBytes = 256U << 10;
+constexpr int kBackgroundWalPages = 200;
+constexpr std::chrono::milliseconds kOthersTurn{5};
 
 struct Found {
   std::int64_t id;
@@ -30,14 +36,24 @@ struct Chore {
   Store::LastResort last_resort;
   std::function<std::vector<Found>()> search;     ///< may read the whole table, so it runs without the lock
   std::function<std::size_t(const Ids&)> change;  ///< those that it is still meant for; called even for none
+  Manner manner{Manner::asked};
 };
+
+/// Behind a transaction in the background. A checkpoint holds writers, too, so it comes while it is small, and apart.
+void make_way(Store& store) {
+  if (store.connection().wal_pages() < kBackgroundWalPages) return;
+  std::this_thread::sleep_for(kOthersTurn);
+  store.connection().try_checkpoint(kOthersTurn);
+}
 
 std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Found> found) {
   std::size_t changed = 0;
   std::size_t most = kPartEvents;
+  const bool background = chore.manner == Manner::background;
+  const std::size_t most_bytes = background ? kBackgroundBytes : kPartBytes;
   do {
     Ids ids;
-    for (std::size_t bytes = 0; ids.size() < std::min(most, found.size()) && bytes < kPartBytes;) {
+    for (std::size_t bytes = 0; ids.size() < std::min(most, found.size()) && bytes < most_bytes;) {
       bytes += found[ids.size()].bytes;
       ids.push_back(found[ids.size()].id);
     }
@@ -47,6 +63,8 @@ std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Fo
     });
     found = found.subspan(done);
     most = std::min(kPartEvents, 2 * done);
+    if (background) make_way(store);
+    if (background && !found.empty()) std::this_thread::sleep_for(kOthersTurn);
   } while (!found.empty());
   return changed;
 }
@@ -55,7 +73,7 @@ std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Fo
 std::size_t look_after(Store& store, const Chore& chore) {
   const std::vector<Found> found = store.read(chore.doing, chore.search);
   const std::size_t changed = change_in_parts(store, chore, found);
-  if (changed != 0 || found.empty()) return changed;
+  if (changed != 0 || found.empty() || chore.manner == Manner::background) return changed;
   // Others were quicker with each of them, but 0 would say that there are no more.
   const auto search_and_change = [&] {
     Ids ids;
@@ -91,26 +109,32 @@ Ids still_finished(Statements& statements, EventTable table, Timestamp before, c
   return integers(statements.get(texts::still_finished, name, {{"table", name}}).add(before).add_list(ids));
 }
 
-void return_space(Store& store, bool is_last, Timestamp before) {
-  const std::int64_t spare = store.reserve().spare_pages();
-  if (is_last) store.rows().get(texts::forget_attempts).add(before, store.table().traits().name, spare).run();
-  const std::int64_t pages = std::clamp<std::int64_t>(spare, 1, kPagesReturned);
+void vacuum_some(Store& store, std::int64_t most) {
+  const std::int64_t pages = std::clamp<std::int64_t>(store.reserve().spare_pages(), 1, most);
   store.rows().driver().execute("PRAGMA incremental_vacuum(" + std::to_string(pages) + ")", "return space");
 }
 
-/// Gives some unused pages back to the disk; false when there are none.
-bool shrink(Store& store) {
+/// Within each transaction of a purge.
+void end_purge(Store& store, bool is_last, Timestamp before, Manner manner) {
+  std::int64_t attempts = store.reserve().spare_pages();
+  if (manner == Manner::background) attempts = std::min<std::int64_t>(attempts, kPartEvents);
+  if (is_last) store.rows().get(texts::forget_attempts).add(before, store.table().traits().name, attempts).run();
+  if (manner == Manner::asked) vacuum_some(store, kPagesReturned);
+}
+
+/// Gives some unused pages back to the disk; how many.
+std::size_t shrink(Store& store, std::int64_t pages = kPagesReturned) {
   const auto unused = [&] { return store.rows().integer("PRAGMA freelist_count"); };
   const auto work = [&] {
     const std::int64_t before = unused();
-    return_space(store, false, {});
-    return unused() < before;
+    vacuum_some(store, pages);
+    return static_cast<std::size_t>(before - unused());
   };
   return store.write_for(Purpose::remove, "purge", work);
 }
 
 /// Of a table with an archive and daily counts.
-std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit) {
+std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Manner manner) {
   bool is_last = false;
   const auto search = [&] {
     std::vector<Found> found;
@@ -126,10 +150,10 @@ std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit) {
       purge_finished(store.table().upkeep(), table, ids);
       count += ids.size();
     }
-    return_space(store, is_last, before);
+    end_purge(store, is_last, before, manner);
     return count;
   };
-  return look_after(store, {"purge", Purpose::remove, nullptr, search, change});
+  return look_after(store, {"purge", Purpose::remove, nullptr, search, change, manner});
 }
 
 }  // namespace
@@ -162,7 +186,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
   return look_after(store, {doing, Purpose::change, purge_for_room, search, change});
 }
 
-std::size_t archive_events(Store& store, Timestamp before, std::size_t limit) {
+std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Manner manner) {
   const auto search = [&] {
     store.table().require(backends::Table::Use::archive);
     std::vector<Found> found;
@@ -179,35 +203,59 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit) {
     }
     return ids.size();
   };
-  return look_after(store, {"archive", Purpose::change, nullptr, search, change});
+  return look_after(store, {"archive", Purpose::change, nullptr, search, change, manner});
 }
 
-std::size_t purge_events(Store& store, Timestamp before, std::size_t limit) {
+std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Manner manner) {
   std::size_t purged = 0;
   if (store.guarded("purge", [&] { return store.table().traits().archive; })) {
-    purged = purge_booked(store, before, limit);
+    purged = purge_booked(store, before, limit, manner);
   } else {
-    store.fitting(limit, nullptr, [&](std::size_t most) {
+    // Counted without the lock, so that the search under it ends with the last of them.
+    const std::size_t due =
+        store.read("purge", [&] { return count_finished(store.table(), Removal::purge, before, limit); });
+    store.fitting(due, nullptr, [&](std::size_t most) {
       const auto remove = [&] {
         const std::size_t count = store.table().remove_finished(before, most);
         if (count != 0) add_to_counter(store.table().upkeep(), "purged", static_cast<std::int64_t>(count));
-        return_space(store, count < most, before);
+        end_purge(store, due < limit, before, manner);
         return count;
       };
       purged = store.write_for(Purpose::remove, "purge", remove);
     });
+    if (manner == Manner::background) make_way(store);
   }
-  while (purged == 0 && store.reserve().is_low() && shrink(store)) continue;  // there it goes in small steps
+  if (manner == Manner::background) return purged;
+  while (purged == 0 && store.reserve().is_low() && shrink(store) != 0) continue;  // there it goes in small steps
   // The file gets shorter when the WAL has been moved into it.
   if (purged < limit) store.connection().try_checkpoint(store.options().busy_timeout);
   return purged;
 }
 
+// Some unused pages stay for the next events: to cut a file that grows again at once would only wear the disk.
+std::size_t return_unused(Store& store, std::size_t pages) {
+  constexpr std::int64_t kKeptShare = 16;
+  constexpr std::int64_t kKeptPages = 64;
+  const std::int64_t spare = store.read("return space", [&]() -> std::int64_t {
+    Statements& file = store.rows();
+    if (file.integer("PRAGMA auto_vacuum") != 2) return 0;
+    const std::int64_t unused = file.integer("PRAGMA freelist_count");
+    if (store.reserve().is_low()) return unused;
+    return unused - std::max((file.integer("PRAGMA page_count") - unused) / kKeptShare, kKeptPages);
+  });
+  if (spare <= 0 || pages == 0) return 0;
+  const std::size_t returned =
+      shrink(store, static_cast<std::int64_t>(std::min(pages, static_cast<std::size_t>(spare))));
+  std::this_thread::sleep_for(kOthersTurn);
+  store.connection().try_checkpoint(kOthersTurn);  // which is what cuts the file
+  return returned;
+}
+
 bool purge_for_room(Store& store) {
   constexpr std::size_t kAtOnce = 200;
-  if (shrink(store)) return true;
+  if (shrink(store) != 0) return true;
   if (!store.table().traits().bounded) return false;
-  const std::size_t purged = purge_booked(store, Timestamp::max(), kAtOnce);
+  const std::size_t purged = purge_booked(store, Timestamp::max(), kAtOnce, Manner::asked);
   if (purged != 0 && store.options().log)
     store.options().log(LogLevel::warning, "the disk is full: the " + std::to_string(purged) +
                                                " oldest finished events were purged, so that the others can go on");

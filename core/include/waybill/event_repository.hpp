@@ -18,7 +18,9 @@
 #include "waybill/daily_stats.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event.hpp"
+#include "waybill/event_filter.hpp"
 #include "waybill/finding.hpp"
+#include "waybill/glance.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/published.hpp"
 #include "waybill/routing.hpp"
@@ -54,6 +56,8 @@ struct ClaimRequest {
   RouteFilter routes;  ///< empty: every event
   unsigned retry_percent{
       25};  ///< share of the claim kept for due retries, and the same again for due scheduled events; lent when unused
+  std::size_t max_bytes{0};  ///< of its events, as ClaimBudget (byte_budget.hpp) counts; 0: no bound
+  bool probe{false};  ///< one event for a destination that is down: a store may write it down only when it gets through
 };
 
 /// How many places of a claim are kept for due retries and for due scheduled events. A claim looks at retries up to
@@ -71,6 +75,7 @@ struct ClaimResult {
   std::optional<Timestamp> next_due;  ///< of the earliest event not due yet; only when fewer than `limit` were taken
   /// Unfit rows of an adopted table that this claim made dead: only id, number, type, channel, topic and reason.
   std::vector<Event> dead{};
+  bool at_rest{false};  ///< no event is leased or waits for a time, and wait_for_work() will tell of any change
 };
 
 /// The outcome of a claimed event.
@@ -134,32 +139,6 @@ class IDeliveryStore {
   virtual void wake() noexcept = 0;
 };
 
-/// Conditions are joined by "and"; what is not set does not matter. Deleted events never match.
-struct EventFilter {
-  std::vector<Status> statuses;  ///< any of these; empty: all
-  std::optional<bool> dead;
-  bool due{false};            ///< failed or pending, due now, not dead
-  bool lease_expired{false};  ///< in progress, lease ran out
-  std::optional<std::string> event_no;
-  std::optional<std::string> aggregate_type;
-  std::optional<std::string> aggregate_id;
-  std::optional<std::string> event_type;
-  std::optional<std::string> topic;
-  std::optional<std::string> publish_channel;
-  std::optional<std::string> trace_id;
-  std::optional<Timestamp> created_from;   ///< inclusive
-  std::optional<Timestamp> created_until;  ///< exclusive
-  std::optional<std::int32_t> min_retry_count;
-};
-
-/// Keyset paging by id.
-struct Page {
-  std::size_t limit{100};
-  bool newest_first{false};
-  std::optional<std::int64_t> after_id;  ///< the last id of the page before
-  bool payloads{true};                   ///< false: payloads are not needed, and may come back empty
-};
-
 struct StatsRequest {
   std::optional<std::string> event_type;
   std::optional<std::string> topic;
@@ -170,7 +149,7 @@ struct StatsRequest {
 struct Stats {
   std::array<std::uint64_t, 5> by_status{};  ///< index: the status number
   std::uint64_t dead{0};                     ///< part of failed
-  std::optional<Timestamp> oldest_pending;   ///< create_time of the pending event with the smallest id
+  std::optional<Timestamp> oldest_pending;   ///< as Backlog::oldest, of the pending events
   // Of the whole store, whatever the request says:
   std::uint64_t archived{0};  ///< rows in the archive table
   std::uint64_t purged{0};    ///< removed for good by purge
@@ -184,7 +163,8 @@ struct Backlog {
   std::uint64_t pending{0};
   std::uint64_t in_progress{0};
   std::uint64_t retryable{0};
-  std::optional<Timestamp> oldest;  ///< create_time of the one with the smallest id
+  /// create_time of the one with the smallest id; those from the future count only when there is no other.
+  std::optional<Timestamp> oldest;
   [[nodiscard]] std::uint64_t depth() const { return pending + in_progress + retryable; }
 };
 
@@ -195,12 +175,14 @@ struct ChannelBacklog {
   std::uint64_t depth{0};  ///< pending, in progress, failed and retryable: as Backlog::depth()
 };
 
-/// What a person asks. None of these writes, but set_note (and published(), an index).
+/// What a person asks. None of these writes, but those that set notes (and published(), an index).
 class IEventQueries {
  public:
   virtual ~IEventQueries() = default;
   [[nodiscard]] virtual std::optional<Event> find(std::string_view event_no) = 0;
   [[nodiscard]] virtual std::vector<Event> query(const EventFilter& filter, const Page& page) = 0;
+  /// Shows the events of query() to `visit`, in the same order, in memory that does not grow with the page's limit.
+  virtual void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit);
   [[nodiscard]] virtual Stats stats(const StatsRequest& request) = 0;
   /// What rollup() has kept, by day, type and status; counts above 0 only. As old as the last rollup.
   [[nodiscard]] virtual std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) = 0;
@@ -218,7 +200,11 @@ class IEventQueries {
   /// Small facts kept with the store (the relay's routes, say). nullopt when never set.
   [[nodiscard]] virtual std::optional<std::string> note(std::string_view name) = 0;
   virtual void set_note(std::string_view name, std::string_view value) = 0;
+  /// Sets a note if it still says `expected`; one that was never set says "". Atomic in the built-in stores.
+  [[nodiscard]] virtual bool replace_note(std::string_view name, std::string_view expected, std::string_view value);
 };
+
+class IStoreCare;
 
 /// What an operator does. Every call is one bounded transaction; repeat until it returns 0 (rollup: while there is
 /// more).
@@ -236,6 +222,8 @@ class IEventUpkeep {
   [[nodiscard]] virtual std::size_t purge(Timestamp before, std::size_t limit) = 0;
   /// Brings the daily counts up to date, at most `limit` days of them, the earliest first: see daily_stats.hpp.
   [[nodiscard]] virtual RollupResult rollup(std::size_t limit) = 0;
+  /// See store_care.hpp; it lives as long as the store. nullptr: the store has none.
+  [[nodiscard]] virtual IStoreCare* care() { return nullptr; }
 };
 
 class IEventRepository : public IDeliveryStore, public IEventQueries, public IEventUpkeep {};

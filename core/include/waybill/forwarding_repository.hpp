@@ -29,6 +29,9 @@ class ForwardingRepository : public IEventRepository {
   void wake() noexcept override { inner_->wake(); }
   std::optional<Event> find(std::string_view event_no) override { return inner_->find(event_no); }
   std::vector<Event> query(const EventFilter& filter, const Page& page) override { return inner_->query(filter, page); }
+  void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) override {
+    inner_->scan(filter, page, visit);
+  }
   Stats stats(const StatsRequest& request) override { return inner_->stats(request); }
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override {
     return inner_->daily_stats(request);
@@ -41,6 +44,9 @@ class ForwardingRepository : public IEventRepository {
   std::size_t waits_ahead() override { return inner_->waits_ahead(); }
   std::optional<std::string> note(std::string_view name) override { return inner_->note(name); }
   void set_note(std::string_view name, std::string_view value) override { inner_->set_note(name, value); }
+  bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
+    return inner_->replace_note(name, expected, value);
+  }
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override { return inner_->requeue(filter, limit); }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     return inner_->cancel(filter, reason, limit);
@@ -48,6 +54,7 @@ class ForwardingRepository : public IEventRepository {
   std::size_t archive(Timestamp before, std::size_t limit) override { return inner_->archive(before, limit); }
   std::size_t purge(Timestamp before, std::size_t limit) override { return inner_->purge(before, limit); }
   RollupResult rollup(std::size_t limit) override { return inner_->rollup(limit); }
+  IStoreCare* care() override { return inner_->care(); }
 
  protected:
   std::unique_ptr<IEventRepository> inner_;

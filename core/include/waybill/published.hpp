@@ -15,7 +15,8 @@ namespace waybill {
 
 /// Where an event stands in the order of publication. A claim writes its time to all its events before any of them is
 /// published, and within a claim events go by id: so (time of the claim, id) is that order, and an event that is
-/// published again (its relay died before it could say so) moves to its new place.
+/// published again (its relay died before it could say so) moves to its new place. Once a store has been asked for
+/// published(), a claim under a clock that was set back takes the time just behind the last position.
 struct Position {
   Timestamp time{};
   std::int64_t id{0};
@@ -41,6 +42,7 @@ struct PublishedRequest {
   std::vector<std::string> prefixes{};  ///< of topics (an event without one has the topic ""); empty: every topic
   std::string owner;                    ///< the claimer that publishes now; empty: none
   std::size_t limit{500};               ///< events looked at, from 1
+  std::size_t max_bytes{4U << 20};      ///< of those: the page ends with the one that reaches them; 0: no bound
 };
 
 struct PublishedPage {

@@ -10,6 +10,9 @@ namespace waybill {
 /// Two readings of one clock may be so far out of order; beyond it the clock was set.
 inline constexpr Duration kClockTolerance = std::chrono::seconds{1};
 
+/// A clock that says less was never set: machines without a battery start in 1970, 1980 or 2000.
+inline constexpr Timestamp kEarliestSetClock{std::chrono::sys_days{std::chrono::year{2010} / 1 / 1}};
+
 /// What an unfinished event waits for, and when that was written.
 struct Wait {
   Status status{Status::pending};

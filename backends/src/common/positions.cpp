@@ -1,0 +1,60 @@
+#include "common/positions.hpp"
+
+#include <algorithm>
+
+#include "common/books.hpp"
+#include "common/event_row.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::string_view kReplayedNote = "replayed";
+
+}  // namespace
+
+void mark_replayed(OpenStore& store) {
+  try {
+    if (!read_note(store, kReplayedNote)) write_note(store, kReplayedNote, "yes");
+  } catch (const StorageError& error) {
+    // The replay works without it.
+    if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw;
+  }
+}
+
+std::optional<Timestamp> last_position_time(Statements& statements) {
+  if (!statements.texts().is_outbox() || !first_text(statements.named("note").add(kReplayedNote))) return std::nullopt;
+  const std::string gone = first_text(statements.named("note").add("gone")).value_or("");
+  return std::max(first_time(statements.named("last_published")).value_or(Timestamp{}),
+                  parse_position(gone).value_or(Position{}).time);
+}
+
+void RisingPositions::lift(std::vector<Event>& claimed) {
+  if (claimed.empty()) return;
+  const auto earlier = [](const Event& a, const Event& b) { return a.last_publish_time < b.last_publish_time; };
+  const auto [first, last] = std::minmax_element(claimed.begin(), claimed.end(), earlier);
+  const Timestamp time = position_of(*first).time;
+  const std::optional<Timestamp> stored = !last_ || time < *last_ ? last_position_time(statements_) : std::nullopt;
+  const Timestamp reached = stored ? std::max(*stored, last_.value_or(*stored)) : time;
+  lifted_ = time < reached;
+  last_ = lifted_ ? reached + Duration{1} : position_of(*last).time;
+  if (!lifted_) return;
+  for (Event& event : claimed) event.last_publish_time = last_;
+  set_time(ids_of(claimed), last_);
+}
+
+void RisingPositions::lower(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
+  if (!lifted_) return;
+  std::vector<std::int64_t> ids;
+  for (std::size_t at = 0; at < settlements.size(); ++at)
+    if (settlements[at].command != Command::succeed && statuses[at] == SettleStatus::applied)
+      ids.push_back(settlements[at].token.id);
+  set_time(ids, std::nullopt);
+}
+
+void RisingPositions::set_time(const std::vector<std::int64_t>& ids, std::optional<Timestamp> time) {
+  in_parts(ids, [&](auto part) {
+    statements_.get_list(statements_.text("set_claim_time"), part.size()).add(time).add_list(part).run();
+  });
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,44 @@
+#pragma once
+// Which rows of an in-memory database a question or a command is about.
+
+#include <algorithm>
+#include <map>
+
+#include "waybill/event_repository.hpp"
+
+namespace waybill::in_memory {
+
+[[nodiscard]] inline bool fits(const std::optional<std::string>& wanted, const std::optional<std::string>& value) {
+  return !wanted || wanted == value;
+}
+
+[[nodiscard]] inline bool matches(const EventFilter& filter, const Event& event, Timestamp now) {
+  if (filter.ids && std::find(filter.ids->begin(), filter.ids->end(), event.id) == filter.ids->end()) return false;
+  if (!filter.statuses.empty() &&
+      std::find(filter.statuses.begin(), filter.statuses.end(), event.publish_status) == filter.statuses.end())
+    return false;
+  if (filter.dead && *filter.dead != is_dead(event)) return false;
+  if (filter.due && !is_claimable(event, now)) return false;
+  if (filter.lease_expired && !(event.publish_status == Status::in_progress && event.lock_until <= now)) return false;
+  return fits(filter.event_no, event.event_no) && fits(filter.aggregate_type, event.aggregate_type) &&
+         fits(filter.aggregate_id, event.aggregate_id) && fits(filter.event_type, event.event_type) &&
+         fits(filter.topic, event.topic) && fits(filter.publish_channel, event.publish_channel) &&
+         fits(filter.trace_id, event.trace_id) && (!filter.created_from || event.create_time >= *filter.created_from) &&
+         (!filter.created_until || event.create_time < *filter.created_until) &&
+         (!filter.min_retry_count || event.retry_count >= *filter.min_retry_count);
+}
+
+[[nodiscard]] inline bool is_old(const Event& event, Timestamp before) {
+  return is_final(event.publish_status) && event.update_time < before;
+}
+
+/// The first `limit` finished rows last changed before `before`, by id.
+[[nodiscard]] inline std::vector<std::int64_t> old_ids(const std::map<std::int64_t, Event>& rows, Timestamp before,
+                                                       std::size_t limit) {
+  std::vector<std::int64_t> ids;
+  for (auto row = rows.begin(); row != rows.end() && ids.size() < limit; ++row)
+    if (is_old(row->second, before)) ids.push_back(row->first);
+  return ids;
+}
+
+}  // namespace waybill::in_memory
