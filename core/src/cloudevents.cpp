@@ -1,6 +1,8 @@
 // CloudEvents 1.0, JSON format, structured mode (https://github.com/cloudevents/spec, v1.0.2).
 
 #include <algorithm>
+#include <array>
+#include <cstdio>
 #include <map>
 #include <type_traits>
 #include <vector>
@@ -71,6 +73,7 @@ void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken
 /// Attributes as names and texts, for transports that have a place of their own for each.
 class AttributeList {
  public:
+  AttributeList() { attributes_.reserve(16); }
   void text(std::string_view name, std::string_view value) { attributes_.emplace_back(name, value); }
   void number(std::string_view name, std::int64_t value) { text(name, std::to_string(value)); }
   void text_if_set(std::string_view name, const std::optional<std::string>& value) {
@@ -320,7 +323,24 @@ std::string write_checked(const Event& event, std::size_t more_bytes, const Extr
   }
 }
 
+/// Lower-case hexadecimal digits where the shape has an x, else its own characters.
+bool has_shape(std::string_view text, std::string_view shape) {
+  return std::equal(text.begin(), text.end(), shape.begin(), shape.end(), [](char c, char wanted) {
+    return wanted == 'x' ? (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') : c == wanted;
+  });
+}
+
 }  // namespace
+
+// Many keep a whole traceparent as the trace's id; others the id alone, which gets the event as its parent span.
+std::string traceparent_of(const Event& event) {
+  const std::string id = event.trace_id.value_or("");
+  if (has_shape(id, "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx")) return id;
+  if (!has_shape(id, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx")) return {};
+  std::array<char, 17> span{};
+  std::snprintf(span.data(), span.size(), "%016llx", static_cast<unsigned long long>(event.id));
+  return "00-" + id + "-" + span.data() + "-01";
+}
 
 std::string to_cloudevent(const Event& event) {
   return write_checked(event, event.event_payload.size(), nullptr,

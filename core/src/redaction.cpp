@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "ascii.hpp"
+#include "host_list.hpp"
 #include "secret.hpp"
 #include "utf8.hpp"
 #include "waybill/url.hpp"
@@ -55,7 +56,8 @@ struct UrlPieces {
 
   [[nodiscard]] bool is_web() const { return scheme == "http" || scheme == "https"; }
   [[nodiscard]] bool has_bad_port() const {
-    return has_port && (port.empty() || port.size() > 5 || !std::all_of(port.begin(), port.end(), is_digit));
+    const std::string_view first = takes_host_list(scheme) ? up_to(port, ",") : port;
+    return has_port && (first.empty() || first.size() > 5 || !std::all_of(first.begin(), first.end(), is_digit));
   }
 
   /// True when an @ behind the host may be the end of a password that was not escaped: `db:u:p@host`,
@@ -130,7 +132,9 @@ void add_secret_values(std::string_view text, Views& secrets) {
   for (std::size_t mark = text.find_first_of(kMarks); mark < text.size(); mark = text.find_first_of(kMarks, mark + 1)) {
     const std::size_t key_end = text.find_first_of("=?&", mark + 1);
     if (key_end >= text.size() || text[key_end] != '=') continue;
-    if (!is_secret_key(percent_decode(text.substr(mark + 1, key_end - mark - 1)).value_or("secret"))) continue;
+    const std::string key = percent_decode(text.substr(mark + 1, key_end - mark - 1)).value_or("secret");
+    const bool is_of_message = (key == "key" || key == "routing_key") && takes_host_list(up_to(text, ":"));
+    if (is_of_message || !is_secret_key(key)) continue;
     if (const std::string_view value = up_to(text.substr(key_end + 1), "&"); !value.empty()) secrets.push_back(value);
   }
 }

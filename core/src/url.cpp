@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "ascii.hpp"
+#include "host_list.hpp"
 #include "utf8.hpp"
 #include "waybill/error.hpp"
 #include "waybill/quoting.hpp"
@@ -99,6 +100,7 @@ class Parser {
       read_user(authority.substr(0, at));
       authority.remove_prefix(at + 1);
     }
+    if (takes_host_list(url_.scheme) && authority.find(',') != std::string_view::npos) return read_hosts(authority);
     read_host(authority);
     if (url_.host.empty() && (at != std::string_view::npos || url_.port.has_value()))
       fail("user or port without a host");
@@ -108,6 +110,16 @@ class Parser {
     const std::size_t colon = text.find(':');
     url_.user = decoded("user", text.substr(0, colon));
     if (colon != std::string_view::npos) url_.password = decoded("password", text.substr(colon + 1));
+  }
+
+  void read_hosts(std::string_view list) {
+    for (std::string_view rest = list;; rest.remove_prefix(1)) {
+      read_host(take_until(rest, ","));
+      if (url_.host.empty()) fail("an empty host in the list; write HOST:PORT,HOST:PORT");
+      if (rest.empty()) break;
+    }
+    url_.host = list;
+    url_.port.reset();
   }
 
   void read_host(std::string_view text) {
@@ -165,6 +177,7 @@ class Parser {
 };
 
 std::string host_text(const Url& url) {
+  if (url.host.find(',') != std::string::npos) return url.host;
   std::string text = url.host.find(':') == std::string::npos ? url.host : "[" + url.host + "]";
   if (url.port.has_value()) text += ":" + std::to_string(*url.port);
   return text;

@@ -58,6 +58,8 @@ inline constexpr std::array<std::string_view, 4> kStreamAttributes{"epoch", "seq
 [[nodiscard]] std::string to_cloudevent_attributes(const Event& event, const ExtraAttributes& extra);
 /// The attributes of to_cloudevent() without data, in its order. Throws as to_cloudevent().
 [[nodiscard]] std::vector<Attribute> cloudevent_attributes(const Event& event);
+/// The W3C traceparent that the event's trace_id stands for; empty when it is no trace's id.
+[[nodiscard]] std::string traceparent_of(const Event& event);
 /// Throws InvalidEvent, with the cause, unless the payload keeps to the grammar of RFC 8259. Any depth will do.
 void require_json_payload(const Event& event);
 /// The payload on one line. Throws InvalidEvent when it is not JSON.

@@ -20,7 +20,7 @@ struct Url {
   bool has_authority{false};  ///< `//` was there
   std::string user;
   std::optional<std::string> password;
-  std::string host;  ///< IPv6 without brackets
+  std::string host;  ///< IPv6 without brackets. A broker's `HOST:PORT,HOST:PORT` stands here whole, as written
   std::optional<std::uint16_t> port;
   std::string path;  ///< `sqlite:a.db` -> `a.db`; `sqlite:///var/a.db` -> `/var/a.db`
   std::vector<std::pair<std::string, std::string>> query;  ///< in order; keys unique

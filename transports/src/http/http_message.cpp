@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"
@@ -32,23 +31,6 @@ bool is_header(const std::string& line) {
 
 bool is_printable(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~'; });
-}
-
-/// Lower-case hexadecimal digits where the shape has an x, else its own characters.
-bool has_shape(std::string_view text, std::string_view shape) {
-  return std::equal(text.begin(), text.end(), shape.begin(), shape.end(), [](char c, char wanted) {
-    return wanted == 'x' ? (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') : c == wanted;
-  });
-}
-
-/// Many keep a whole traceparent as the trace's id; others the id alone, which gets the event as its parent span.
-std::string traceparent_of(const Event& event) {
-  const std::string id = event.trace_id.value_or("");
-  if (has_shape(id, "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx")) return id;
-  if (!has_shape(id, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx")) return {};
-  std::array<char, 17> span{};
-  std::snprintf(span.data(), span.size(), "%016llx", static_cast<unsigned long long>(event.id));
-  return "00-" + id + "-" + span.data() + "-01";
 }
 
 /// W3C Trace Context: as the event's headers have it, else by its trace id.
