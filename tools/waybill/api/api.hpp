@@ -55,6 +55,7 @@ struct Endpoint {
 [[nodiscard]] std::span<const Endpoint> read_endpoints();
 [[nodiscard]] std::span<const Endpoint> operate_endpoints();
 [[nodiscard]] std::span<const Endpoint> ingest_endpoints();
+[[nodiscard]] std::span<const Endpoint> control_endpoints();
 [[nodiscard]] std::span<const Endpoint> page_endpoints();
 
 /// A JSON body, with status 200.

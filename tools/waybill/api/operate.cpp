@@ -152,12 +152,10 @@ HttpResponse cancel(const Context& context, const Call& call) {
 }
 
 HttpResponse archive(const Context& context, const Call& call) {
-  const Json body = read_object(call.request.body, {"older_than"});
-  const Fields parameters = fields_of(body);
-  check_names(parameters, {"older_than"});
+  const Fields parameters = read_body(call.request.body, {"older_than"});
   const std::string age = read_text(parameters, "older_than").value_or("");
   if (!parse_duration(age)) throw ConfigError("parameter older_than: say a duration, such as 12h or 7d");
-  return carry_out(context, {call.caller.name, "archive", body.dump()}, false,
+  return carry_out(context, {call.caller.name, "archive", Json{{"older_than", age}}.dump()}, false,
                    [&age](IEventRepository& store, Outcome& outcome) {
                      const Timestamp before = resolve_time(age, store.now());
                      for (std::size_t count = 1; count > 0 && outcome.changed < kMostChanges;)
@@ -173,6 +171,12 @@ constexpr auto kOperateEndpoints = std::to_array<Endpoint>({
 });
 
 }  // namespace
+
+Fields read_body(const std::string& body, std::initializer_list<std::string_view> known) {
+  Fields parameters = fields_of(read_object(body, known));
+  check_names(parameters, known);
+  return parameters;
+}
 
 std::span<const Endpoint> operate_endpoints() { return kOperateEndpoints; }
 

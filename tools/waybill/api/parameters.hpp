@@ -29,4 +29,7 @@ struct Count {
 };
 [[nodiscard]] std::size_t read_number(const Fields& parameters, std::string_view name, const Count& count);
 
+/// The members of a flat JSON object, after check_names().
+[[nodiscard]] Fields read_body(const std::string& body, std::initializer_list<std::string_view> known);
+
 }  // namespace waybill::cli::api

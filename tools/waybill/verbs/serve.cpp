@@ -99,6 +99,7 @@ std::string problem_of(server::StorePool& stores, const server::Traffic& traffic
 }
 
 int check(const ServeArguments& arguments, const Session& session) {
+  (void)session.observer();
   server::HttpServerOptions options = server_options(arguments);
   (void)access_of(arguments, options);
   warn_of_open_secrets(arguments, options.address, session.log());
@@ -113,6 +114,7 @@ int check(const ServeArguments& arguments, const Session& session) {
 }
 
 void serve(const ServeArguments& arguments, const Session& session, Daemon& daemon) {
+  const std::unique_ptr<Observer> observer = session.observer();
   server::Traffic traffic{session.log()};
   const auto open = [&] { return server::count_events(open_receiving(session), traffic); };
   server::HttpServerOptions options = server_options(arguments);
@@ -120,7 +122,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   server::Access access = access_of(arguments, options);
   warn_of_open_secrets(arguments, options.address, session.log());
   api::Audit audit{arguments.audit, session.log()};
-  Appender appender{open(), {.limits = session.store_limits()}};
+  Appender appender{observer->trace_store(open()), {.limits = session.store_limits()}};
   server::StorePool stores{open};
   const Url url = session.store_url();
   server::StoreFigures figures{open, store_file(url), session.log(), server::StoreFigures::Memory::store};
@@ -128,6 +130,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
     traffic.write(page);
     figures.write(page);
   };
+  const auto exporting = observer->start(write);
   const server::WatchPages pages{{write, [&] { return problem_of(stores, traffic); }}, access};
   const LogSink log = session.log();
   const api::Service service{
@@ -179,6 +182,7 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_flag("--check", arguments->check, "only open store, address and files, and say what is wrong");
   app.add_flag("--create-tables", arguments->create_tables, kCreateTablesHelp);
   app.add_flag("--hide-payloads", arguments->hide_payloads, "never show payloads and headers of events");
+  session.add_otlp_option(app);
   app.footer(kServeExamples);
   return [arguments, &session] { return run(*arguments, session); };
 }
