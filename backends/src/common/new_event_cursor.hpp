@@ -30,7 +30,7 @@ class NewEventCursor {
     std::size_t taken{0};
   };
 
-  /// The rows, as a store knows them.
+  /// The rows, as a store knows them. When a claim's bytes are spent, all of `most` count as taken.
   class Rows {
    public:
     virtual ~Rows() = default;

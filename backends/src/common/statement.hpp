@@ -45,6 +45,10 @@ class Statement {
     return *this;
   }
 
+  /// The next Query holds one row at a time, where it would fetch them all first. Read it to its end, where an error
+  /// may wait, and run nothing else on the connection meanwhile.
+  virtual Statement& streamed() { return *this; }
+
   /// Runs a statement without rows; the number of rows it changed.
   virtual std::size_t run() = 0;
   /// The id that the database gave to the row just inserted; on a server, to the first of several.

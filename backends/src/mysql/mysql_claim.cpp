@@ -62,6 +62,7 @@ void ClaimScanner::begin(const ClaimRequest& request) {
   if (terms_.changed(request)) start_over();
   if (terms_.widened(request)) cursor_.sweep_again();
   quota_ = EndpointQuota(request.routes);
+  budget_ = ClaimBudget(request);
   begun_ = std::chrono::steady_clock::now();
   looking_ = request.limit < kLargeClaim || begun_ >= look_again_;
 }
@@ -71,7 +72,9 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
   const std::vector<Candidate> fresh = constrained_ ? std::vector<Candidate>{} : look_fresh();
   if (constrained_ || looking_ || !timed_empty_) {
+    budget_.begin_share(shares.retries);
     take_timed(Source::retries, std::min(shares.retries, left()));
+    budget_.begin_share(shares.scheduled);
     take_timed(Source::scheduled, std::min(shares.scheduled, left()));
     timed_empty_ = result_.events.empty();
   }
@@ -83,7 +86,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
     take_timed_but(fresh.size());
     if (take_fresh(fresh) == 0) take_timed_but(0);
   }
-  if (retries_.more || scheduled_.more) result_.more = true;
+  if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
   if (left() > 0 && !looking_) {  // others were faster behind the last one taken; there may be some in front
     result_.more = true;
     look_again_ = {};
@@ -114,13 +117,17 @@ ClaimScanner::Signs ClaimScanner::signs() {
 
 std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
   std::vector<Event> events;
-  const Query rows(scan);
-  Timestamp now{};
-  while (rows->next()) {
-    events.push_back(backends::read_event(*rows));
-    now = rows->time(kTimeColumn);
+  std::size_t count = 0;
+  std::uint64_t bytes = 0;
+  for (const Query rows(scan.streamed()); rows->next(); ++count) {
+    Event event = backends::read_event(*rows);
+    bytes += content_bytes(event);
+    if (budget_.pass().spent()) continue;  // its lock ends with the transaction
+    budget_.take(event);
+    events.push_back(std::move(event));
+    claimed_at_ = rows->time(kTimeColumn);
   }
-  if (!events.empty()) claimed_at_ = now;
+  if (count != 0) event_bytes_ = static_cast<std::size_t>(bytes / count);
   return events;
 }
 
@@ -164,6 +171,7 @@ void ClaimScanner::take_timed(Source source, std::size_t most) {
     page = page_size(page, most, passed);
     const std::vector<Candidate> candidates = look_timed(source, timed, page);
     const Looked looked = take_candidates(candidates, most, passed);
+    if (budget_.pass().spent()) break;
     most -= looked.taken;
     passed += constrained_ ? looked.passed : looked.seen - looked.taken;  // the others' are met again
     if (looked.seen == candidates.size() && candidates.size() < page) {
@@ -183,13 +191,17 @@ void ClaimScanner::take_timed(Source source, std::size_t most) {
   timed = from;  // enough was found without passing many: the next claim looks here again
 }
 
-/// Retries and scheduled events beyond their shares, while `kept` places are left.
+/// Retries and scheduled events beyond their shares, while `kept` places are left. Not when the events that
+/// those are kept for are likely to need all the bytes.
 void ClaimScanner::take_timed_but(std::size_t kept) {
+  budget_.begin_lending();
+  if (fitting(left()) <= kept) return;
   for (const Source source : {Source::retries, Source::scheduled}) take_timed(source, left() - std::min(kept, left()));
 }
 
 /// Released events are looked for every so often, as in the short cut, and whenever the others do not fill the claim.
 void ClaimScanner::take_in_order() {
+  budget_.begin_new();
   if (left() == 0) return;
   if (looking_) find_released();
   if (cursor_.take(*this, claimed_at_, left())) result_.more = true;
@@ -212,19 +224,21 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_fresh() {
 }
 
 std::size_t ClaimScanner::take_fresh(const std::vector<Candidate>& fresh) {
-  const std::size_t wanted = left();
+  budget_.begin_new();
+  const std::size_t before = result_.events.size();
+  const std::size_t wanted = fitting(left());
   if (wanted == 0 || fresh.empty()) return 0;
   std::vector<const Candidate*> chosen;
   for (const Candidate& one : fresh) chosen.push_back(&one);
   const std::size_t taken = lock_and_take(chosen, wanted);
-  const std::int64_t last = taken < wanted ? fresh.back().id : result_.events.back().id;
+  const std::int64_t last = taken < wanted && left() > 0 ? fresh.back().id : result_.events.back().id;
   const auto seen = std::upper_bound(fresh.begin(), fresh.end(), last,
                                      [](std::int64_t id, const Candidate& one) { return id_before(id, one.id); });
   spare_ = std::min(static_cast<std::size_t>(seen - fresh.begin()) - taken, kQuantum);
   newest_taken_ = std::max(newest_taken_, last, id_before);
-  if (left() > 0 && fresh.size() >= request_->limit)
+  if (left() > 0 && (fresh.size() >= request_->limit || seen != fresh.end()))
     newest_taken_ = std::max(newest_taken_, walk(last, kNoEnd, left()).last_id, id_before);
-  return wanted - left();
+  return result_.events.size() - before;
 }
 
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_new(std::int64_t after, std::int64_t until, std::size_t most) {
@@ -291,6 +305,10 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
     page = page_size(page, most, walk.walked);
     const std::vector<Candidate> candidates = look_new(walk.last_id, until, page);
     const Looked looked = take_candidates(candidates, most - walk.taken, walk.walked);
+    if (budget_.pass().spent()) {  // maybe before all that were chosen: the next walk sees them again
+      walk.taken = most;
+      break;
+    }
     walk.taken += looked.taken;
     walk.walked += looked.passed;
     walk.at_end = looked.seen == candidates.size() && candidates.size() < page;
@@ -302,11 +320,14 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
   Statement& look = statements_.get(texts::aggregate_run, kLean.data(), {{"lean", kLean}});
   look.add_id(event_id).add_id(until).add(most);
-  return take_candidates(read_candidates(look), most, 0).taken;
+  const std::size_t fit = fitting(most);
+  const std::size_t taken = take_candidates(read_candidates(look), most, 0).taken;
+  return budget_.pass().spent() || taken == fit ? most : taken;
 }
 
 ClaimScanner::Looked ClaimScanner::take_candidates(const std::vector<Candidate>& candidates, std::size_t most,
                                                    std::size_t passed) {
+  most = fitting(most);
   Fronts fronts;
   if (request_->ordering == Ordering::aggregate) fronts = read_fronts(candidates);
   std::vector<const Candidate*> chosen;

@@ -14,6 +14,7 @@
 #include "common/claim_terms.hpp"
 #include "common/new_event_cursor.hpp"
 #include "mysql/mysql_connection.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 
@@ -89,7 +90,13 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   };
 
   void begin(const ClaimRequest& request);
-  [[nodiscard]] std::size_t left() const { return request_->limit - result_.events.size(); }
+  [[nodiscard]] std::size_t left() const {
+    return budget_.pass().spent() ? 0 : request_->limit - result_.events.size();
+  }
+  /// Of `most`, as many as are likely to fit: the server sends all that is asked for.
+  [[nodiscard]] std::size_t fitting(std::size_t most) const {
+    return std::min(most, budget_.pass().room_for(event_bytes_));
+  }
   void rest_from_looking();
   void take_timed(Source source, std::size_t most);
   void take_timed_but(std::size_t kept);
@@ -125,6 +132,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   const ClaimRequest* request_{nullptr};
   ClaimResult result_;
   EndpointQuota quota_;
+  ClaimBudget budget_;
   std::unordered_set<std::int64_t> taken_;
   bool constrained_{false};  ///< there may be events to pass over
   bool looking_{true};       ///< from the front, and not only behind the last one taken
@@ -138,7 +146,8 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   std::map<AggregateKey, std::int64_t> blockers_;  ///< what an aggregate was last seen waiting for
   std::vector<std::int64_t> released_;             ///< how often released events were tried, when last looked for
   std::int64_t newest_taken_{0};
-  std::size_t spare_{0};  ///< new events that others held last time: so many more are looked at
+  std::size_t event_bytes_{0};  ///< on average, of those locked last
+  std::size_t spare_{0};        ///< new events that others held last time: so many more are looked at
   std::chrono::steady_clock::time_point look_again_{};
   bool timed_empty_{false};
   Timestamp claimed_at_{};

@@ -4,6 +4,7 @@
 #include <array>
 #include <bit>
 #include <chrono>
+#include <utility>
 
 #include "mysql/mysql_errors.hpp"
 #include "waybill/fitted.hpp"
@@ -88,6 +89,10 @@ class Prepared final : public Statement {
     binds_[added_ - 1].is_unsigned = true;
     return *this;
   }
+  Statement& streamed() override {
+    streamed_ = true;
+    return *this;
+  }
   std::size_t run() override;
   std::int64_t inserted_id() const override { return static_cast<std::int64_t>(mysql_stmt_insert_id(handle_.get())); }
   bool next() override;
@@ -141,6 +146,7 @@ class Prepared final : public Statement {
   std::vector<Parameter> parameters_;
   std::vector<MYSQL_BIND> results_;
   std::vector<Field> fields_;
+  bool streamed_{false};
 };
 
 Prepared::Prepared(MYSQL* mysql, const std::string& sql) : handle_(mysql_stmt_init(mysql)) {
@@ -238,10 +244,11 @@ void Prepared::bind_result() {
 }
 
 void Prepared::open_rows() {
+  const bool at_once = !std::exchange(streamed_, false);
   execute();
   if (fields_.empty()) describe_result();
   bind_result();
-  if (mysql_stmt_store_result(handle_.get()) != 0) throw_last_error(handle_.get(), "");
+  if (at_once && mysql_stmt_store_result(handle_.get()) != 0) throw_last_error(handle_.get(), "");
 }
 
 bool Prepared::next() {
