@@ -10,6 +10,9 @@
 namespace waybill {
 namespace {
 
+// A transport holds a batch once or twice more, encoded; beyond this size batches get no quicker.
+constexpr std::size_t kRelayClaimBytes = 4U << 20;
+
 void require(bool condition, const char* message) {
   if (!condition) throw ConfigError(message);
 }
@@ -99,6 +102,7 @@ Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptio
   for (const Route& route : routes_)
     require(!route.budget || (*route.budget > Duration{0} && *route.budget <= options_.delivery_budget),
             "a route's deadline may not be longer than two thirds of the lease");
+  if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kRelayClaimBytes;
 }
 
 StepResult Relay::step() {
@@ -174,11 +178,13 @@ Relay::Passes Relay::narrow(ClaimRequest& request, Timestamp now) {
   std::size_t most = 0;
   if (credit_ < static_cast<double>(request.limit)) request.limit = static_cast<std::size_t>(credit_);
   request.routes.clear();
+  request.probe = true;
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
     if (route.transport && !stop_.load(std::memory_order_relaxed)) passes[at] = route.gate->admit(request.limit, now);
     request.routes.push_back({route.pattern, passes[at].events() > 0, passes[at].endpoints()});
     most = std::max(most, passes[at].events());
+    if (passes[at].events() > 1 || (passes[at].events() == 1 && !route.gate->is_down())) request.probe = false;
   }
   request.limit = std::min(request.limit, most);
   return passes;
@@ -194,6 +200,7 @@ std::vector<Event> Relay::settle_and_claim(const ClaimRequest& request, StepResu
     exchanged = repository_.exchange(outcomes_, request);
   std::vector<Event> claimed = std::move(exchanged.claimed.events);
   in_flight_.add(claimed);
+  if (!claimed.empty() && options_.on_claim) options_.on_claim();
   account(exchanged.settled, result);
   for (const Event& event : exchanged.claimed.dead) {
     const std::size_t route = first_match(routes_, event.publish_channel, event.topic);
@@ -204,6 +211,7 @@ std::vector<Event> Relay::settle_and_claim(const ClaimRequest& request, StepResu
   result.claimed = claimed.size();
   result.looked = request.limit > 0;
   result.more = exchanged.claimed.more;
+  result.at_rest = exchanged.claimed.at_rest;
   result.next_due = exchanged.claimed.next_due;
   return claimed;
 }

@@ -49,18 +49,24 @@ void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
   if (terms_.changed(request)) start_over();
   if (terms_.widened(request)) cursor_.sweep_again();
   quota_ = EndpointQuota(request.routes);
+  budget_ = ClaimBudget(request);
 }
 
-ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now) {
+ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool writes) {
   begin(request, now);
+  writes_ = writes;
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
   const auto left = [&] { return request.limit - result_.events.size(); };
+  budget_.begin_share(shares.retries);
   take_timed(Source::retries, std::min(shares.retries, left()));
+  budget_.begin_share(shares.scheduled);
   take_timed(Source::scheduled, std::min(shares.scheduled, left()));
+  budget_.begin_new();
   take_new(left());
+  budget_.begin_lending();
   take_timed(Source::retries, left());
   take_timed(Source::scheduled, left());
-  if (retries_.more || scheduled_.more) result_.more = true;
+  if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
   if (left() > 0) result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
   std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
   return std::move(result_);
@@ -68,7 +74,9 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now) {
 
 Event ClaimScanner::read(const Statement& row) {
   if (has_odd_books(row)) odd_.push_back(row.integer(0));
-  return backends::read_event(row);
+  Event event = backends::read_event(row);
+  budget_.take(event);
+  return event;
 }
 
 void ClaimScanner::note_key_types(const Statement& row) {
@@ -87,21 +95,27 @@ void ClaimScanner::take(std::vector<Event> events) {
     (void)apply(event, CommandInput{Command::claim, now_, request_->owner, 0, request_->lease, {}, {}});
     event.update_time = now_;
   }
-  // One statement for all: opening its cursors costs SQLite more than a row.
-  Statement& rows = statements_.get(texts::claim_rows);
-  rows.add(request_->owner, now_ + request_->lease, now_).add_list(events, [](const Event& event) { return event.id; });
-  if (rows.run() != events.size())
-    throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run `waybill doctor`");
+  if (writes_) {
+    // One statement for all: opening its cursors costs SQLite more than a row.
+    Statement& rows = statements_.get(texts::claim_rows);
+    rows.add(request_->owner, now_ + request_->lease, now_).add_list(events, [](const Event& event) {
+      return event.id;
+    });
+    if (rows.run() != events.size())
+      throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run `waybill doctor`");
+  }
   std::move(events.begin(), events.end(), std::back_inserter(result_.events));
 }
 
-void ClaimScanner::take_ids(const std::vector<std::int64_t>& ids) {
-  std::vector<Event> events;
-  for (const std::int64_t id : ids) {
-    const Query row(statements_.get(texts::find_by_id).add(id));
-    if (row->next()) events.push_back(read(*row));
-  }
-  take(std::move(events));
+void ClaimScanner::read_whole(const Statement& lean_row, std::vector<Event>& found) {
+  const Query row(statements_.get(texts::find_by_id).add(lean_row.integer(0)));
+  if (row->next()) found.push_back(read(*row));
+}
+
+std::size_t ClaimScanner::take_places(std::vector<Event> found, std::size_t most) {
+  const std::size_t places = budget_.pass().spent() ? most : found.size();
+  take(std::move(found));
+  return places;
 }
 
 // Rows are read to the end of the batch before the first is updated: an index must not change under its own scan.
@@ -109,7 +123,7 @@ void ClaimScanner::take_timed_fast(Statement& scan, std::size_t most) {
   std::vector<Event> found;
   {
     const Query query(scan);
-    while (found.size() < most && query->next()) found.push_back(read(*query));
+    while (has_room(found, most) && query->next()) found.push_back(read(*query));
   }
   take(std::move(found));
 }
@@ -125,21 +139,21 @@ void ClaimScanner::take_timed(Source source, std::size_t most) {
   scan.add(now_, from.time, from.id);
   if (!constrained_) return take_timed_fast(scan, most);
 
-  std::vector<std::int64_t> ids;
+  std::vector<Event> found;
   {
     const Query query(scan);
-    for (std::size_t passed = 0; ids.size() < most && passed < kQuantum;) {
+    for (std::size_t passed = 0; has_room(found, most) && passed < kQuantum;) {
       if (!query->next()) {
         timed = Timed{{}, false, from.id != 0};
         break;
       }
       if (may_take(*query))
-        ids.push_back(query->integer(0));
+        read_whole(*query, found);
       else if (++passed == kQuantum)
         timed = Timed{{query->integer(1), query->integer(0)}, true, false};
     }
   }
-  take_ids(ids);
+  take(std::move(found));
 }
 
 bool ClaimScanner::may_take(const Statement& row) {
@@ -184,16 +198,16 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   // front of it may still be taken.
   Walk walk;
   walk.last_id = after;
-  std::vector<std::int64_t> ids;
+  std::vector<Event> found;
   {
     const Query query(
         statements_.get(texts::claim_new, kLean.data(), {{"what", kLean}}).add(after == 0 ? kNoStart : after, until));
-    while (ids.size() < most && walk.walked < kQuantum) {
+    while (has_room(found, most) && walk.walked < kQuantum) {
       walk.at_end = !query->next();
       if (walk.at_end) break;
       walk.last_id = query->integer(0);
       if (may_take(*query)) {
-        ids.push_back(walk.last_id);
+        read_whole(*query, found);
         continue;
       }
       ++walk.walked;
@@ -201,19 +215,17 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
     }
   }
   for (auto& [key, aggregate] : aggregates_) aggregate.closed = false;
-  take_ids(ids);
-  walk.taken = ids.size();
+  walk.taken = take_places(std::move(found), most);
   return walk;
 }
 
 std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
-  std::vector<std::int64_t> ids;
+  std::vector<Event> found;
   {
     const Query run(statements_.get(texts::aggregate_run, kLean.data(), {{"what", kLean}}).add(event_id, until, now_));
-    while (ids.size() < most && run->next() && may_take(*run)) ids.push_back(run->integer(0));
+    while (has_room(found, most) && run->next() && may_take(*run)) read_whole(*run, found);
   }
-  take_ids(ids);
-  return ids.size();
+  return take_places(std::move(found), most);
 }
 
 }  // namespace waybill::sqlite

@@ -10,6 +10,7 @@
 #include "common/claim_terms.hpp"
 #include "common/new_event_cursor.hpp"
 #include "sqlite/sqlite_statement.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 
@@ -24,7 +25,10 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
  public:
   explicit ClaimScanner(Statements& statements) : statements_(statements) {}
 
-  [[nodiscard]] ClaimResult claim(const ClaimRequest& request, Timestamp now);
+  /// Without `writes`, which is for claims of one event, the row stays as it is.
+  [[nodiscard]] ClaimResult claim(const ClaimRequest& request, Timestamp now, bool writes);
+  /// Rows that were passed over are looked at again after a while.
+  [[nodiscard]] bool has_passed_rows() const noexcept { return cursor_.engaged(); }
   /// The event was settled: its aggregate may move.
   void hint(std::int64_t event_id) {
     if (cursor_.engaged() && terms_.ordering() == Ordering::aggregate) cursor_.hint(event_id);
@@ -63,7 +67,12 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   [[nodiscard]] Event read(const Statement& row);
   void note_key_types(const Statement& row);
   void take(std::vector<Event> events);
-  void take_ids(const std::vector<std::int64_t>& ids);
+  void read_whole(const Statement& lean_row, std::vector<Event>& found);
+  [[nodiscard]] bool has_room(const std::vector<Event>& found, std::size_t most) const noexcept {
+    return found.size() < most && !budget_.pass().spent();
+  }
+  /// take(); how many places that has used up of `most`.
+  std::size_t take_places(std::vector<Event> found, std::size_t most);
 
   Statements& statements_;
   // Of the running claim:
@@ -71,6 +80,8 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   Timestamp now_{};
   ClaimResult result_;
   EndpointQuota quota_;
+  ClaimBudget budget_;
+  bool writes_{true};
   std::unordered_map<std::string, Aggregate> aggregates_;
   bool constrained_{false};
   bool byte_keys_{false};  ///< some aggregate was named by a BLOB, which the index keeps apart from the same text

@@ -33,6 +33,9 @@ constexpr std::string_view kRollback = "ROLLBACK";
 constexpr std::string_view kDataVersion = "PRAGMA data_version";
 constexpr int kCachePages = -16384;       // KiB: enough for the hot leaves of every index, small enough for a device
 constexpr int kReaderCachePages = -1024;  // KiB: a server has many connections that only read
+constexpr int kDeviceCachePages = -1024;  // KiB: a batch of 1,000 small events is written once
+constexpr int kDeviceReaderCachePages = -256;
+constexpr std::int64_t kUsualPage = 4096;
 
 // The formats of the WAL and of its index: sqlite.org/walformat.html.
 constexpr std::int64_t kWalHead = 32;
@@ -91,6 +94,13 @@ std::string real_path_of(const std::string& path) {
   std::vector<char> real(static_cast<std::size_t>(system->mxPathname) + 1);
   const int code = system->xFullPathname(system, path.c_str(), static_cast<int>(real.size()), real.data());
   return code == SQLITE_OK || code == SQLITE_OK_SYMLINK ? real.data() : path;  // else to open it will say why
+}
+
+// A commit writes whole pages, one at least of each table and index that it touches: about a dozen in the life of a
+// lone event, whatever their size.
+std::string new_file_pragmas(const SqliteOptions& options) {
+  return std::string(options.profile == SqliteProfile::device ? "PRAGMA page_size = 512;\n" : "") +
+         "PRAGMA auto_vacuum = incremental;\n";
 }
 
 ReadTransaction::ReadTransaction(Connection& connection) : connection_(connection) {
@@ -171,6 +181,7 @@ void WriteTransaction::commit() {
     // Still in the transaction: nothing was written, and the destructor rolls back. Else SQLite has ended it itself.
     if (sqlite3_get_autocommit(connection_.handle()) == 0 || error.code() == ErrorCode::full) throw;
     open_ = false;
+    connection_.save_unsynced();
     throw StorageError(ErrorCode::outcome_unknown, std::string("commit: ") + error.what());
   }
   open_ = false;
@@ -184,7 +195,6 @@ Connection::Connection(const SqliteOptions& options)
   counted_.emplace_back(real_path());
   busy_.install(handle());
   set_pragmas();
-  checkpoint_at_ = static_cast<int>(options_.checkpoint_pages);
 }
 
 Connection::~Connection() = default;
@@ -194,11 +204,31 @@ void Connection::run(const std::string& pragma) {
 }
 
 void Connection::enlarge_cache() {
-  if (!std::exchange(large_cache_, true)) run("PRAGMA cache_size = " + std::to_string(kCachePages));
+  const int size = options_.profile == SqliteProfile::device ? kDeviceCachePages : kCachePages;
+  if (!std::exchange(large_cache_, true)) run("PRAGMA cache_size = " + std::to_string(size));
+}
+
+bool Connection::is_immutable() const {
+  return sqlite3_uri_boolean(sqlite3_db_filename(handle(), "main"), "immutable", 0) != 0;
 }
 
 void Connection::set_durability(Durability durability) {
   run(std::string("PRAGMA synchronous = ") + (durability == Durability::full ? "FULL" : "NORMAL"));
+}
+
+void Connection::set_sync(Sync sync) {
+  if (sync == sync_) return;
+  set_durability(sync == Sync::now ? options_.durability : Durability::normal);
+  sync_ = sync;
+}
+
+void Connection::save_unsynced() noexcept {
+  try {
+    const WriteTransaction never_committed(*this);
+    write_wal_again();
+  } catch (const std::exception&) {
+    // The commit's failure is the one to tell.
+  }
 }
 
 void Connection::set_pragmas() {
@@ -206,18 +236,24 @@ void Connection::set_pragmas() {
     throw StorageError(ErrorCode::denied, "open '" + options_.path +
                                               "': the file is read-only (change its permissions; `list`, `show` and "
                                               "`stats` work all the same)");
-  run("PRAGMA cache_size = " + std::to_string(kReaderCachePages));
+  const bool device = options_.profile == SqliteProfile::device;
+  run("PRAGMA cache_size = " + std::to_string(device ? kDeviceReaderCachePages : kReaderCachePages));
   if (options_.mode == OpenMode::read_only) {
     run("PRAGMA query_only = 1");
     run("SELECT count(*) FROM sqlite_schema");  // a damaged or missing file shows itself here
     return;
   }
-  if (options_.mode == OpenMode::create) run("PRAGMA auto_vacuum = incremental");
-  run("PRAGMA journal_mode = WAL");
+  if (options_.mode == OpenMode::create) run(new_file_pragmas(options_));
+  // WAL mode writes the first page, and so fixes its size: an empty file is left to whoever makes the tables.
+  if (options_.mode == OpenMode::create || statements_.integer("PRAGMA page_count") != 0)
+    run("PRAGMA journal_mode = WAL");
+  page_size_ = statements_.integer("PRAGMA page_size");
+  if (device) run("PRAGMA secure_delete = FAST");  // some builds write zeros over each page that is freed
   set_durability(options_.durability);
   // The WAL shrinks to this size when it starts over after a checkpoint; that of a bounded store to what is in it, so
   // that its size on disk is what counts.
-  const std::uint64_t wal_limit = options_.max_bytes != 0 ? 0 : std::uint64_t{options_.checkpoint_pages} * 4096 * 2;
+  const std::uint64_t wal_limit =
+      options_.max_bytes != 0 ? 0 : std::uint64_t{options_.checkpoint_pages} * kUsualPage * 2;
   run("PRAGMA journal_size_limit = " + std::to_string(wal_limit));
   run("PRAGMA wal_autocheckpoint = 0");
   // The table's checks are for plain SQL; what comes through here was checked before (13 % of a whole cycle).
@@ -227,14 +263,13 @@ void Connection::set_pragmas() {
 
 void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& give_room,
                            const std::function<void()>& take_room) {
-  const std::int64_t page_size = statements_.integer("PRAGMA page_size");
   if (!close_gate(wait_for_lock)) return;
   // The gate goes on reading until the lock is ours again: else another writer could start the WAL over, and fill it.
   sqlite3_stmt* reading = nullptr;
   sqlite3_prepare_v2(gate_->getHandle(), "SELECT 1 FROM sqlite_schema", -1, &reading, nullptr);
   std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> pin(reading, &sqlite3_finalize);
   sqlite3_step(reading);
-  trim_wal(page_size);
+  trim_wal();
   give_room();
   if (!move_wal(take_room)) return;
   const WriteTransaction never_committed(*this);
@@ -242,18 +277,22 @@ void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& 
   // The WAL starts over with the first page that is written to it.
   add_to_counter(statements_, "wal_restarts", 1);
   sqlite3_db_cacheflush(handle());
-  trim_wal(page_size);
+  trim_wal();
   take_room();
 }
 
-void Connection::trim_wal(std::int64_t page_size) {
+std::int64_t Connection::wal_end() const {
   const volatile std::uint32_t* index = wal_index();
+  return index == nullptr ? 0 : kWalHead + std::int64_t{index[kFramesAt]} * (kFrameHead + page_size_);
+}
+
+void Connection::trim_wal() {
+  const std::int64_t end = wal_end();
   sqlite3_file* wal = nullptr;
-  if (index == nullptr || sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
+  if (end == 0 || sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
       wal->pMethods == nullptr)
     return;
-  const std::int64_t frames = index[kFramesAt];
-  wal->pMethods->xTruncate(wal, kWalHead + frames * (kFrameHead + page_size));
+  wal->pMethods->xTruncate(wal, end);
 }
 
 std::uint32_t Connection::commits() const {
@@ -276,14 +315,14 @@ int Connection::on_wal(void* self, sqlite3*, const char*, int pages) noexcept {
   auto& connection = *static_cast<Connection*>(self);
   connection.wal_pages_ = pages;
   ++connection.own_commits_;
-  if (connection.options_.durability == Durability::full) ++syncs;
+  if (connection.options_.durability == Durability::full && connection.sync_ == Sync::now) ++syncs;
   return SQLITE_OK;
 }
 
 std::int64_t Connection::data_version() { return statements_.integer(kDataVersion); }
 
 void Connection::checkpoint_if_due() noexcept {
-  const int due = static_cast<int>(options_.checkpoint_pages);
+  const int due = static_cast<int>(options_.checkpoint_pages * kUsualPage / page_size_);
   if (wal_pages_ < due) checkpoint_at_ = due;
   if (wal_pages_ < checkpoint_at_) return;
   // Beside tight writers the lock may be hard to get: try briefly, and insist when the WAL has grown far.
@@ -333,8 +372,9 @@ void Connection::write_wal_again() {
   sqlite3_file* wal = nullptr;
   sqlite3_int64 size = 0;
   if (sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
-      wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
+      wal->pMethods == nullptr || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
     return;
+  if (const std::int64_t end = wal_end(); end != 0) size = std::min<sqlite3_int64>(size, end);
   std::array<char, 65536> bytes{};
   for (sqlite3_int64 at = 0; at < size; at += bytes.size()) {
     const int length = static_cast<int>(std::min<sqlite3_int64>(size - at, bytes.size()));

@@ -20,6 +20,9 @@ namespace waybill::sqlite {
 /// else that belongs to a store lie beside that one.
 [[nodiscard]] std::string real_path_of(const std::string& path);
 
+/// What a file is given before its first table; later only VACUUM changes it.
+[[nodiscard]] std::string new_file_pragmas(const SqliteOptions& options);
+
 /// Waits for a lock in naps of half a millisecond. SQLite's own handler backs off to 100 ms and starves a relay beside
 /// a tight writer for seconds (research: 0.6-2.0 s against less than 0.1 s).
 class BusyHandler {
@@ -83,6 +86,12 @@ class WriterQueue {
   int most_handles_{0};
 };
 
+/// When a commit reaches the disk, with Durability::full.
+enum class Sync {
+  now,
+  later,  ///< with the next commit of anybody that is synced: they share the WAL
+};
+
 class Connection;
 
 /// BEGIN IMMEDIATE ... COMMIT; rolls back when it is left without commit(). Immediate, because a deferred transaction
@@ -138,7 +147,7 @@ class Connection {
   void empty_wal(Duration wait_for_lock, const std::function<void()>& give_room,
                  const std::function<void()>& take_room);
   /// While the write lock is held: cuts off what lies behind the WAL's last commit. No commit may follow.
-  void trim_wal(std::int64_t page_size);
+  void trim_wal();
   /// While the write lock is held: how many commits there were, of any connection. Wraps around.
   [[nodiscard]] std::uint32_t commits() const;
   [[nodiscard]] std::uint64_t own_commits() const noexcept { return own_commits_; }
@@ -146,10 +155,16 @@ class Connection {
   [[nodiscard]] int wal_pages() const noexcept { return wal_pages_; }
   /// Absolute, and without symbolic links.
   [[nodiscard]] std::string real_path() const { return sqlite3_db_filename(handle(), "main"); }
+  /// Opened without a WAL, because none can be made in the folder.
+  [[nodiscard]] bool is_immutable() const;
   /// Before a write: the page cache is small until the first one.
   void enlarge_cache();
   /// Whether commits from now on are synced.
   void set_durability(Durability durability);
+  /// For the commits from now on; outside of a transaction.
+  void set_sync(Sync sync);
+  /// After a commit that failed, maybe in its sync: earlier commits that waited for it are left to the next one.
+  void save_unsynced() noexcept;
   /// After a commit: that stands, whatever becomes of the checkpoint. The next write will meet the disk's trouble.
   bool try_checkpoint(Duration wait_for_lock) noexcept;
   /// Size of the WAL file on disk.
@@ -166,6 +181,8 @@ class Connection {
   /// After a failed sync Linux takes the pages for written. The next sync would succeed without them, and a power cut
   /// behind it would leave a WAL older than the file: damage. Written again, they are synced with the others.
   void write_wal_again();
+  /// Where the WAL's last commit ends; 0: not known.
+  [[nodiscard]] std::int64_t wal_end() const;
   void run(const std::string& pragma);
   static int on_wal(void* self, sqlite3*, const char*, int pages) noexcept;
 
@@ -178,6 +195,8 @@ class Connection {
   std::deque<WriterQueue::Handle> counted_;
   std::uint64_t own_commits_{0};
   bool large_cache_{false};
+  Sync sync_{Sync::now};
+  std::int64_t page_size_{4096};  ///< of a connection that writes; fixed in WAL mode
   int wal_pages_{0};
   int checkpoint_at_{0};
 };

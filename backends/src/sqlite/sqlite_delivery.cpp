@@ -1,6 +1,7 @@
 #include "sqlite/sqlite_delivery.hpp"
 
 #include <algorithm>
+#include <array>
 #include <thread>
 
 #include "common/books.hpp"
@@ -116,7 +117,54 @@ void remember(Store& store, const Settlement& settlement, Timestamp now) {
     store.rows().get(texts::trim_attempts).add(newest - store.options().attempts).run();
 }
 
+/// Whether a power cut may take a claim: its owner goes with it. Not so where the claim's time is a place in a replay,
+/// which subscribers remember.
+bool may_lose_claims(Store& store) {
+  return store.options().profile == SqliteProfile::device &&
+         store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
+}
+
+bool is_own_table(Store& store) { return store.table().traits().name.empty(); }
+
+/// A lone success rides on the next commit, once the one before it is on the disk: a power cut repeats one event.
+Sync sync_for(Store& store, std::span<const Settlement> settlements) {
+  if (settlements.size() > 1 || !may_lose_claims(store)) return Sync::now;
+  if (settlements.empty()) return Sync::later;
+  const Settlement& lone = settlements.front();
+  const bool rides =
+      lone.command == Command::succeed && is_own_table(store) && lone.token.id > store.session().thrift.unsynced_behind;
+  return rides ? Sync::later : Sync::now;
+}
+
+/// One write transaction of `work`, which records these settlements.
+template <class Work>
+auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<const Settlement> settlements,
+                    Work work) {
+  const Sync sync = sync_for(store, settlements);
+  auto result = store.write_for(purpose, doing, work, sync);
+  if (sync == Sync::later && !settlements.empty())
+    store.session().thrift.unsynced_behind = store.session().mark.value();
+  return result;
+}
+
+/// Of a claim that was not written. True: the event is given back as it was, so there is nothing to write. Else the
+/// claim is written now, unless somebody else has had the event meanwhile.
+bool ends_unwritten(Store& store, const Settlement& settlement) {
+  const std::optional<Thrift::Probe>& probe = store.session().thrift.probe;
+  if (!probe || probe->token != settlement.token) return false;
+  const Token& token = probe->token;
+  const std::optional<Event> row = first_event(store.rows().get(texts::find_by_id).add(token.id));
+  if (!row || row->version != token.version - 1) return false;
+  if (settlement.command == Command::release && settlement.next_retry_time == row->next_retry_time) return true;
+  Statement& claim = store.rows().get(texts::claim_rows);
+  claim.add(token.owner, probe->claimed.lock_until, probe->claimed.last_publish_time)
+      .add_list(std::array{token.id})
+      .run();
+  return false;
+}
+
 SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
+  if (ends_unwritten(store, settlement)) return SettleStatus::applied;
   const Token& token = settlement.token;
   Statement& row = store.rows().get(settle_text(settlement.command));
   const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
@@ -177,9 +225,23 @@ void set_twins_aside(Store& store, ClaimResult& claimed) {
   if (std::erase_if(claimed.events, set_aside) != 0) claimed.more = true;
 }
 
+/// After a claim. An adopted table is searched every so often, so it is never at rest.
+bool is_at_rest(Store& store, const ClaimResult& claimed) {
+  return claimed.events.empty() && !claimed.more && !claimed.next_due && is_own_table(store) &&
+         !store.scanner().has_passed_rows() &&
+         !first_integer(store.rows().get(texts::expired).add(Timestamp::max(), 1));
+}
+
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  ClaimResult result = store.table().claim(request, [&] { return store.scanner().claim(request, store.now()); });
+  const bool writes = !(request.probe && request.limit == 1 && is_own_table(store) && may_lose_claims(store));
+  ClaimResult result =
+      store.table().claim(request, [&] { return store.scanner().claim(request, store.now(), writes); });
+  if (!writes && !result.events.empty()) {
+    store.session().thrift.probe = Thrift::Probe{token_of(result.events.front()), result.events.front()};
+    store.scanner().hint(result.events.front().id);
+  }
   if (store.table().traits().other_writers) set_twins_aside(store, result);
+  result.at_rest = is_at_rest(store, result);
   // Nobody else can commit while we hold the write lock: what comes after this is new.
   store.session().seen_version = store.connection().data_version();
   return result;
@@ -228,7 +290,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   const std::size_t room = store.guarded("claim", [&] { return store.session().claim_room; });
   const std::size_t fitted = store.fitting(std::min(request.limit, room), purge_for_room, [&](std::size_t most) {
     part.limit = most;
-    result = store.write("claim", [&] { return claim_within(store, part); });
+    result = write_delivery(store, Purpose::change, "claim", {}, [&] { return claim_within(store, part); });
   });
   store.session().claim_room = fitted < request.limit ? fitted + fitted / 4 + 1 : SIZE_MAX;
   store.session().changed = false;
@@ -239,7 +301,7 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
   if (settlements.empty()) return {};
   auto statuses = all_fitting(store, settlements, [&](std::span<const Settlement> part) {
     return settling([&](Rows rows) {
-      return store.write_for(Purpose::settle, "settle", [&] { return settle_within(store, part, rows); });
+      return write_delivery(store, Purpose::settle, "settle", part, [&] { return settle_within(store, part, rows); });
     });
   });
   store.session().changed = true;
@@ -259,7 +321,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   ExchangeResult result;
   try {
     result = settling([&](Rows rows) {
-      return store.write("exchange", [&] {
+      return write_delivery(store, Purpose::change, "exchange", settlements, [&] {
         ExchangeResult both;
         both.settled = settle_within(store, settlements, rows);
         both.claimed = claim_within(store, request);

@@ -16,13 +16,15 @@ constexpr const char* kBootNote =
 constexpr const char* kLossNote = "losses";  ///< when the last losses were found, and which
 constexpr Duration kShown = std::chrono::hours{24 * 30};
 
+std::string missing_ids(std::int64_t first, std::int64_t last) {
+  return "events are missing, those with the ids " + std::to_string(first) + " to " + std::to_string(last);
+}
+
 /// What is known to be lost, or may be, in words; empty: nothing.
 std::string losses(Store& store) {
   const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
   const std::int64_t known = store.session().mark.value();
-  if (known > last)
-    return "events are missing, those with the ids " + std::to_string(last + 1) + " to " + std::to_string(known) +
-           ": the file lost its WAL or its end, or is an older copy";
+  if (known > last) return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
   if (!store.session().cut_off ||
       read_note(store, kBootNote).value_or(store.options().boot_id) == store.options().boot_id)
     return {};
@@ -57,8 +59,10 @@ std::int64_t last_event_id(Statements& statements) {
 }
 
 // A store that can't be written now (a full disk, a lock) still opens: the next one to open it says it again.
-void report_losses(Store& store) {
-  const std::string found = losses(store);
+void report_losses(Store& store, std::int64_t replaced) {
+  const std::string found =
+      replaced > 0 ? missing_ids(1, replaced) + ": the file was emptied or damaged, and ids begin at 1 again"
+                   : losses(store);
   if (!found.empty() && store.options().log)
     store.options().log(LogLevel::error, "'" + store.options().path + "': " + found);
   try {

@@ -9,8 +9,9 @@ namespace waybill::sqlite {
 [[nodiscard]] std::string kernel_boot_id();
 /// The highest id an event has ever had, purged or not.
 [[nodiscard]] std::int64_t last_event_id(Statements& statements);
-/// When a store is opened: says once what is lost, and keeps it for `doctor`.
-void report_losses(Store& store);
+/// When a store is opened: says once what is lost, and keeps it for `doctor`. `replaced`: the last id of a file
+/// that has just given way to this one, or 0.
+void report_losses(Store& store, std::int64_t replaced);
 [[nodiscard]] Finding loss_finding(Store& store);
 
 }  // namespace waybill::sqlite

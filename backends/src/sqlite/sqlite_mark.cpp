@@ -19,7 +19,20 @@ int open_mark(const std::string& store_path, bool writes) {
   return writes ? open_beside(store_path, "-mark") : ::open((store_path + "-mark").c_str(), O_RDONLY | O_CLOEXEC);
 }
 
+Record read_mark(int file) {
+  Record record;
+  const bool whole = file >= 0 && ::pread(file, &record, sizeof record, 0) == static_cast<ssize_t>(sizeof record);
+  return whole && record.check == check_of(record) ? record : Record{};
+}
+
 }  // namespace
+
+std::int64_t marked_id(const std::string& store_path) {
+  const int file = open_mark(store_path, false);
+  const Record record = read_mark(file);
+  if (file >= 0) ::close(file);
+  return record.last_id;
+}
 
 int open_beside(const std::string& store_path, const char* suffix) {
   struct stat store {};
@@ -35,9 +48,7 @@ int open_beside(const std::string& store_path, const char* suffix) {
 
 HighMark::HighMark(const std::string& store_path, std::int64_t birth, bool writes)
     : file_(open_mark(store_path, writes)), birth_(birth) {
-  Record record;
-  if (file_ < 0 || ::pread(file_, &record, sizeof record, 0) != static_cast<ssize_t>(sizeof record)) return;
-  if (record.birth == birth_ && record.check == check_of(record)) value_ = record.last_id;
+  if (const Record record = read_mark(file_); record.birth == birth_) value_ = record.last_id;
 }
 
 HighMark::~HighMark() {

@@ -8,7 +8,9 @@
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 12> kSqliteOptions{{
+constexpr std::array<OptionSpec, 13> kSqliteOptions{{
+    {"profile", OptionType::choice, "standard",
+     "device: fewer bytes and syncs for flash, less memory; give it to init too", "standard|device"},
     {"synchronous", OptionType::choice, "full",
      "full: a commit survives a power cut; normal: a power cut may take the last ones", "full|normal"},
     {"busy_timeout", OptionType::duration, "5s", "how long a write waits for another process's lock; 0: not at all",
@@ -21,13 +23,15 @@ constexpr std::array<OptionSpec, 12> kSqliteOptions{{
     {"reserve", OptionType::bytes, "32MiB",
      "most room kept back in PATH-reserve, for delivery and purge on a full disk; 0: none", "0.."},
     {"recover", OptionType::choice, "none",
-     "quarantine: a damaged file is moved to PATH.corrupt-N and a fresh one started", "none|quarantine"},
+     "quarantine: a damaged file is moved to PATH.corrupt-N and a fresh one started; verify: the same, "
+     "and each opening reads the whole file",
+     "none|quarantine|verify"},
     {"indexes", OptionType::choice, "lean",
      "init: lean is what delivery needs; full adds indexes for searching big tables", "lean|full"},
     {"table", OptionType::text, "",
      "deliver from your own table: biz_message_event, domain_event_outbox, outbox, or that of [table] in --config"},
     {"attempts", OptionType::integer, "10000",
-     "failed deliveries remembered, for `show`; 0: none, the default with max_bytes", "0..1000000"},
+     "failed deliveries remembered, for `show`; 0: none, the default with max_bytes or profile=device", "0..1000000"},
     {"checkpoint_pages", OptionType::integer, "1000", "WAL pages (of 4 KiB) after which a checkpoint runs",
      "100..1000000"},
 }};
@@ -56,10 +60,12 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
     throw ConfigError("'" + url.redacted() + "': max_bytes is below 1MiB; an empty file with its WAL needs that much");
   options.on_full = given.text("on_full") == "reject" ? OnFull::reject : OnFull::drop_oldest;
   options.reserve = given.bytes("reserve");
-  options.quarantine = given.text("recover") == "quarantine";
+  options.quarantine = given.text("recover") != "none";
+  options.verify = given.text("recover") == "verify";
+  if (given.text("profile") == "device") options.profile = SqliteProfile::device;
   options.table = chosen_table(given.text("table"), context.table);
   options.full_indexes = given.text("indexes") == "full";
-  if (options.max_bytes == 0 || given.given("attempts"))
+  if ((options.max_bytes == 0 && options.profile != SqliteProfile::device) || given.given("attempts"))
     options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
   else
     options.attempts = 0;

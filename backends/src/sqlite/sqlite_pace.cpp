@@ -51,6 +51,8 @@ void Pace::release(Time now, std::uint64_t committed) {
   commits_ = commits_ - 1 + committed;  // take() has counted one ahead
 }
 
+bool Pace::is_busy() const { return owed_ >= kSharedStretch / 2 || since_ > taken_; }
+
 bool Pace::has_missed(std::uint32_t commits) const {
   return taken_ != Time{0} && static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(commits_)) > 0;
 }

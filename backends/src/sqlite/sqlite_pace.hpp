@@ -24,6 +24,8 @@ class Pace {
   [[nodiscard]] Time take(Time now, std::uint32_t commits, const std::function<bool()>& has_company);
   void release(Time now, std::uint64_t committed);
 
+  /// Whether the lock was held so much of late that a rest may come of it.
+  [[nodiscard]] bool is_busy() const;
   /// Whether there were commits that this one was not told of.
   [[nodiscard]] bool has_missed(std::uint32_t commits) const;
   /// Whether this one, which was read from a file, knows more than `own`; not so when it is of another boot, or

@@ -9,6 +9,8 @@
 #include <filesystem>
 
 #include "sqlite/sqlite_connection.hpp"
+#include "sqlite/sqlite_mark.hpp"
+#include "sqlite/sqlite_pace.hpp"
 
 namespace waybill::sqlite {
 namespace {
@@ -34,11 +36,13 @@ class FolderLock {
 
 enum class State { sound, empty, damaged };
 
-State look_at(SqliteOptions options) {
+State look_at(SqliteOptions options, Doubt doubt) {
   options.mode = OpenMode::read_write;
   try {
     Connection connection(options);
     if (connection.statements().integer("SELECT count(*) FROM sqlite_schema") == 0) return State::empty;
+    if (doubt == Doubt::none || (doubt == Doubt::left_open && is_open_elsewhere(connection.real_path(), 1)))
+      return State::sound;
     if (fs::file_size(options.path) > kLargestCheck) return State::sound;
     const Query check(connection.statements().get("PRAGMA quick_check(1)"));
     return check->next() && check->text(0) != "ok" ? State::damaged : State::sound;
@@ -64,18 +68,20 @@ void set_aside(const std::string& path, const std::string& name) {
 
 }  // namespace
 
-Recovery recover_if_damaged(const SqliteOptions& options, const std::function<void()>& start_fresh) {
+Recovery recover_if_damaged(const SqliteOptions& options, Doubt doubt, const std::function<void()>& start_fresh) {
   const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};
   const FolderLock lock(folder);
   const int next = next_number(path);
   Recovery recovery;
+  recovery.last_id = marked_id(path);
   if (!fs::exists(path)) {
     if (next == 1) return {};  // there never was one
     recovery.set_aside = aside_name(path, next - 1);
+    if (recovery.last_id == 0) recovery.last_id = marked_id(recovery.set_aside);
   } else {
-    const State state = look_at(options);
+    const State state = look_at(options, doubt);
     if (state == State::sound) return {};
     if (state == State::damaged) {
       recovery.set_aside = aside_name(path, next);

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <fstream>
 #include <thread>
 
 #include "sqlite/sqlite_buffer.hpp"
@@ -45,6 +47,14 @@ std::int64_t length_of(const std::string& path) {
   return ::stat(path.c_str(), &info) == 0 ? info.st_size : 0;
 }
 
+/// By the page size in the WAL's head. SQLite holds no lock on that file which closing it here would drop.
+std::int64_t pages_in_wal(const std::string& wal) {
+  std::array<char, 12> head{};
+  std::ifstream(wal, std::ios::binary).read(head.data(), head.size());
+  const int page = static_cast<unsigned char>(head[9]) << 16 | static_cast<unsigned char>(head[10]) << 8;
+  return length_of(wal) / std::max(page, 512);
+}
+
 /// False, and it stays as it was, when the disk has not so much. Where nothing can be kept back (no fallocate, no
 /// permission), whether so much is free.
 bool resize_reserve(const std::string& store, std::int64_t bytes) {
@@ -75,7 +85,7 @@ std::int64_t most_reserved(const SqliteOptions& options) {
 }  // namespace
 
 void make_room_to_open(const std::string& store) {
-  const std::int64_t index = 32 * kKiB + length_of(store + "-wal") / 500;  // 8 bytes a page, in blocks
+  const std::int64_t index = 32 * kKiB + 8 * pages_in_wal(store + "-wal");  // in blocks
   const std::int64_t missing = index - length_of(store + "-shm") - disk_of(store).free;
   if (missing > 0)
     resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));
@@ -134,12 +144,12 @@ void Reserve::admit(Purpose purpose) {
   // The commit lets go of the lock. So its pages are written before, but for the last ones.
   if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
     throw_error(code, "sqlite", sqlite3_errstr(code));
-  take_back(4 * begun_.page);
+  take_back(4 * std::max(begun_.page, 4 * kKiB));  // a disk gives whole blocks
 }
 
 void Reserve::give_up() {
   if (!drawn_) return;
-  if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal(begun_.page);
+  if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal();
   take_back();
 }
 

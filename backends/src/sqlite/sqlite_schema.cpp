@@ -80,7 +80,7 @@ namespace waybill {
 
 std::string sqlite_schema_sql(const SqliteOptions& options) {
   // The plain client creates what a fresh file gets from `init`.
-  std::string text = "PRAGMA auto_vacuum = incremental;\nPRAGMA journal_mode = WAL;\nBEGIN IMMEDIATE;\n\n";
+  std::string text = sqlite::new_file_pragmas(options) + "PRAGMA journal_mode = WAL;\nBEGIN IMMEDIATE;\n\n";
   text += std::string(sql::sqlite::create_version_table) + ";\n\n";
   std::size_t version = 0;
   for (const auto& step : sql::sqlite::kSchema) {

@@ -41,11 +41,16 @@ Pace::Time pace_now() {
   return std::chrono::duration_cast<Pace::Time>(std::chrono::steady_clock::now().time_since_epoch());
 }
 
-/// Books the time for which it lives as time with the write lock. Made once the lock is held.
+/// Books the time for which it lives as time with the write lock. Made once the lock is held. Other
+/// processes hear of it only when it matters to them: an idle relay's looks write nothing.
 class PacedHold {
  public:
   PacedHold(WriterQueue& writers, Connection& connection, HighMark& mark)
-      : writers_(writers), connection_(connection), mark_(mark), own_commits_(connection.own_commits()) {
+      : writers_(writers),
+        connection_(connection),
+        mark_(mark),
+        own_commits_(connection.own_commits()),
+        changes_(sqlite3_total_changes(connection.handle())) {
     const std::uint32_t commits = connection.commits();
     if (writers.pace.has_missed(commits)) writers.shares_pace = true;
     const Pace theirs = writers.shares_pace ? mark.pace() : Pace{};
@@ -54,27 +59,49 @@ class PacedHold {
     rest_ = writers.pace.take(now, commits, [&] {
       return writers.shares_pace = is_open_elsewhere(connection.real_path(), writers.descriptors());
     });
-    if (writers.shares_pace) mark.set_pace(writers.pace);
+    if (writers.pace.is_busy()) share();
   }
   ~PacedHold() {
-    const Pace theirs = writers_.shares_pace ? mark_.pace() : Pace{};
+    const bool tells = writers_.shares_pace && (shared_ || connection_.own_commits() != own_commits_);
+    const Pace theirs = tells ? mark_.pace() : Pace{};
     const Pace::Time now = pace_now();
     writers_.pace.release(now, connection_.own_commits() - own_commits_);
     // Behind a commit the next one may have the lock already.
-    if (writers_.shares_pace && !theirs.supersedes(writers_.pace, now)) mark_.set_pace(writers_.pace);
+    if (tells && !theirs.supersedes(writers_.pace, now)) mark_.set_pace(writers_.pace);
   }
   PacedHold(const PacedHold&) = delete;
   PacedHold& operator=(const PacedHold&) = delete;
 
   /// For how long the lock is to be left to others first.
   [[nodiscard]] Duration rest() const noexcept { return rest_; }
+  /// Else the next holder could take this commit for another program's.
+  void before_commit() {
+    if (sqlite3_total_changes(connection_.handle()) != changes_) share();
+  }
 
  private:
+  void share() {
+    if (writers_.shares_pace && !std::exchange(shared_, true)) mark_.set_pace(writers_.pace);
+  }
+
   WriterQueue& writers_;
   Connection& connection_;
   HighMark& mark_;
   std::uint64_t own_commits_;
+  int changes_;
   Duration rest_{0};
+  bool shared_{false};
+};
+
+class WorkLevel {
+ public:
+  explicit WorkLevel(int& depth) : depth_(++depth) {}
+  ~WorkLevel() { --depth_; }
+  WorkLevel(const WorkLevel&) = delete;
+  WorkLevel& operator=(const WorkLevel&) = delete;
+
+ private:
+  int& depth_;
 };
 
 }  // namespace
@@ -88,42 +115,73 @@ Store::Session::Session(const SqliteOptions& options)
       scanner(table->rows()) {}
 
 Store::Store(SqliteOptions options) : options_(completed(std::move(options))) {
-  open();
+  const WorkLevel level(depth_);
+  open(options_.verify);
   if (options_.mode != OpenMode::read_only) table().check_at_start(options_.log);
 }
 
-void Store::open() {
+bool Store::may_quarantine(const StorageError& error) const noexcept {
+  return error.code() == ErrorCode::corrupt && options_.quarantine && options_.mode != OpenMode::read_only;
+}
+
+bool Store::open(bool damage_seen) {
+  try {
+    return open_once(damage_seen);
+  } catch (const StorageError& error) {
+    if (damage_seen || !may_quarantine(error)) throw;
+  }
+  return open_once(true);
+}
+
+bool Store::open_once(bool damage_seen) {
+  broken_ = true;
   session_.reset();
   const std::string path = real_path_of(options_.path);  // anew: the file may have moved and left a link
   const bool cut_off = holds_bytes(path + "-wal");       // whoever closes a file last removes it
   make_room_to_open(path);
   Recovery recovery;
+  const Doubt doubt = damage_seen ? Doubt::damage : cut_off ? Doubt::left_open : Doubt::none;
   if (options_.quarantine && options_.mode != OpenMode::read_only)
-    recovery = recover_if_damaged(options_, [&] { create_tables(options_); });
+    recovery = recover_if_damaged(options_, doubt, [&] { create_tables(options_); });
   if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
   session_ = std::make_unique<Session>(options_);
   writers_ = WriterQueue::at(connection().real_path());
   wakeup_.follow(connection().wal_path());  // the file may be another one than before
   broken_ = false;
   session_->cut_off = cut_off;
-  if (options_.mode != OpenMode::read_only) report_losses(*this);
+  if (options_.mode != OpenMode::read_only) report_losses(*this, recovery.last_id);
   reserve().tend();
-  if (!recovery.fresh) return;
+  if (!recovery.fresh) return false;
+  appended_ = false;
   if (!recovery.set_aside.empty()) write_note(*this, "quarantined", recovery.set_aside);
   if (options_.log)
     options_.log(LogLevel::error,
                  "'" + options_.path + "' was " +
                      (recovery.set_aside.empty() ? "empty" : "damaged; it is kept as '" + recovery.set_aside + "'") +
                      ", a fresh store was started");
+  return true;
+}
+
+// A damaged file is set aside at once: the next program to open it would know of no reason to look. Who has appended
+// to it must hear that those events are gone; for anybody else it is as if the damage was found at the opening.
+void Store::run_recovering(const Task& task) {
+  const WorkLevel level(depth_);
+  if (broken_) open(options_.verify);
+  try {
+    return task();
+  } catch (const StorageError& error) {
+    const bool had_appended = appended_;
+    if (depth_ > 1 || !may_quarantine(error) || !open(true) || had_appended) throw;
+  }
+  task();
 }
 
 void Store::run_guarded(const char* doing, const Task& task) {
   try {
-    if (broken_) open();
-    task();
+    run_recovering(task);
   } catch (const StorageError& error) {
     // After a failed sync the kernel may have forgotten which pages were not written: a fresh handle reads what is
-    // there. A damaged file is opened again for recover=quarantine.
+    // there. A damaged file may have been replaced.
     const ErrorCode code = error.code();
     if (code == ErrorCode::unavailable || code == ErrorCode::outcome_unknown || code == ErrorCode::corrupt)
       broken_ = true;
@@ -153,7 +211,7 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
   for (Duration rest{0};; patience -= rest) {
     std::this_thread::sleep_for(rest);
     WriteTransaction transaction(connection());
-    const PacedHold hold(*writers_, connection(), session_->mark);
+    PacedHold hold(*writers_, connection(), session_->mark);
     rest = std::min(hold.rest(), patience);
     if (rest > Duration{0}) continue;
     try {
@@ -161,7 +219,9 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
       work();
       const std::int64_t last_id = last_event_id(rows());
       reserve().admit(purpose);
+      hold.before_commit();
       transaction.commit();
+      appended_ = appended_ || purpose == Purpose::append;
       session_->mark.raise(last_id);
     } catch (...) {
       table().rolled_back();
@@ -174,9 +234,10 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
   }
 }
 
-void Store::transact(Purpose purpose, const Task& work) {
+void Store::transact(Purpose purpose, const Task& work, Sync sync) {
   out_of_room_ = false;
   require_in_place();
+  connection().set_sync(sync);
   const WriterQueue::Turn turn(*writers_, options_.busy_timeout);
   for (const bool draw : {false, true}) {
     try {

@@ -6,6 +6,7 @@
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_mark.hpp"
 #include "sqlite/sqlite_reserve.hpp"
+#include "sqlite/sqlite_thrift.hpp"
 #include "sqlite/sqlite_wakeup.hpp"
 
 namespace waybill::sqlite {
@@ -32,6 +33,7 @@ class Store final : public backends::OpenStore {
     bool published_index{false};       ///< known to be there
     bool changed{true};                ///< this instance changed something since its last claim
     bool cut_off{false};               ///< nobody had closed the file when it was opened
+    Thrift thrift{};
   };
 
   explicit Store(SqliteOptions options);
@@ -49,11 +51,11 @@ class Store final : public backends::OpenStore {
 
   /// write() that may leave more room on the disk, or less, than Purpose::change.
   template <class Work>
-  auto write_for(Purpose purpose, const char* doing, Work work) {
-    return guarded(doing, [&] { return result_of(work, [&](const Task& task) { transact(purpose, task); }); });
+  auto write_for(Purpose purpose, const char* doing, Work work, Sync sync = Sync::now) {
+    return guarded(doing, [&] { return result_of(work, [&](const Task& task) { transact(purpose, task, sync); }); });
   }
   /// Within guarded(): one write transaction, then a checkpoint when one is due.
-  void transact(Purpose purpose, const Task& work);
+  void transact(Purpose purpose, const Task& work, Sync sync = Sync::now);
   /// The last write did not fit, with the reserve and an empty WAL.
   [[nodiscard]] bool is_out_of_room() const noexcept { return out_of_room_; }
   /// What is done when the disk has no room for a change of even one event. False, or nullptr: nothing helps.
@@ -66,7 +68,11 @@ class Store final : public backends::OpenStore {
   void run_guarded(const char* doing, const Task& task) override;
   void run_read(const char* doing, const Task& task) override;
   void run_write(const char* doing, const Task& task) override { write_for(Purpose::change, doing, task); }
-  void open();
+  /// Both: true when a fresh store took the place of a damaged one.
+  bool open(bool damage_seen);
+  bool open_once(bool damage_seen);
+  [[nodiscard]] bool may_quarantine(const StorageError& error) const noexcept;
+  void run_recovering(const Task& task);
   void require_in_place();
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
@@ -75,7 +81,9 @@ class Store final : public backends::OpenStore {
   WakeUp wakeup_;
   std::shared_ptr<WriterQueue> writers_;
   bool out_of_room_{false};
-  bool broken_{false};  ///< the next work opens the file again
+  bool broken_{false};    ///< the next work opens the file again
+  int depth_{0};          ///< of guarded work within other work, under which the session must stay
+  bool appended_{false};  ///< to the file that is open
 };
 
 }  // namespace waybill::sqlite

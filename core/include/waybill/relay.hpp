@@ -33,12 +33,13 @@ struct Route {
 };
 
 struct RelayOptions {
-  ClaimRequest claim;  ///< owner, limit, lease, ordering, dead_head, retry_percent; `routes` is filled in by the relay
+  ClaimRequest claim;  ///< `routes` and `probe` are filled in by the relay; a `max_bytes` of 0 means 4 MiB here
   Duration recovery_interval{std::chrono::seconds{1}};  ///< how often expired leases are looked for
   std::size_t recovery_limit{100};                      ///< expired leases handled at a time
   Duration delivery_budget{std::chrono::seconds{20}};   ///< must be shorter than the lease
   std::vector<std::string> cancel_dead;                 ///< event-type globs: dead events are cancelled
   std::vector<std::string> critical;  ///< event-type globs: never cancelled automatically, whatever cancel_dead says
+  std::function<void()> on_claim{};   ///< called when a claim has brought events, once they are in in_flight()
 };
 
 /// Tokens between claim and settle, for the heartbeat. Thread-safe.
@@ -70,6 +71,7 @@ struct StepResult {
   bool limited{false};                ///< a route that is up takes no more before next_due: its rate, or a ramp
   std::optional<Timestamp> next_due;  ///< when something will be due or a probe may run
   std::string finished;               ///< a destination is gone for good: stop, and say this
+  bool at_rest{false};  ///< time alone brings no work, but for next_due: no step is needed until the store has news
 };
 
 /// Thread-confined. The repository must outlive it.

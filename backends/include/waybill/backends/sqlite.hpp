@@ -29,6 +29,14 @@ enum class OnFull {
   drop_oldest,  ///< the oldest events that are not in progress are removed, counted and reported
 };
 
+/// What a store is tuned for. A file of either kind works with the other.
+enum class SqliteProfile {
+  standard,  ///< speed
+  /// Little memory, and flash that wears: small pages in a new file, a small cache, and no write or sync that only
+  /// a claim needs. Appends are as durable; after a power cut a relay may deliver its last event again.
+  device,
+};
+
 struct SqliteOptions {
   std::string path;  ///< a file; relative to the working directory
   OpenMode mode{OpenMode::read_write};
@@ -42,11 +50,13 @@ struct SqliteOptions {
   bool full_indexes{false};  ///< `init --indexes full`: also those for searching big tables
   std::optional<TableModel> table;       ///< deliver from this table of the user's; empty: biz_outbox_event
   std::uint32_t attempts{10000};         ///< failed deliveries remembered; 0: none
-  std::uint32_t checkpoint_pages{1000};  ///< WAL pages after which a checkpoint runs
+  std::uint32_t checkpoint_pages{1000};  ///< WAL size, in 4 KiB, after which a checkpoint runs
   std::shared_ptr<const IClock> clock;   ///< empty: the system clock
   std::string boot_id;                   ///< which run of the machine this is; empty: as the kernel says
   LogSink log;
   std::uint64_t reserve{32U << 20};  ///< bytes of the disk kept back for delivery and purge, at most; 0: none
+  SqliteProfile profile{SqliteProfile::standard};
+  bool verify{false};  ///< with `quarantine`: read the whole file at each opening, not only when there is a reason
 };
 
 /// Throws StorageError: `schema` (no tables, old, future), `corrupt`, `denied`, `unavailable`, `busy`.

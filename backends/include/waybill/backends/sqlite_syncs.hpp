@@ -5,7 +5,7 @@
 
 namespace waybill {
 
-/// How often this process's SQLite stores have asked for a sync: one for each commit with Durability::full, three
+/// How often this process's SQLite stores have asked for a sync: one for each commit that is synced, three
 /// for each checkpoint. Thread-safe.
 [[nodiscard]] std::uint64_t sqlite_syncs() noexcept;
 
