@@ -65,4 +65,6 @@ void Breaker::prolong(Timestamp now, Duration wish) noexcept {
   open_until_ = now + wish;
 }
 
+void Breaker::end_pause(Timestamp now) noexcept { open_until_ = std::min(open_until_, now); }
+
 }  // namespace waybill

@@ -153,6 +153,12 @@ void EndpointBreakers::resume(const Endpoint& endpoint, Timestamp now, News& new
   if (entry.breaker.allowance(now) == Breaker::kAll) entries_.erase(endpoint);
 }
 
+void EndpointBreakers::end_pauses(Timestamp now) noexcept {
+  for (auto& [endpoint, entry] : entries_) entry.breaker.end_pause(now);
+  turns_.succeeded();
+  ++recoveries_;
+}
+
 bool EndpointBreakers::remembers(const Event& event) const { return entries_.contains(Endpoint::of(fields_, event)); }
 
 std::optional<Timestamp> EndpointBreakers::next_probe(Timestamp now) const {

@@ -29,6 +29,7 @@ void Gate::Pass::reduce(std::size_t events) noexcept {
 
 Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
   const std::lock_guard lock(mutex_);
+  if (paused_) return {};
   now = steadied(now);
   Pass pass;
   const std::size_t allowance = breaker_.allowance(now);
@@ -101,8 +102,27 @@ Timestamp Gate::steadied(Timestamp now) noexcept {
 
 bool Gate::on_trial(Timestamp now) const noexcept { return now < trial_until_ && trial_until_ - now <= kLongestTrial; }
 
+void Gate::set_paused(bool paused) {
+  const std::lock_guard lock(mutex_);
+  paused_ = paused;
+}
+
+bool Gate::is_paused() const {
+  const std::lock_guard lock(mutex_);
+  return paused_;
+}
+
+void Gate::try_now(Timestamp now) {
+  const std::lock_guard lock(mutex_);
+  now = steadied(now);
+  breaker_.end_pause(now);
+  endpoints_.end_pauses(now);
+  if (state_.next_try) state_.next_try = breaker_.probe_time();
+}
+
 Timestamp Gate::next_time(Timestamp now) {
   const std::lock_guard lock(mutex_);
+  if (paused_) return now;
   if (breaker_.state(now) == Breaker::State::open) return breaker_.probe_time();
   if (breaker_.allowance(now) != Breaker::kAll && on_trial(now)) return now + kTrialLook;
   return rate_.next_time(now);

@@ -15,6 +15,25 @@ constexpr Duration kFirstBackoff = std::chrono::milliseconds{100};
 constexpr Duration kLongestBackoff = std::chrono::seconds{5};
 constexpr Duration kIdleLook = std::chrono::milliseconds{200};
 constexpr int kRestPerLook = 4;
+constexpr int kPollsAtRest = 5;
+constexpr Duration kLongestUnsteered = std::chrono::seconds{5};
+constexpr Duration kLongestSleep = std::chrono::hours{1};
+constexpr Duration kBetweenChores = std::chrono::seconds{1};
+constexpr Duration kLastMoment = std::chrono::milliseconds{200};  // for workers that don't hang to settle
+constexpr Duration kClocksDiffer = std::chrono::milliseconds{500};
+
+Duration time_until(steady_clock::time_point moment) {
+  return std::max(Duration{0}, std::chrono::ceil<Duration>(moment - steady_clock::now()));
+}
+
+Duration clock_offset(IEventRepository& store) {
+  return store.now().time_since_epoch() - std::chrono::floor<Duration>(steady_clock::now().time_since_epoch());
+}
+
+bool is_paused_by_hand(const Relay& relay) {
+  return std::all_of(relay.routes().begin(), relay.routes().end(),
+                     [](const Route& route) { return !route.transport || route.gate->is_paused(); });
+}
 
 std::function<double()> random_source() {
   return [engine = std::mt19937_64(std::random_device{}())]() mutable {
@@ -56,6 +75,12 @@ class RelayRunner::Worker {
   std::atomic<bool> ended{false};
   steady_clock::time_point stepped{};  ///< when its last step ended; under the runner's mutex
   std::string problem;                 ///< why that step failed; under the runner's mutex
+  std::uint64_t calls_seen{0};         ///< when its last step began
+  /// It has claimed, and can wait for news. A store calls every commit since the last claim news: without a claim it
+  /// would never let us rest.
+  std::atomic<bool> listens{false};
+  bool at_rest{false};  ///< as its last step said
+  bool asleep{false};   ///< while another one watches; under the runner's mutex
   std::thread thread;
 };
 
@@ -84,9 +109,15 @@ void RelayRunner::open() {
     for (unsigned number = 0; number < options_.workers[route]; ++number) {
       RelayOptions options = options_.relay;
       if (!one) options.claim.owner += "/" + std::to_string(workers_.size());
+      options.on_claim = [this] {
+        if (options_.relay.on_claim) options_.relay.on_claim();
+        const std::lock_guard claimed(mutex_);
+        alert_keeper(leasing_);
+      };
       workers_.push_back(std::make_unique<Worker>(open_repository_(), open_routes_(route), options, telemetry_, log_));
     }
   keeper_ = open_repository_();
+  if (shares_looks()) clock_offset_ = clock_offset(*keeper_);
 }
 
 RunSummary RelayRunner::run() {
@@ -111,8 +142,12 @@ RunSummary RelayRunner::run() {
   return summary_;
 }
 
-void RelayRunner::stop() noexcept {
+void RelayRunner::stop() noexcept { stop_within(options_.shutdown_deadline); }
+void RelayRunner::stop_now() noexcept { stop_within(kLastMoment); }
+
+void RelayRunner::stop_within(Duration deadline) noexcept {
   const std::lock_guard lock(mutex_);
+  give_up_ = std::min<Moment>(give_up_, steady_clock::now() + deadline);
   stopping_.store(true);
   for (const auto& worker : workers_) {
     worker->relay.request_stop();
@@ -122,34 +157,59 @@ void RelayRunner::stop() noexcept {
   news_came_.notify_all();
 }
 
-// Beats until all workers have ended, or until stop() and then the shutdown deadline.
+// Beats and does the chores until all workers have ended, or until stop() and then its deadline.
 void RelayRunner::await_workers(IEventRepository& keeper) {
   const auto interval = std::max<Duration>(options_.relay.claim.lease / 3, std::chrono::milliseconds{1});
-  std::optional<steady_clock::time_point> give_up;
-  auto next_beat = steady_clock::now() + interval;
+  constexpr Moment kNever = Moment::max();
+  Moment next_beat = kNever;
+  Moment next_chores = kNever;
+  Moment rested{};
   std::unique_lock lock(mutex_);
+  if (stopping()) give_up_ = steady_clock::now() + options_.shutdown_deadline;  // stop() came before the workers
   while (running_ > 0) {
-    if (stopping() && !give_up) give_up = steady_clock::now() + options_.shutdown_deadline;
-    const auto until = give_up ? std::min(*give_up, next_beat) : next_beat;
-    changed_.wait_until(lock, until, [&] { return running_ == 0 || (stopping() && !give_up); });
-    if (running_ == 0) break;
     const auto now = steady_clock::now();
-    if (give_up && now >= *give_up) {
+    if (now >= give_up_) {
       summary_.stuck = true;
-      break;
+      lock.unlock();
+      release_stuck(keeper);
+      return;
     }
-    if (now < next_beat) continue;
-    next_beat = now + interval;
-    lock.unlock();
-    heartbeat(keeper);
-    lock.lock();
+    if (leasing_ && next_beat == kNever) next_beat = now + interval;
+    if (stirred_) next_chores = std::min(next_chores, rested);
+    if (!options_.chores || stopping()) next_chores = kNever;
+    if (now >= next_beat) {
+      leasing_ = !in_flight().empty();
+      next_beat = leasing_ ? now + interval : kNever;
+      lock.unlock();
+      heartbeat(keeper);
+      lock.lock();
+    } else if (now >= next_chores) {
+      const bool stirred = std::exchange(stirred_, false);
+      lock.unlock();
+      const std::optional<Duration> again = options_.chores(keeper, stirred);
+      lock.lock();
+      rested = steady_clock::now() + kBetweenChores;
+      next_chores = again ? steady_clock::now() + std::min(*again, kLongestSleep) : kNever;
+    } else {
+      changed_.wait_until(lock, std::min<Moment>({give_up_, next_beat, next_chores, now + kLongestSleep}));
+    }
   }
-  if (!summary_.stuck) return;
-  lock.unlock();
-  std::vector<Settlement> releases;
+}
+
+void RelayRunner::alert_keeper(bool& flag) {
+  if (!std::exchange(flag, true)) changed_.notify_all();
+}
+
+std::vector<Token> RelayRunner::in_flight() const {
+  std::vector<Token> tokens;
   for (const auto& worker : workers_)
-    for (const Token& token : worker->relay.in_flight().tokens())
-      releases.push_back({token, Command::release, std::nullopt, {}, false});
+    for (Token& token : worker->relay.in_flight().tokens()) tokens.push_back(std::move(token));
+  return tokens;
+}
+
+void RelayRunner::release_stuck(IEventRepository& keeper) {
+  std::vector<Settlement> releases;
+  for (const Token& token : in_flight()) releases.push_back({token, Command::release, std::nullopt, {}, false});
   log(LogLevel::error, "a delivery did not end within the shutdown deadline; " + std::to_string(releases.size()) +
                            " events were released");
   try {
@@ -161,9 +221,7 @@ void RelayRunner::await_workers(IEventRepository& keeper) {
 
 // Extends what is under way; a batch that is claimed and settled between two beats is extended once at most.
 void RelayRunner::heartbeat(IEventRepository& keeper) {
-  std::vector<Token> tokens;
-  for (const auto& worker : workers_)
-    for (Token& token : worker->relay.in_flight().tokens()) tokens.push_back(std::move(token));
+  const std::vector<Token> tokens = in_flight();
   if (tokens.empty()) return;
   try {
     const std::vector<SettleStatus> statuses = keeper.extend(tokens, options_.relay.claim.lease);
@@ -203,6 +261,8 @@ void RelayRunner::work(Worker& worker) {
 // One step, and the wait after it when there was nothing to do. False: this worker is done.
 bool RelayRunner::step(Worker& worker) {
   const std::uint64_t seen = progress();
+  steer(worker);
+  worker.calls_seen = calls_;
   const auto begun = steady_clock::now();
   const StepResult result = worker.relay.step();
   const auto took = std::chrono::duration_cast<Duration>(steady_clock::now() - begun);
@@ -215,52 +275,108 @@ bool RelayRunner::step(Worker& worker) {
   }
   if (result.claimed > 0 || result.more || !worker.relay.settled()) return true;
   if (options_.drain && !result.limited) return others_may_bring_work(worker, seen);
-  Duration wait = options_.poll;
-  // Leases run out without a commit that would wake us. An interval of 0 means: at each look.
-  const Duration recovery = options_.relay.recovery_interval;
-  if (recovery > Duration{0}) wait = std::min(wait, recovery);
+  worker.listens = result.looked;
+  worker.at_rest = result.at_rest;
+  const bool will_be_woken = shares_looks() && (result.looked || result.next_due || is_paused_by_hand(worker.relay));
+  Duration wait = will_be_woken ? kLongestSleep : look_interval(worker);
   if (result.next_due) wait = std::clamp(*result.next_due - worker.repository->now(), Duration{0}, wait);
-  if (stopping()) return true;
-  // A store calls every commit since the last claim news: without a claim it would never let us rest.
-  if (!result.looked) {
-    pause(wait);
-    return true;
-  }
+  const auto until = steady_clock::now() + wait;
   // Each commit is news to all workers, and for most of them in vain: together they must not take the store's time from
   // those who write to it.
-  const Duration rest = std::min(wait, took * kRestPerLook * static_cast<int>(workers_.size() - 1));
-  if (rest > Duration{0}) pause(rest);
-  wait_for_news(worker, wait - rest);
+  const Duration deaf = std::min({wait, options_.poll, took * kRestPerLook * static_cast<int>(workers_.size() - 1)});
+  if (result.looked && deaf > Duration{0}) pause(deaf);
+  rest(worker, until);
   return true;
 }
 
-// One of the waiting workers watches the store for all; the others only make sure that nothing came since their look.
-void RelayRunner::wait_for_news(Worker& worker, Duration wait) {
-  const auto until = steady_clock::now() + wait;
+// Leases run out without a commit that would wake us. A recovery interval of 0 means: at each look.
+Duration RelayRunner::look_interval(const Worker& worker) const {
+  // With no lease and nothing due, a look can only find that the store's file was replaced, or resume a shut route.
+  if (worker.at_rest &&
+      std::all_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->listens.load(); }))
+    return std::min(options_.poll * kPollsAtRest, options_.poll + options_.relay.claim.lease / 2);
+  const Duration recovery = options_.relay.recovery_interval;
+  return recovery > Duration{0} ? std::min(options_.poll, recovery) : options_.poll;
+}
+
+// One of the resting workers watches for all: one that can hear the store's news, if there is any such.
+void RelayRunner::rest(Worker& worker, Moment until) {
   std::unique_lock lock(mutex_);
   const std::uint64_t seen = news_;
-  const auto woken = [&] { return stopping() || news_ != seen; };
-  while (!woken() && steady_clock::now() < until) {
-    const bool watches = !std::exchange(watched_, true);
+  bool news = false;
+  std::exception_ptr error;
+  const auto woken = [&] { return stopping() || calls_ != worker.calls_seen || (worker.listens && news_ != seen); };
+  while (!news && !error && !woken() && steady_clock::now() < until) {
+    if (sentry_ == nullptr || (worker.listens && !sentry_->listens)) sentry_ = &worker;
+    const bool watches = sentry_ == &worker;
+    const std::uint64_t shift = shifts_;
     lock.unlock();
-    bool news = false;
-    std::exception_ptr error;
     try {
-      const auto left = std::chrono::duration_cast<Duration>(until - steady_clock::now());
-      news = worker.repository->wait_for_work(watches ? std::max(left, Duration{0}) : Duration{0});
+      news = watches ? keep_watch(worker, until) : stand_by(worker, until, shift);
     } catch (...) {
       error = std::current_exception();
     }
     lock.lock();
-    if (watches) {
-      watched_ = false;
-      if (news) ++news_;
-      news_came_.notify_all();
-    }
-    if (error) std::rethrow_exception(error);
-    if (news || watches) return;
-    news_came_.wait_until(lock, until, [&] { return woken() || !watched_; });
   }
+  if (news) alert_keeper(stirred_);
+  if (sentry_ == &worker) {
+    sentry_ = nullptr;
+    ++shifts_;
+    if (news) ++news_;
+    news_came_.notify_all();
+  }
+  if (error) std::rethrow_exception(error);
+}
+
+// Up to the next look. True: the store has news.
+bool RelayRunner::keep_watch(Worker& worker, Moment until) {
+  const Duration interval = std::min(look_interval(worker), options_.steer ? kLongestUnsteered : kLongestSleep);
+  const Moment look = std::min<Moment>(until, steady_clock::now() + interval);
+  if (!worker.listens) {
+    std::unique_lock lock(mutex_);
+    if (news_came_.wait_until(lock, look,
+                              [&] { return stopping() || calls_ != worker.calls_seen || sentry_ != &worker; }))
+      return false;
+  } else if (worker.repository->wait_for_work(time_until(look))) {
+    return true;
+  }
+  if (look == until) return false;
+  steer(worker);
+  if (shares_looks()) look_for_all(worker);
+  return false;
+}
+
+// Makes sure that nothing came since its own look, then sleeps until the sentry leaves. True: something came.
+bool RelayRunner::stand_by(Worker& worker, Moment until, std::uint64_t shift) {
+  if (worker.listens && worker.repository->wait_for_work(Duration{0})) return true;
+  std::unique_lock lock(mutex_);
+  worker.asleep = true;
+  news_came_.wait_until(lock, until, [&] { return stopping() || calls_ != worker.calls_seen || shifts_ != shift; });
+  worker.asleep = false;
+  worker.stepped = steady_clock::now();
+  return false;
+}
+
+// For what no commit tells of: a lease has run out, or the clock by which the workers have set their alarms has
+// stepped.
+void RelayRunner::look_for_all(Worker& worker) {
+  const Duration offset = clock_offset(*worker.repository);
+  const bool has_stepped = std::chrono::abs(offset - clock_offset_.exchange(offset)) > kClocksDiffer;
+  if (has_stepped || !worker.repository->expired(1).empty()) call_workers();
+  note_step(worker, {});
+  telemetry_.count("relay_steps_total", {}, 1);
+}
+
+void RelayRunner::steer(Worker& worker) {
+  if (options_.steer && options_.steer(*worker.repository)) call_workers();
+}
+
+void RelayRunner::call_workers() {
+  const std::lock_guard lock(mutex_);
+  ++calls_;
+  if (sentry_ != nullptr) sentry_->repository->wake();
+  news_came_.notify_all();
+  alert_keeper(stirred_);
 }
 
 // A drain is over when all workers have looked and found nothing since anybody last moved an event: with order by
@@ -303,7 +419,14 @@ void RelayRunner::merge(const StepResult& step) {
   const std::lock_guard lock(mutex_);
   add(summary_.total, step);
   if (summary_.finished.empty()) summary_.finished = step.finished;
-  if (step.claimed > 0 || step.settled > 0) ++progress_;
+  if (step.claimed == 0 && step.settled == 0) return;
+  ++progress_;
+  alert_keeper(stirred_);
+}
+
+StepResult RelayRunner::total() const {
+  const std::lock_guard lock(mutex_);
+  return summary_.total;
 }
 
 void RelayRunner::note_step(Worker& worker, std::string problem) {
@@ -317,7 +440,7 @@ Duration RelayRunner::since_last_step() const {
   auto last = steady_clock::now();
   const auto now = last;
   for (const auto& worker : workers_)
-    if (running_ > 0 && !worker->ended) last = std::min(last, worker->stepped);
+    if (running_ > 0 && !worker->ended && !worker->asleep) last = std::min(last, worker->stepped);
   return std::chrono::duration_cast<Duration>(now - last);
 }
 

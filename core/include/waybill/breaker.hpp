@@ -39,6 +39,8 @@ class Breaker {
   void unavailable(Timestamp now, Duration wish = Duration{0}) noexcept;
   /// A further wish in the same outage: the pause lasts at least so long from now, and does not double.
   void prolong(Timestamp now, Duration wish) noexcept;
+  /// The next probe may run now, whatever the destination has wished.
+  void end_pause(Timestamp now) noexcept;
 
  private:
   BreakerOptions options_;

@@ -60,6 +60,8 @@ class EndpointBreakers {
   [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
   /// Outcomes beyond the events speak of the host only.
   [[nodiscard]] News report(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
+  /// Each endpoint may be probed now, without waiting for its turn.
+  void end_pauses(Timestamp now) noexcept;
 
   [[nodiscard]] bool remembers(const Event& event) const;
   /// When the next pause ends.

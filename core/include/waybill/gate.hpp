@@ -52,15 +52,21 @@ class Gate {
   explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {})
       : breaker_(breaker), rate_(rate), endpoints_(breaker) {}
 
-  /// For at most `most` events; for none while the destination is down, is being tried by another worker, or has had
-  /// all that its rate allows.
+  /// For at most `most` events; for none while the destination is paused, is down, is being tried by another worker, or
+  /// has had all that its rate allows.
   [[nodiscard]] Pass admit(std::size_t most, Timestamp now);
   /// This became of the events; those not attempted use up nothing. News are `down` with each failed trial.
   Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
   /// The same for a destination with one endpoint.
   News report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
 
-  /// When admit() may have more to give; `now`: at once.
+  /// By an operator: nothing is admitted until it is taken back. Passes that were given stay good.
+  void set_paused(bool paused);
+  [[nodiscard]] bool is_paused() const;
+  /// A destination that is down, and each such endpoint, may be probed now.
+  void try_now(Timestamp now);
+
+  /// When admit() may have more to give; `now`: at once, or it is paused and time changes nothing.
   [[nodiscard]] Timestamp next_time(Timestamp now);
   [[nodiscard]] DestinationState state() const;
   /// As a whole, whatever its endpoints are.
@@ -86,6 +92,7 @@ class Gate {
   Timestamp trial_until_{};   ///< somebody tries whether it takes events again; others wait, but not for ever
   Timestamp latest_{};
   DestinationState state_;
+  bool paused_{false};
 };
 
 }  // namespace waybill

@@ -2,12 +2,14 @@
 // Relay::step() with threads, waiting, heartbeats, back-off and shutdown around it.
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <initializer_list>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,6 +23,15 @@ struct RunnerOptions {
   Duration poll{std::chrono::seconds{1}};  ///< longest wait between two looks; the wake-up is only a hint
   Duration shutdown_deadline{std::chrono::seconds{10}};  ///< for the deliveries under way when stop() is called
   bool drain{false};                                     ///< end when nothing is left to do now
+  /// The store's wait_for_work() misses no commit, as on waybill's own tables in SQLite. Idle workers then sleep until
+  /// there is news or an event is due, and at each `poll` just one of them looks for expired leases.
+  bool trust_wakeups{false};
+  /// May pause and resume gates. Workers call it with their store before each step, and while they rest once in 5
+  /// seconds at least. True: a gate has changed, all workers look. Must be thread-safe; may throw StorageError.
+  std::function<bool(IEventRepository&)> steer{};
+  /// Short work on the side, on the thread of run() and with the heartbeat's store: at the start, within a second after
+  /// anything has happened (`stirred`), and after the time that it returns (nullopt: no timer). Must not throw.
+  std::function<std::optional<Duration>(IEventRepository&, bool stirred)> chores{};
 };
 
 /// The sums over all workers' steps.
@@ -59,13 +70,30 @@ class RelayRunner {
   [[nodiscard]] std::string problem() const;
   /// Stop claiming, finish what is under way within the deadline, release the rest. Thread-safe.
   void stop() noexcept;
+  /// As stop(), but deliveries under way get a moment only, whatever is left of the deadline. Thread-safe.
+  void stop_now() noexcept;
+  /// The sum of all steps so far. Thread-safe.
+  [[nodiscard]] StepResult total() const;
 
  private:
+  using Moment = std::chrono::steady_clock::time_point;
   class Worker;
   void work(Worker& worker);
   [[nodiscard]] bool step(Worker& worker);
   [[nodiscard]] bool others_may_bring_work(Worker& worker, std::uint64_t seen);
-  void wait_for_news(Worker& worker, Duration wait);
+  [[nodiscard]] Duration look_interval(const Worker& worker) const;
+  [[nodiscard]] bool shares_looks() const noexcept { return options_.trust_wakeups && workers_.size() > 1; }
+  void rest(Worker& worker, Moment until);
+  [[nodiscard]] bool keep_watch(Worker& worker, Moment until);
+  [[nodiscard]] bool stand_by(Worker& worker, Moment until, std::uint64_t shift);
+  void look_for_all(Worker& worker);
+  void steer(Worker& worker);
+  void call_workers();
+  void stop_within(Duration deadline) noexcept;
+  /// Sets a flag that await_workers() waits for; under the mutex.
+  void alert_keeper(bool& flag);
+  [[nodiscard]] std::vector<Token> in_flight() const;
+  void release_stuck(IEventRepository& keeper);
   void finish(Worker& worker);
   void heartbeat(IEventRepository& repository);
   void await_workers(IEventRepository& keeper);
@@ -84,13 +112,19 @@ class RelayRunner {
   LogSink log_;
   std::atomic<bool> stopping_{false};
   mutable std::mutex mutex_;
-  std::condition_variable changed_;  ///< stopping_, a worker's end
+  std::condition_variable changed_;  ///< stopping_, give_up_, leasing_, stirred_, a worker's end
   RunSummary summary_;
   std::size_t running_{0};
-  std::uint64_t progress_{0};          ///< steps of all workers that claimed or settled something
-  bool watched_{false};                ///< a worker waits for the store's news
-  std::uint64_t news_{0};              ///< how often there were some
-  std::condition_variable news_came_;  ///< or nobody watches any more
+  std::uint64_t progress_{0};             ///< steps of all workers that claimed or settled something
+  Moment give_up_{Moment::max()};         ///< on the deliveries under way
+  bool leasing_{false};                   ///< events may be in flight: the heartbeat is needed
+  bool stirred_{true};                    ///< something has happened since the chores were done
+  Worker* sentry_{nullptr};               ///< the resting worker that watches the store for all
+  std::uint64_t shifts_{0};               ///< how often a sentry has left
+  std::uint64_t news_{0};                 ///< how often that was for the store's news
+  std::atomic<std::uint64_t> calls_{0};   ///< how often all workers were told to look; changed under the mutex
+  std::atomic<Duration> clock_offset_{};  ///< of the store's clock from the steady one, at the last look
+  std::condition_variable news_came_;     ///< stopping_, shifts_, calls_
   std::vector<std::unique_ptr<Worker>> workers_;
   std::unique_ptr<IEventRepository> keeper_;  ///< extends the leases of all workers
 };

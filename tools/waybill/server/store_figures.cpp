@@ -38,8 +38,8 @@ std::optional<double> number_in(const char* file, const std::string& key) {
 
 }  // namespace
 
-StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory)
-    : open_(std::move(open)), file_(std::move(file)), log_(std::move(log)), memory_(memory) {
+StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, Keep keep)
+    : open_(std::move(open)), file_(std::move(file)), log_(std::move(log)), memory_(memory), keep_(std::move(keep)) {
   repeater_ = std::make_unique<Repeater>(
       kPause, [this] { look(); }, Pace::sparing);
 }
@@ -119,6 +119,7 @@ void StoreFigures::remember() {
   }
   try {
     store_->set_note(kNote, note.dump());
+    if (keep_) keep_(*store_, *figures);
   } catch (const StorageError&) {
     // Then the next server counts before it answers. A store that is away is told of by the next count.
   }

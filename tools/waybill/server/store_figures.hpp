@@ -40,7 +40,11 @@ class StoreFigures {
   /// Whether the store keeps the last figures, by the minute, for the next process: it has an answer before its first
   /// count, which takes long in a large store, and its minutes and hours go on.
   enum class Memory { none, store };
-  StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none);
+  /// Keeps more of the figures in the store, each time that they are kept. May throw StorageError.
+  using Keep = std::function<void(IEventRepository&, const Figures&)>;
+  StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none, Keep keep = {});
+
+  [[nodiscard]] const StoreFile& file() const noexcept { return file_; }
 
   /// Waits so long for the first count; nullptr when there is none.
   [[nodiscard]] std::shared_ptr<const Figures> latest(Duration patience = Duration{0}) const;
@@ -62,6 +66,7 @@ class StoreFigures {
   const LogSink log_;
   // The repeater's:
   Memory memory_;
+  Keep keep_;
   std::unique_ptr<IEventRepository> store_;
   Timestamp remembered_{};
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "waybill/transport.hpp"
@@ -48,6 +49,8 @@ struct HttpOptions {
   std::size_t response_limit{64U << 10};            ///< bytes of an answer's body that are read
   /// Gives the origin of the events' store (origin.hpp) for each request, or ""; may throw TransportError or be empty.
   std::function<std::string()> origin{};
+  /// Takes a line for each request and one for its answer, without secrets and payloads; may be empty.
+  std::function<void(std::string_view)> debug{};
 };
 
 /// What an answer makes of an event, unless the options say otherwise:
