@@ -11,16 +11,19 @@ add_subdirectory(backends)
 add_subdirectory(mysql)
 add_subdirectory(sql)
 add_subdirectory(transports)
-add_subdirectory(server)
-add_subdirectory(cli)
 add_subdirectory(crash)
 add_subdirectory(simulation)
-add_subdirectory(interop)
-add_subdirectory(dashboard)
-add_subdirectory(serve)
 
-if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_SQLITE)
-  add_subdirectory(readme)
+# These drive the whole command.
+if(WAYBILL_WITH_SERVE AND WAYBILL_WITH_BENCH)
+  add_subdirectory(server)
+  add_subdirectory(cli)
+  add_subdirectory(interop)
+  add_subdirectory(dashboard)
+  add_subdirectory(serve)
+  if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_SQLITE)
+    add_subdirectory(readme)
+  endif()
 endif()
 
 # The house rules over the source tree, and the rules' own test.
@@ -41,9 +44,12 @@ endif()
 # The soak itself is run by tools/soak.
 add_test(NAME soak.books COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/soak/books_test.py)
 
-if(TARGET waybill_manual AND WAYBILL_WITH_SQLITE AND NOT WAYBILL_SANITIZE)
+if(TARGET waybill_manual AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_SERVE AND WAYBILL_WITH_BENCH AND NOT WAYBILL_SANITIZE)
   add_test(NAME package COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/package_test.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(package PROPERTIES SKIP_REGULAR_EXPRESSION "TEST SKIPPED")
+  if(WAYBILL_WITH_HTTP)
+    add_test(NAME container COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/container_test.sh ${PROJECT_BINARY_DIR})
+  endif()
 endif()
 
 # Installs this build and uses it from a project of its own (tests/consumer is not part of this one).

@@ -1,0 +1,2 @@
+#!/bin/sh
+exec server/usr/sbin/nats-server --config nats.conf
