@@ -36,6 +36,8 @@ struct OpenContext {
   /// Of a transport: another connection to the relay's store, to replay from; may be empty.
   std::function<std::unique_ptr<IEventRepository>()> open_store{};
   RouteFilter routes{};  ///< of a transport: which of the store's events go to it; empty: all
+  /// Of a transport: takes lines about each request and its answer, without secrets; empty unless somebody watches.
+  std::function<void(std::string_view)> debug{};
 };
 
 /// Copyable, thread-compatible. Add a scheme of your own with one `add()`.
