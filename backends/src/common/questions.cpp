@@ -1,8 +1,11 @@
 #include "common/questions.hpp"
 
+#include <algorithm>
+
 #include "common/books.hpp"
 #include "common/event_row.hpp"
 #include "common/requests.hpp"
+#include "waybill/byte_budget.hpp"
 
 namespace waybill::backends {
 
@@ -72,10 +75,24 @@ PublishedPage read_published(Statements& statements, const PublishedRequest& req
     note_held(request, held->text(0), held->optional_text(1), {held->time(2), held->integer(3)}, page);
   if (const Query oldest(published("last_publish_time, id", {Timestamp{Duration{-1}}, 0}, 1)); oldest->next())
     page.oldest = Position{oldest->time(0), oldest->integer(1)};
-  std::size_t looked = 0;
-  for (const Query rows(published(kEventColumns, request.after, request.limit)); rows->next(); ++looked)
-    add_published(request, read_event(*rows), page);
-  page.more = looked == request.limit;
+  // In parts, sized by the event before: a server sends all that is asked for.
+  constexpr std::size_t kFirstPart = 16;
+  ByteBudget budget(request.max_bytes);
+  std::size_t left = request.limit;
+  for (std::size_t part = std::min(left, kFirstPart); part > 0;) {
+    std::size_t count = 0;
+    std::size_t last_bytes = 0;
+    for (const Query rows(published(kEventColumns, page.seen, part).streamed()); rows->next(); ++count) {
+      if (budget.spent()) continue;
+      Event event = read_event(*rows);
+      last_bytes = content_bytes(event);
+      budget.take(event);
+      add_published(request, std::move(event), page);
+    }
+    left -= count;
+    part = count < part ? 0 : std::min(left, budget.room_for(last_bytes));
+  }
+  page.more = left == 0 || budget.spent();
   // The last event in the order of publication that was archived or purged.
   const std::string gone = first_text(statements.named("note").add("gone")).value_or("");
   page.complete = parse_position(gone).value_or(Position{}) <= request.after;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/page_rows.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill::backends {
@@ -62,7 +63,7 @@ StatusSet possible_statuses(const EventFilter& filter) {
 void make_page(std::vector<Event>& events, const Page& page) {
   std::sort(events.begin(), events.end(),
             [&](const Event& a, const Event& b) { return page.newest_first ? a.id > b.id : a.id < b.id; });
-  if (events.size() > page.limit) events.resize(page.limit);
+  cut_page(events, page);
 }
 
 std::optional<EventFilter> narrowed(EventFilter filter, Command command) {

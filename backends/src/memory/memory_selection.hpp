@@ -4,6 +4,7 @@
 #include <map>
 
 #include "memory_database.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 
@@ -13,9 +14,11 @@ namespace waybill {
 class Selection {
  public:
   Selection(const MemoryTable& table, const ClaimRequest& request, Timestamp now)
-      : table_(table), request_(request), now_(now), endpoints_(request.routes) {}
+      : table_(table), request_(request), now_(now), endpoints_(request.routes), budget_(request) {}
 
+  /// Before take_new() `quota` is their share; after it they are lent what is left.
   void take_due(const IdsByTime& candidates, std::size_t quota) {
+    lending_ ? budget_.begin_lending() : budget_.begin_share(quota);
     for (const auto& [time, id] : candidates) {
       if (time > now_ || quota == 0 || full()) return;
       if (take(id)) --quota;
@@ -23,13 +26,15 @@ class Selection {
   }
 
   void take_new() {
+    budget_.begin_new();
+    lending_ = true;
     for (const std::int64_t id : table_.fresh()) {
       if (full()) return;
       take(id);
     }
   }
 
-  [[nodiscard]] bool full() const { return taken_.size() >= request_.limit; }
+  [[nodiscard]] bool full() const { return taken_.size() >= request_.limit || budget_.pass().spent(); }
   [[nodiscard]] const MemoryTable::Ids& taken() const { return taken_; }
 
  private:
@@ -39,6 +44,7 @@ class Selection {
     if (!accepts(request_.routes, event.publish_channel, event.topic) || !endpoints_.allows(event)) return false;
     if (request_.ordering == Ordering::aggregate && head_of(MemoryTable::aggregate_of(event)) != id) return false;
     endpoints_.take();
+    budget_.take(event);
     return taken_.insert(id).second;
   }
 
@@ -59,6 +65,8 @@ class Selection {
   const ClaimRequest& request_;
   Timestamp now_;
   EndpointQuota endpoints_;
+  ClaimBudget budget_;
+  bool lending_{false};
   MemoryTable::Ids taken_;
   std::map<MemoryTable::AggregateKey, MemoryTable::Ids::const_iterator> heads_;
 };

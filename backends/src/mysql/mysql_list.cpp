@@ -6,6 +6,7 @@
 
 #include "common/event_row.hpp"
 #include "common/glance_row.hpp"
+#include "common/page_rows.hpp"
 #include "common/requests.hpp"
 #include "mysql/mysql_conditions.hpp"
 #include "mysql/mysql_queries.hpp"
@@ -60,7 +61,7 @@ struct Part {
   std::string_view index;  ///< empty: the server chooses
 };
 
-/// All parts as of one moment; each in id order, up to the page's limit.
+/// All parts as of one moment; merged into the page.
 std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& parts, const Page& page,
                               std::string_view columns) {
   std::string text;
@@ -77,7 +78,9 @@ std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& p
   }
   const auto list = statements.driver().prepare(text);
   for (const Part& part : parts) part.conditions.bind(*list).add(page.limit);
-  return rows_of(*list, backends::read_event);
+  return backends::page_among(*list, page, [&](const Event& a, const Event& b) {
+    return parts.size() > 1 && (page.newest_first ? id_before(b.id, a.id) : id_before(a.id, b.id));
+  });
 }
 
 /// How a page of biz_outbox_event is found. The server's own choice would often be to walk a table of any size.
@@ -179,12 +182,7 @@ class Listing {
       }
     }
     if (parts.empty()) return {};
-    std::vector<Event> events = read_parts(statements_, parts, page_, columns_);
-    std::sort(events.begin(), events.end(), [&](const Event& a, const Event& b) {
-      return page_.newest_first ? id_before(b.id, a.id) : id_before(a.id, b.id);
-    });
-    events.resize(std::min(events.size(), page_.limit));
-    return events;
+    return read_parts(statements_, parts, page_, columns_);
   }
 
   /// Mostly the page is near its beginning. If it isn't, an index knows between which ids the events are.
@@ -200,7 +198,7 @@ class Listing {
     else
       near.add("id <= ?", std::min(from, kLast - kWindow) + kWindow);
     std::vector<Event> events = read(near, "PRIMARY");
-    if (events.size() == page_.limit) return events;
+    if (is_full(page_, events)) return events;
     if (!bound_ids(*narrow.front())) return {};
     return read(conditions_, "PRIMARY");
   }

@@ -11,6 +11,7 @@
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
 #include "sqlite/sqlite_schema.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -97,7 +98,9 @@ Statement& bound_list(const ListSource& source, const EventFilter& filter, const
 void run_list(const ListSource& source, const EventFilter& filter, const Page& page, Timestamp now,
               std::vector<Event>& events) {
   const Query query(bound_list(source, filter, page, now, page.payloads ? Detail::whole : Detail::no_payload));
-  while (query->next()) events.push_back(backends::read_event(*query));
+  for (ByteBudget budget(page.max_bytes); !budget.spent() && query->next();)
+    budget.take(events.emplace_back(backends::read_event(*query)));
+  if (page.max_bytes != 0) backends::make_page(events, page);
 }
 
 /// The query that the filter's most telling condition drives; empty: by statuses.
@@ -219,7 +222,7 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
   const Timestamp time = store.now();
   if (Statements& listed = store.table().view(View::listed); may_narrow(listed, filter)) {
     run_list({&listed, texts::list_by_id, first_ids(listed, page)}, filter, page, time, events);
-    if (events.size() == page.limit) return events;
+    if (is_full(page, events)) return events;
     events.clear();
   }
   for (const ListSource& source : list_sources(store, filter, page)) run_list(source, filter, page, time, events);
