@@ -1,13 +1,52 @@
 waybill_library(transports SOURCES
+  src/broker/binding.cpp
+  src/broker/broker_consumer.cpp
+  src/broker/broker_transport.cpp
+  src/broker/catalog.cpp
+  src/broker/name_template.cpp
+  src/broker/settings.cpp
   src/builtin.cpp
+  src/common/aggregate_window.cpp
   src/common/event_line.cpp
+  src/common/store_origin.cpp
   src/exec/child_process.cpp
   src/exec/exec_transport.cpp
   src/handler/handler_relay.cpp
   src/handler/handler_transport.cpp
   src/stdout/line_transport.cpp)
 target_include_directories(waybill_transports PRIVATE src)
-target_link_libraries(waybill_transports PUBLIC waybill::core)
+target_link_libraries(waybill_transports PUBLIC waybill::core PRIVATE ${CMAKE_DL_LIBS})
+
+# The switch WAYBILL_WITH_<name> for src/<name>/; by default it is on where the client's header is found. The library
+# itself is not linked but loaded at first use (src/broker/shared_library.hpp).
+function(waybill_broker name)
+  cmake_parse_arguments(ARG "" "HEADER;PACKAGE" "" ${ARGN})
+  set(found ON)
+  if(ARG_HEADER)
+    find_path(WAYBILL_${name}_INCLUDE_DIR ${ARG_HEADER} DOC "Where ${ARG_HEADER} is (Debian: ${ARG_PACKAGE})")
+    if(NOT WAYBILL_${name}_INCLUDE_DIR)
+      set(found OFF)
+    endif()
+  endif()
+  string(TOLOWER ${name} scheme)
+  if(NOT found AND WAYBILL_WITH_${name})
+    message(FATAL_ERROR "WAYBILL_WITH_${name} needs ${ARG_HEADER} (Debian: ${ARG_PACKAGE})")
+  elseif(NOT found)
+    # Nothing is cached, so that installing the package is enough.
+    message(STATUS "waybill: without ${scheme}:, which needs ${ARG_HEADER} (Debian: ${ARG_PACKAGE})")
+    return()
+  endif()
+  option(WAYBILL_WITH_${name} "Build the transport and the consumer for ${scheme}:" ON)
+  if(WAYBILL_WITH_${name})
+    add_subdirectory(src/${scheme})
+    target_include_directories(waybill_transports SYSTEM PRIVATE ${WAYBILL_${name}_INCLUDE_DIR})
+    set_property(SOURCE src/broker/catalog.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
+  endif()
+endfunction()
+
+waybill_broker(AMQP HEADER amqp.h PACKAGE librabbitmq-dev)
+waybill_broker(MQTT HEADER mqtt_protocol.h PACKAGE libmosquitto-dev)
+waybill_broker(NATS HEADER nats/nats.h PACKAGE libnats-dev)
 
 if(WAYBILL_WITH_HTTP)
   find_package(CURL 7.87 REQUIRED)
@@ -19,7 +58,6 @@ if(WAYBILL_WITH_HTTP)
     src/http/http_options.cpp
     src/http/http_outcome.cpp
     src/http/http_transport.cpp
-    src/http/store_origin.cpp
     src/http/url_template.cpp
     src/http/webhook_signature.cpp)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)

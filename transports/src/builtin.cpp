@@ -14,6 +14,7 @@
 #ifdef WAYBILL_WITH_HTTP
 #include "http/http_factory.hpp"
 #endif
+#include "waybill/transports/broker.hpp"
 #include "waybill/transports/exec.hpp"
 #include "waybill/transports/stdout.hpp"
 #include "waybill/transports/trial.hpp"
@@ -110,6 +111,7 @@ void register_all(TransportRegistry& registry, std::shared_ptr<const HandlerMap>
   registry.add("exec", exec_entry());
   registry.add("stdout", stdout_entry());
   registry.add("handler", handler_entry(std::move(handlers)));
+  for (const brokers::Broker* broker : brokers::builtin_brokers()) brokers::register_broker(registry, *broker);
 #ifdef WAYBILL_WITH_HTTP
   transports::register_http(registry);
 #endif

@@ -39,10 +39,12 @@ if(WAYBILL_WITH_SQLITE)
     measure_claims.cpp
     measure_processes.cpp
     measure_relay.cpp
+    measure_wear.cpp
     naive.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SQLITE=1)
   target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3)
-  if(WAYBILL_WITH_HTTP)
+  if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_SERVE)
+    target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SERVE=1)
     target_sources(waybill_bench PRIVATE measure_ingest.cpp)
   endif()
   if(WAYBILL_WITH_ZMQ)

@@ -52,8 +52,9 @@ constexpr Measure kMeasures[] = {
     {{"history", "the cycle at 100 beside 1,000,000 finished rows"}, measure_history, For::sqlite},
     {{"claim", "one claim beside 2,200,000 rows"}, measure_claim, For::sqlite},
     {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, For::sqlite},
+    {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_wear, For::sqlite},
 #endif
-#if defined(WAYBILL_WITH_SQLITE) && defined(WAYBILL_WITH_HTTP)
+#ifdef WAYBILL_WITH_SERVE
     {{"ingest", "waybill serve with 32 connections beside 32 threads and one Appender"}, measure_ingest, For::sqlite},
 #endif
 #if defined(WAYBILL_WITH_SQLITE) && defined(WAYBILL_WITH_ZMQ)

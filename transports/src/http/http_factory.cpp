@@ -2,8 +2,8 @@
 
 #include <filesystem>
 
+#include "common/store_origin.hpp"
 #include "http/http_options.hpp"
-#include "http/store_origin.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "common/header_text.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"
 #include "waybill/origin.hpp"
@@ -17,15 +18,10 @@ constexpr const char* kBatch = "Content-Type: application/cloudevents-batch+json
 
 /// A header's name and value (RFC 9110, 5.1 and 5.5).
 bool is_header(const std::string& line) {
-  constexpr std::string_view kTokenMarks = "!#$%&'*+-.^_`|~";
   const std::size_t colon = line.find(':');
-  if (colon == std::string::npos || colon == 0) return false;
-  const auto in_token = [&](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           kTokenMarks.find(c) != std::string_view::npos;
-  };
+  if (colon == std::string::npos) return false;
   const auto name_end = line.begin() + static_cast<std::ptrdiff_t>(colon);
-  return std::all_of(line.begin(), name_end, in_token) &&
+  return is_header_name({line.data(), colon}) &&
          std::none_of(name_end, line.end(), [](char c) { return (c >= 0 && c < ' ' && c != '\t') || c == 127; });
 }
 
@@ -44,9 +40,6 @@ void put_trace(const std::vector<Attribute>& attributes, const Event& event, std
   if (const std::string parent = traceparent_of(event); !has_parent && !parent.empty())
     headers.push_back("traceparent: " + parent);
 }
-
-/// Everything of printable ASCII but blank, quote and percent sign (CloudEvents' HTTP binding, 3.1.3.2).
-constexpr PlainCharacters kInHeader("!#$&'()*+,/:;<=>?@[\\]^`{|}");
 
 std::string header(std::string_view prefix, std::string_view name, std::string_view value) {
   std::string line;

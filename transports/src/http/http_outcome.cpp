@@ -68,10 +68,11 @@ std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now)
   const bool all_digits = std::all_of(value.begin(), value.end(), [](char c) { return c >= '0' && c <= '9'; });
   if (all_digits) return std::chrono::seconds{error == std::errc{} ? std::min(seconds, kMostSeconds) : kMostSeconds};
   if (value.find(',') == std::string_view::npos && value.find(' ') == std::string_view::npos) return std::nullopt;
-  const time_t at = curl_getdate(std::string(value).c_str(), nullptr);
+  // On 32 bits, libcurl's time_t may be narrower than ours.
+  const time_t at = static_cast<long>(curl_getdate(std::string(value).c_str(), nullptr));
   if (at == -1) return std::nullopt;
-  const long ahead = at - std::chrono::floor<std::chrono::seconds>(now).time_since_epoch().count();
-  return std::chrono::seconds{std::clamp(ahead, 0L, kMostSeconds)};
+  const std::int64_t ahead = at - std::chrono::floor<std::chrono::seconds>(now).time_since_epoch().count();
+  return std::chrono::seconds{std::clamp<std::int64_t>(ahead, 0, kMostSeconds)};
 }
 
 std::string printable(std::string text) {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
-#include <set>
 
+#include "common/aggregate_window.hpp"
 #include "common/shortest_try.hpp"
 #include "http/http_client.hpp"
 #include "waybill/codec.hpp"
@@ -23,7 +23,6 @@ constexpr int kEnough = 16;
 constexpr int kPatience = 3;
 constexpr std::size_t kMostLoners = 10'000;  ///< beyond, all are counted anew
 constexpr long kForbidden = 403;
-constexpr std::size_t kNone = static_cast<std::size_t>(-1);
 
 const Outcome kTooLate = Outcome::not_attempted("the batch's time is up");
 const Outcome kClosed = Outcome::not_attempted("the destination takes nothing now");
@@ -68,7 +67,7 @@ class HttpTransport final : public ITransport {
   };
 
   void deliver_each(Batch& batch);
-  void start(Batch& batch, std::size_t at);
+  [[nodiscard]] bool start(Batch& batch, std::size_t at);
   void deliver_batches(Batch& batch);
   void deliver_part(Batch& batch, std::span<const std::size_t> part, const std::vector<std::string>& objects,
                     StoppedAggregates& stopped);
@@ -116,48 +115,30 @@ std::optional<milliseconds> HttpTransport::time_for_one(const Batch& batch, std:
   return std::nullopt;
 }
 
-/// For each event the next one of its aggregate, or kNone; the first ones are put into `heads`.
-std::vector<std::size_t> chain_up(std::span<const Event> events, std::set<std::size_t>& heads) {
-  std::vector<std::size_t> next(events.size(), kNone);
-  std::map<std::pair<std::string_view, std::string_view>, std::size_t> lasts;
-  for (std::size_t at = 0; at < events.size(); ++at) {
-    const auto [last, is_first] = lasts.try_emplace({events[at].aggregate_type, events[at].aggregate_id}, at);
-    if (is_first) {
-      heads.insert(at);
-    } else {
-      next[last->second] = at;
-      last->second = at;
-    }
-  }
-  return next;
-}
-
 void HttpTransport::deliver_each(Batch& batch) {
-  std::set<std::size_t> waiting;  // one event of an aggregate; those that came first go first
-  const std::vector<std::size_t> next = chain_up(batch.events, waiting);
+  AggregateWindow window(batch.events, options_.concurrency);
   for (;;) {
-    while (!waiting.empty() && client_.has_room()) {
-      const std::size_t at = *waiting.begin();
-      waiting.erase(waiting.begin());
-      start(batch, at);
-    }
-    if (client_.idle()) return;
+    while (const auto at = window.next())
+      if (!start(batch, *at)) window.end(*at, false);
+    if (window.idle()) return;
     const Ended ended = client_.next();
     const Verdict verdict = verdict_of(batch, ended);
     batch.outcomes[ended.tag] = verdict.outcome;
     if (verdict.blames == Blames::either) batch.doubtful.push_back({ended.tag, verdict.put_off});
-    if (verdict.outcome.kind == Outcome::Kind::delivered && next[ended.tag] != kNone) waiting.insert(next[ended.tag]);
+    window.end(ended.tag, verdict.outcome.kind == Outcome::Kind::delivered);
   }
 }
 
 /// An event that can't be started gets its outcome here.
-void HttpTransport::start(Batch& batch, std::size_t at) {
+bool HttpTransport::start(Batch& batch, std::size_t at) {
   const auto time = time_for_one(batch, at, batch.outcomes[at]);
-  if (!time) return;
+  if (!time) return false;
   try {
     client_.start(at, writer_.write(batch.events[at], wall_clock()), *time);
+    return true;
   } catch (const InvalidEvent& error) {
     batch.outcomes[at] = Outcome::rejected(error.what());
+    return false;
   }
 }
 

@@ -1,4 +1,4 @@
-#include "http/store_origin.hpp"
+#include "common/store_origin.hpp"
 
 #include <array>
 #include <cstdio>

@@ -8,7 +8,7 @@
 
 namespace waybill::transports {
 
-/// For HttpOptions::origin; empty when the context has no store. A store without an origin gets a random one at the
+/// Empty when the context has no store. A store without an origin gets a random one at the
 /// first call and not at `init`, whose file may be copied to many devices.
 [[nodiscard]] std::function<std::string()> origin_of_store(const OpenContext& context);
 

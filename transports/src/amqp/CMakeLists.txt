@@ -1,0 +1,1 @@
+target_sources(waybill_transports PRIVATE amqp_broker.cpp amqp_connection.cpp)

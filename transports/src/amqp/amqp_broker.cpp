@@ -1,0 +1,335 @@
+// RabbitMQ: AMQP 0-9-1 with publisher confirms.
+
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <map>
+
+#include "amqp/amqp_connection.hpp"
+#include "amqp/watchdog.hpp"
+#include "broker/client_support.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::array<OptionSpec, 2> kAmqpProducerOptions{{
+    {"exchange", OptionType::text, "{topic}", "empty: the default exchange, whose routing key names a queue"},
+    {"routing_key", OptionType::text, "{routing_key}", "the message's routing key"},
+}};
+constexpr std::array<OptionSpec, 1> kAmqpConsumerOptions{{
+    {"queue", OptionType::text, "", "the queue to consume; it must exist"},
+}};
+constexpr std::size_t kAmqpShortString = 255;
+
+/// Why the protocol can't carry it; empty: it can. The library would write half of it.
+std::string amqp_misfit(const Message& message, std::size_t frame_bytes) {
+  std::size_t longest = std::max({message.topic.size(), message.routing_key.size(), message.id.size(),
+                                  message.type.size(), message.content_type.size()});
+  std::size_t bytes = 4 * kAmqpShortString;
+  for (const auto& [name, value] : message.headers) {
+    longest = std::max(longest, name.size());
+    bytes += 6 + name.size() + value.size();
+  }
+  if (longest > kAmqpShortString) return "exchange, routing key, number, type and headers' names take 255 bytes each";
+  return bytes > frame_bytes ? "its headers are too large for a frame; mode=structured can carry them" : "";
+}
+
+// No heartbeats: nobody would answer them while it is idle.
+class AmqpProducer final : public IProducer {
+ public:
+  AmqpProducer(const Settings& settings, const Host& host)
+      : connection_(settings, host, 0), watchdog_(api_.amqp_get_sockfd(connection_.state()), settings.timeout) {}
+
+  ~AmqpProducer() override {
+    const linger discard{1, 0};  // what the kernel still holds must not arrive behind its repetition
+    if (std::all_of(channels_.begin(), channels_.end(), [](const Channel& one) { return one.pending.empty(); }))
+      connection_.leave();
+    else
+      ::setsockopt(api_.amqp_get_sockfd(connection_.state()), SOL_SOCKET, SO_LINGER, &discard, sizeof discard);
+  }
+
+  // A failure is left to collect(), which first reads what the broker has said.
+  void send(std::size_t tag, const Message& message) override {
+    if (!failure_.empty()) return;
+    const auto frame_bytes = static_cast<std::size_t>(api_.amqp_get_frame_max(connection_.state()));
+    if (std::string why = amqp_misfit(message, frame_bytes); !why.empty())
+      return ready_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
+    try {
+      Channel& channel = channel_for(message.topic);
+      channel.pending[++channel.published] = {tag, &message};
+      publish(channel.number, message);
+    } catch (const TransportError& error) {
+      failure_ = error.what();
+    }
+  }
+
+  void collect(Duration wait, std::vector<Receipt>& receipts) override {
+    try {
+      if (!ready_.empty() || !failure_.empty()) wait = {};
+      while (const auto frame = connection_.next_frame(std::exchange(wait, {}))) hear(*frame);
+    } catch (const TransportError& error) {
+      failure_ = error.what();
+    }
+    receipts.insert(receipts.end(), ready_.begin(), ready_.end());
+    ready_.clear();
+    if (!failure_.empty()) throw TransportError(blocked_.empty() ? failure_ : blocked_);
+  }
+
+  [[nodiscard]] std::string trouble() const override { return blocked_; }
+
+ private:
+  /// Each exchange has its own: one that is missing or forbidden closes it, and the fate of all in it is unknown.
+  struct Channel {
+    amqp_channel_t number{0};
+    std::string exchange{};
+    bool open{false};
+    std::uint64_t published{0};
+    std::map<std::uint64_t, Unconfirmed> pending{};  ///< by delivery tag
+  };
+
+  Channel& channel_for(const std::string& exchange) {
+    auto found =
+        std::find_if(channels_.begin(), channels_.end(), [&](const Channel& one) { return one.exchange == exchange; });
+    if (found == channels_.end())
+      found = std::find_if(channels_.begin(), channels_.end(), [](const Channel& one) { return one.pending.empty(); });
+    if (found == channels_.end() && std::ssize(channels_) < api_.amqp_get_channel_max(connection_.state()))
+      found = channels_.insert(found, Channel{static_cast<amqp_channel_t>(channels_.size() + 1)});
+    Channel& channel = found == channels_.end() ? channels_.back() : *found;  // shared, where they are so few
+    channel.exchange = exchange;
+    if (!std::exchange(channel.open, true)) {
+      connection_.require_answer(api_.amqp_channel_open(connection_.state(), channel.number));
+      connection_.require_answer(api_.amqp_confirm_select(connection_.state(), channel.number));
+    }
+    return channel;
+  }
+
+  void publish(amqp_channel_t channel, const Message& message) {
+    headers_.clear();
+    for (const auto& [name, value] : message.headers)
+      headers_.push_back({amqp_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(value)}}});
+    amqp_basic_properties_t properties{};
+    properties._flags = AMQP_BASIC_CONTENT_TYPE_FLAG | AMQP_BASIC_HEADERS_FLAG | AMQP_BASIC_DELIVERY_MODE_FLAG |
+                        AMQP_BASIC_MESSAGE_ID_FLAG | AMQP_BASIC_TYPE_FLAG;
+    properties.content_type = amqp_view(message.content_type);
+    properties.headers = {static_cast<int>(headers_.size()), headers_.data()};
+    properties.delivery_mode = AMQP_DELIVERY_PERSISTENT;
+    properties.message_id = amqp_view(message.id);
+    properties.type = amqp_view(message.type);
+    connection_.require(watchdog_.watch([&] {
+      return api_.amqp_basic_publish(connection_.state(), channel, amqp_view(message.topic),
+                                     amqp_view(message.routing_key),
+                                     /*mandatory=*/1, /*immediate=*/0, &properties, amqp_view(message.body));
+    }));
+  }
+
+  void hear(const amqp_frame_t& frame) {
+    const amqp_method_t method = frame.frame_type == AMQP_FRAME_METHOD ? frame.payload.method : amqp_method_t{};
+    if (method.id == AMQP_CONNECTION_BLOCKED_METHOD)
+      blocked_ = "publishers are blocked: " + amqp_text(amqp_fields<amqp_connection_blocked_t>(method).reason);
+    if (method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) blocked_.clear();
+    if (frame.channel == 0 || frame.channel > channels_.size()) return;
+    Channel& channel = channels_[frame.channel - 1U];
+    if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS)
+      hear_return(channel, *static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded));
+    else if (method.id == AMQP_BASIC_ACK_METHOD)
+      hear_confirm(channel, amqp_fields<amqp_basic_ack_t>(method), true);
+    else if (method.id == AMQP_BASIC_NACK_METHOD)
+      hear_confirm(channel, amqp_fields<amqp_basic_nack_t>(method), false);
+    else if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
+      hear_close(channel, amqp_fields<amqp_channel_close_t>(method));
+  }
+
+  static Receipt not_taken(const Unconfirmed& sent, const std::string& why) {
+    return {sent.tag, Receipt::Kind::no_topic,
+            "exchange '" + sent.message->topic + "', routing key '" + sent.message->routing_key + "': " + why};
+  }
+
+  /// A return has no delivery tag, and an ack follows it all the same.
+  void hear_return(Channel& channel, const amqp_basic_properties_t& properties) {
+    const std::string id =
+        (properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? amqp_text(properties.message_id) : "";
+    const auto returned = std::erase_if(channel.pending, [&](const auto& one) {
+      if (one.second.message->id != id) return false;
+      ready_.push_back(not_taken(one.second, "no queue is bound to take it (NO_ROUTE)"));
+      return true;
+    });
+    if (returned == 0) throw TransportError("it returned a message without saying which");
+  }
+
+  template <class Confirm>
+  void hear_confirm(Channel& channel, const Confirm& confirm, bool taken) {
+    const auto last = channel.pending.upper_bound(confirm.delivery_tag);
+    auto one = confirm.multiple != 0 ? channel.pending.begin() : channel.pending.lower_bound(confirm.delivery_tag);
+    for (; one != last; one = channel.pending.erase(one))
+      ready_.push_back(taken ? Receipt{one->second.tag} : not_taken(one->second, "a queue is full or down (nack)"));
+  }
+
+  void hear_close(Channel& channel, const amqp_channel_close_t& close) {
+    const std::string why = amqp_text(close.reply_text);
+    const bool of_message = close.reply_code == AMQP_PRECONDITION_FAILED || close.reply_code == AMQP_CONTENT_TOO_LARGE;
+    // Its text names the size, routing key or exchange at fault; where it does not, any may be.
+    const auto says = [&](const std::string& part) { return why.find(part) != std::string::npos; };
+    const auto is_named = [&](const auto& one) {
+      const Message& message = *one.second.message;
+      if (of_message) return says("message size " + std::to_string(message.body.size()) + " ");
+      return says(says("to topic '") ? "topic '" + message.routing_key + "'" : "exchange '" + message.topic + "'");
+    };
+    const bool names_some = std::any_of(channel.pending.begin(), channel.pending.end(), is_named);
+    const Receipt::Kind blame = of_message ? Receipt::Kind::suspect : Receipt::Kind::no_topic;
+    for (const auto& one : channel.pending)
+      ready_.push_back({one.second.tag, names_some && !is_named(one) ? Receipt::Kind::again : blame, why});
+    channel = Channel{channel.number};
+    amqp_channel_close_ok_t answer{};
+    connection_.require(watchdog_.watch([&] {
+      return api_.amqp_send_method(connection_.state(), channel.number, AMQP_CHANNEL_CLOSE_OK_METHOD, &answer);
+    }));
+  }
+
+  const RabbitApi& api_{librabbitmq()};
+  AmqpConnection connection_;
+  SocketWatchdog watchdog_;
+  std::deque<Channel> channels_;
+  std::vector<amqp_table_entry_t> headers_;
+  std::vector<Receipt> ready_;
+  std::string blocked_;
+  std::string failure_;
+};
+
+/// nullopt: of a kind that no attribute has.
+std::optional<std::string> amqp_value_text(const amqp_field_value_t& field) {
+  constexpr std::uint64_t kLastSecond = 253'402'300'799;  // of the year 9999
+  switch (field.kind) {
+    case AMQP_FIELD_KIND_UTF8:
+    case AMQP_FIELD_KIND_BYTES:
+      return amqp_text(field.value.bytes);
+    case AMQP_FIELD_KIND_BOOLEAN:
+      return field.value.boolean != 0 ? "true" : "false";
+    case AMQP_FIELD_KIND_I8:
+      return std::to_string(field.value.i8);
+    case AMQP_FIELD_KIND_I16:
+      return std::to_string(field.value.i16);
+    case AMQP_FIELD_KIND_I32:
+      return std::to_string(field.value.i32);
+    case AMQP_FIELD_KIND_I64:
+      return std::to_string(field.value.i64);
+    case AMQP_FIELD_KIND_TIMESTAMP:
+      if (field.value.u64 > kLastSecond) return std::nullopt;
+      return format_time(Timestamp{std::chrono::seconds{static_cast<std::int64_t>(field.value.u64)}});
+    default:
+      return std::nullopt;
+  }
+}
+
+class AmqpConsumer final : public IConsumer {
+ public:
+  AmqpConsumer(const Settings& settings, const Host& host)
+      : settings_(settings), connection_(settings, host, kHeartbeat) {
+    connection_.require_answer(api_.amqp_channel_open(connection_.state(), 1));
+    // The next ones travel while these are stored.
+    const auto prefetch = static_cast<std::uint16_t>(2 * settings.in_flight);
+    connection_.require_answer(api_.amqp_basic_qos(connection_.state(), 1, 0, prefetch, 0));
+    connection_.require_answer(
+        api_.amqp_basic_consume(connection_.state(), 1, amqp_view(queue_), amqp_view(""), 0, 0, 0, {}));
+  }
+  ~AmqpConsumer() override { connection_.leave(); }
+
+  std::vector<Message> receive(Duration wait) override {
+    std::vector<Message> messages;
+    const Countdown time{wait};
+    for (std::size_t bytes = 0; messages.size() < settings_.in_flight && bytes < kMostReceived;) {
+      const auto frame = connection_.next_frame(messages.empty() ? time.left() : Duration{0});
+      if (!frame) break;
+      if (!completes(*frame)) continue;
+      bytes += coming_.body.size();
+      messages.push_back(std::exchange(coming_, {}));
+      received_tag_ = coming_tag_;
+    }
+    return messages;
+  }
+
+  void acknowledge() override { connection_.require(api_.amqp_basic_ack(connection_.state(), 1, received_tag_, 1)); }
+  [[nodiscard]] bool ready() const override { return received_tag_ == coming_tag_; }
+
+ private:
+  static constexpr int kHeartbeat = 30;
+
+  /// True when it is the last frame of a message.
+  bool completes(const amqp_frame_t& frame) {
+    if (frame.frame_type == AMQP_FRAME_METHOD) {
+      hear(frame.payload.method);
+      return false;
+    }
+    if (frame.frame_type == AMQP_FRAME_BODY) {
+      coming_.body += amqp_text(frame.payload.body_fragment);
+    } else if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS) {
+      coming_bytes_ = frame.payload.properties.body_size;
+      hear(*static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded));
+    }
+    return coming_.body.size() >= coming_bytes_;
+  }
+
+  void hear(const amqp_method_t& method) {
+    if (method.id == AMQP_BASIC_CANCEL_METHOD) throw TransportError("queue '" + queue_ + "' is gone");
+    if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
+      throw TransportError(amqp_text(amqp_fields<amqp_channel_close_t>(method).reply_text));
+    if (method.id != AMQP_BASIC_DELIVER_METHOD) return;
+    const auto& delivery = amqp_fields<amqp_basic_deliver_t>(method);
+    coming_ = {.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)};
+    coming_tag_ = delivery.delivery_tag;
+  }
+
+  void hear(const amqp_basic_properties_t& properties) {
+    if ((properties._flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0)
+      coming_.content_type = amqp_text(properties.content_type);
+    if ((properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0) coming_.id = amqp_text(properties.message_id);
+    if ((properties._flags & AMQP_BASIC_HEADERS_FLAG) == 0) return;
+    for (const auto& entry :
+         std::span(properties.headers.entries, static_cast<std::size_t>(properties.headers.num_entries))) {
+      std::string name = amqp_text(entry.key);
+      if (auto text = amqp_value_text(entry.value); text && name != "x-delivery-count")  // differs at each delivery
+        coming_.headers.emplace_back(std::move(name), std::move(*text));
+    }
+  }
+
+  const RabbitApi& api_{librabbitmq()};
+  const Settings& settings_;
+  std::string queue_{settings_.options.text("queue")};
+  AmqpConnection connection_;
+  Message coming_;
+  std::uint64_t coming_bytes_{0};
+  std::uint64_t coming_tag_{0};
+  std::uint64_t received_tag_{0};
+};
+
+void check_amqp(const Settings& settings) {
+  static_cast<void>(librabbitmq());
+  if (settings.path.find('{') != std::string::npos || settings.path.size() > kAmqpShortString)
+    throw ConfigError("amqp: the path names the virtual host; write amqp://HOST/VHOST?exchange={topic}");
+}
+
+void check_amqp_consumer(const Settings& settings) {
+  check_amqp(settings);
+  if (const std::string& queue = settings.options.text("queue"); queue.empty() || queue.size() > kAmqpShortString)
+    throw ConfigError("amqp: name the queue; write amqp://HOST/VHOST?queue=NAME");
+}
+
+}  // namespace
+
+const Broker& amqp_broker() {
+  static const Broker broker{
+      .name = "RabbitMQ",
+      .scheme = "amqp",
+      .port = 5672,
+      .tls_scheme = "amqps",
+      .tls_port = 5671,
+      .binding = {"cloudEvents_"},
+      .topic_option = "exchange",
+      .routing_key_option = "routing_key",
+      .producer = {"[USER@]HOST:PORT/VHOST", kAmqpProducerOptions, connect_to_any<IProducer, AmqpProducer>, check_amqp},
+      .consumer = {"[USER@]HOST:PORT/VHOST?queue=NAME", kAmqpConsumerOptions, connect_to_any<IConsumer, AmqpConsumer>,
+                   check_amqp_consumer},
+  };
+  return broker;
+}
+
+}  // namespace waybill::brokers

@@ -1,0 +1,115 @@
+#include "amqp/amqp_connection.hpp"
+
+#include <sys/time.h>
+
+#include <array>
+#include <new>
+
+#include "broker/client_support.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+timeval as_timeval(Duration length) {
+  return {static_cast<time_t>(length.count() / 1'000'000), static_cast<suseconds_t>(length.count() % 1'000'000)};
+}
+
+amqp_table_entry_t amqp_capability(std::string_view name) {
+  return {amqp_view(name), {AMQP_FIELD_KIND_BOOLEAN, {.boolean = 1}}};
+}
+
+}  // namespace
+
+const RabbitApi& librabbitmq() {
+  static const RabbitApi api;
+  return api;
+}
+
+AmqpConnection::AmqpConnection(const Settings& settings, const Host& host, int heartbeat) {
+  if (!state_) throw std::bad_alloc{};
+  amqp_socket_t* socket = settings.tls.on ? secure_socket(settings.tls, host) : api_.amqp_tcp_socket_new(state());
+  if (socket == nullptr) throw std::bad_alloc{};
+  const timeval connecting = as_timeval(settings.connect_timeout);
+  const timeval asking = as_timeval(settings.timeout);
+  const int status = api_.amqp_socket_open_noblock(socket, host.name.c_str(), host.port, &connecting);
+  if (status == AMQP_STATUS_SOCKET_ERROR) throw TransportError("can't connect: connection refused or host unreachable");
+  require(status, "can't connect");
+  require(api_.amqp_set_handshake_timeout(state(), &connecting));
+  require(api_.amqp_set_rpc_timeout(state(), &asking));
+  log_in(settings, heartbeat);
+}
+
+amqp_socket_t* AmqpConnection::secure_socket(const Tls& tls, const Host& host) const {
+  amqp_socket_t* socket = api_.amqp_ssl_socket_new(state());
+  if (socket == nullptr) return socket;
+  // The library knows neither the system's authorities nor certificates for IP addresses; the OpenSSL behind it does.
+  const SharedLibrary& ssl = api_.library;
+  void* context = api_.amqp_ssl_socket_get_context(socket);
+  void* checks = ssl.function<void* (*)(void*)>("SSL_CTX_get0_param")(context);
+  const bool is_address =
+      ssl.function<int (*)(void*, const char*)>("X509_VERIFY_PARAM_set1_ip_asc")(checks, host.name.c_str()) == 1;
+  api_.amqp_ssl_socket_set_verify_peer(socket, tls.verify ? 1 : 0);
+  api_.amqp_ssl_socket_set_verify_hostname(socket, tls.verify && !is_address ? 1 : 0);
+  if (tls.ca_file.empty())
+    ssl.function<int (*)(void*)>("SSL_CTX_set_default_verify_paths")(context);
+  else
+    require(api_.amqp_ssl_socket_set_cacert(socket, tls.ca_file.c_str()), "ca_file");
+  if (!tls.cert_file.empty())
+    require(api_.amqp_ssl_socket_set_key(socket, tls.cert_file.c_str(), tls.key_file.c_str()),
+            "client_cert_file and client_key_file");
+  return socket;
+}
+
+void AmqpConnection::log_in(const Settings& settings, int heartbeat) {
+  // Unasked, RabbitMQ says nothing when it blocks a publisher or deletes a consumer's queue.
+  std::array wishes{amqp_capability("connection.blocked"), amqp_capability("consumer_cancel_notify")};
+  std::array<amqp_table_entry_t, 2> entries{{
+      {amqp_view("capabilities"), {AMQP_FIELD_KIND_TABLE, {.table = {static_cast<int>(wishes.size()), wishes.data()}}}},
+      {amqp_view("connection_name"), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view("waybill")}}},
+  }};
+  const amqp_table_t properties{static_cast<int>(entries.size()), entries.data()};
+  const bool as_guest = settings.user.empty() && settings.password.empty();
+  require(api_.amqp_login_with_properties(state(), settings.path.empty() ? "/" : settings.path.c_str(),
+                                          AMQP_DEFAULT_MAX_CHANNELS, AMQP_DEFAULT_FRAME_SIZE, heartbeat, &properties,
+                                          AMQP_SASL_METHOD_PLAIN, as_guest ? "guest" : settings.user.c_str(),
+                                          as_guest ? "guest" : settings.password.c_str()),
+          "can't log in");
+}
+
+std::optional<amqp_frame_t> AmqpConnection::next_frame(Duration wait) {
+  api_.amqp_maybe_release_buffers(state());
+  const timeval limit = as_timeval(wait);
+  amqp_frame_t frame{};
+  const int status = api_.amqp_simple_wait_frame_noblock(state(), &frame, &limit);
+  if (status == AMQP_STATUS_TIMEOUT) return std::nullopt;
+  require(status);
+  if (frame.frame_type == AMQP_FRAME_METHOD && frame.payload.method.id == AMQP_CONNECTION_CLOSE_METHOD)
+    throw TransportError(amqp_text(amqp_fields<amqp_connection_close_t>(frame.payload.method).reply_text));
+  return frame;
+}
+
+void AmqpConnection::leave() noexcept {
+  const timeval moment = as_timeval(std::chrono::milliseconds{300});
+  api_.amqp_set_rpc_timeout(state(), &moment);
+  api_.amqp_connection_close(state(), AMQP_REPLY_SUCCESS);
+}
+
+void AmqpConnection::require(int status, const char* doing) const {
+  if (status != AMQP_STATUS_OK) throw TransportError(std::string{doing} + ": " + api_.amqp_error_string2(status));
+}
+
+void AmqpConnection::require_answer(const void* answer) const {
+  if (answer == nullptr) require(api_.amqp_get_rpc_reply(state()), "no answer");
+}
+
+void AmqpConnection::require(const amqp_rpc_reply_t& reply, const char* doing) const {
+  if (reply.reply_type == AMQP_RESPONSE_NORMAL) return;
+  if (reply.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION) require(reply.library_error, doing);
+  if (reply.reply.id == AMQP_CONNECTION_CLOSE_METHOD)
+    throw TransportError(amqp_text(amqp_fields<amqp_connection_close_t>(reply.reply).reply_text));
+  if (reply.reply.id == AMQP_CHANNEL_CLOSE_METHOD)
+    throw TransportError(amqp_text(amqp_fields<amqp_channel_close_t>(reply.reply).reply_text));
+  throw TransportError(doing);
+}
+
+}  // namespace waybill::brokers

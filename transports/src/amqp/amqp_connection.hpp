@@ -1,0 +1,98 @@
+#pragma once
+// A connection of librabbitmq.
+
+#if __has_include(<rabbitmq-c/amqp.h>)
+#include <rabbitmq-c/amqp.h>
+#include <rabbitmq-c/ssl_socket.h>
+#include <rabbitmq-c/tcp_socket.h>
+#else
+#include <amqp.h>
+#include <amqp_ssl_socket.h>
+#include <amqp_tcp_socket.h>
+#endif
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "broker/shared_library.hpp"
+#include "waybill/transports/broker_client.hpp"
+
+namespace waybill::brokers {
+
+struct RabbitApi {
+  SharedLibrary library{"librabbitmq.so.4", "librabbitmq4"};
+  WAYBILL_IMPORT(amqp_basic_ack);
+  WAYBILL_IMPORT(amqp_basic_consume);
+  WAYBILL_IMPORT(amqp_basic_publish);
+  WAYBILL_IMPORT(amqp_basic_qos);
+  WAYBILL_IMPORT(amqp_channel_open);
+  WAYBILL_IMPORT(amqp_confirm_select);
+  WAYBILL_IMPORT(amqp_connection_close);
+  WAYBILL_IMPORT(amqp_destroy_connection);
+  WAYBILL_IMPORT(amqp_error_string2);
+  WAYBILL_IMPORT(amqp_get_channel_max);
+  WAYBILL_IMPORT(amqp_get_frame_max);
+  WAYBILL_IMPORT(amqp_get_rpc_reply);
+  WAYBILL_IMPORT(amqp_get_sockfd);
+  WAYBILL_IMPORT(amqp_login_with_properties);
+  WAYBILL_IMPORT(amqp_maybe_release_buffers);
+  WAYBILL_IMPORT(amqp_new_connection);
+  WAYBILL_IMPORT(amqp_send_method);
+  WAYBILL_IMPORT(amqp_set_handshake_timeout);
+  WAYBILL_IMPORT(amqp_set_rpc_timeout);
+  WAYBILL_IMPORT(amqp_simple_wait_frame_noblock);
+  WAYBILL_IMPORT(amqp_socket_open_noblock);
+  WAYBILL_IMPORT(amqp_ssl_socket_get_context);
+  WAYBILL_IMPORT(amqp_ssl_socket_new);
+  WAYBILL_IMPORT(amqp_ssl_socket_set_cacert);
+  WAYBILL_IMPORT(amqp_ssl_socket_set_key);
+  WAYBILL_IMPORT(amqp_ssl_socket_set_verify_hostname);
+  WAYBILL_IMPORT(amqp_ssl_socket_set_verify_peer);
+  WAYBILL_IMPORT(amqp_tcp_socket_new);
+};
+
+/// Throws ConfigError.
+[[nodiscard]] const RabbitApi& librabbitmq();
+
+/// The library only reads them.
+[[nodiscard]] inline amqp_bytes_t amqp_view(std::string_view text) {
+  return {text.size(), const_cast<char*>(text.data())};
+}
+[[nodiscard]] inline std::string amqp_text(amqp_bytes_t bytes) {
+  return bytes.len == 0 ? std::string{} : std::string{static_cast<const char*>(bytes.bytes), bytes.len};
+}
+template <class Method>
+[[nodiscard]] const Method& amqp_fields(const amqp_method_t& method) {
+  return *static_cast<const Method*>(method.decoded);
+}
+
+/// Thread-compatible. Errors: TransportError.
+class AmqpConnection {
+ public:
+  /// Logs in. `heartbeat`: seconds; 0: none.
+  AmqpConnection(const Settings& settings, const Host& host, int heartbeat);
+
+  [[nodiscard]] amqp_connection_state_t state() const noexcept { return state_.get(); }
+  /// Valid until the next one; nullopt: none has come in time. Throws when the broker closes the connection.
+  [[nodiscard]] std::optional<amqp_frame_t> next_frame(Duration wait);
+  /// Says goodbye, and waits a moment for the answer.
+  void leave() noexcept;
+
+  /// Throws unless the library's status is success.
+  void require(int status, const char* doing = "the connection is lost") const;
+  /// The same for the answer to a request, which is null when it failed.
+  void require_answer(const void* answer) const;
+
+ private:
+  [[nodiscard]] amqp_socket_t* secure_socket(const Tls& tls, const Host& host) const;
+  void log_in(const Settings& settings, int heartbeat);
+  void require(const amqp_rpc_reply_t& reply, const char* doing) const;
+
+  const RabbitApi& api_{librabbitmq()};
+  std::unique_ptr<amqp_connection_state_t_, int (*)(amqp_connection_state_t)> state_{api_.amqp_new_connection(),
+                                                                                     api_.amqp_destroy_connection};
+};
+
+}  // namespace waybill::brokers

@@ -1,0 +1,152 @@
+#include "broker/binding.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "common/header_text.hpp"
+#include "waybill/codec.hpp"
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::size_t kMostOwnHeaders = 64;
+constexpr std::size_t kLongestOwnName = 128;
+
+bool begins_like(std::string_view text, std::string_view front) {
+  return front.empty() || (text.size() >= front.size() && ::strncasecmp(text.data(), front.data(), front.size()) == 0);
+}
+
+bool reads_like(std::string_view a, std::string_view b) { return a.size() == b.size() && begins_like(a, b); }
+
+auto header_named(std::vector<Attribute>& headers, std::string_view name) {
+  return std::find_if(headers.begin(), headers.end(), [&](const Attribute& one) { return one.first == name; });
+}
+
+/// The attribute that a header stands for; empty: none.
+std::string attribute_named_by(const Binding& binding, std::string_view header) {
+  const auto is_plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
+  if (binding.prefix.empty()) return std::string{std::all_of(header.begin(), header.end(), is_plain) ? header : ""};
+  // AMQP's binding has two spellings, and Spring writes HTTP's or Kafka's on any broker.
+  for (const std::string_view prefix : std::array<std::string_view, 4>{binding.prefix, "cloudEvents:", "ce-", "ce_"}) {
+    if (!begins_like(header, prefix)) continue;
+    std::string name{header.substr(prefix.size())};
+    for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    return name;
+  }
+  return {};
+}
+
+/// Headers by which a producer could steer the broker, or change how its event is read.
+bool is_reserved_header(std::string_view name) {
+  return begins_like(name, "nats-") || reads_like(name, "content-type") || name == "CC" || name == "BCC";
+}
+
+std::string_view template_of(const Settings& settings, std::string_view option) {
+  return option.empty() ? std::string_view{} : settings.options.text(option);
+}
+
+}  // namespace
+
+MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
+    : binding_(broker.binding),
+      structured_(settings.options.text("mode") == "structured"),
+      needs_topic_(broker.topic_option.empty()),
+      topic_(needs_topic_ ? settings.path : template_of(settings, broker.topic_option)),
+      routing_key_(template_of(settings, broker.routing_key_option)),
+      key_(template_of(settings, broker.key_option)) {}
+
+EndpointFields MessageWriter::fields() const {
+  return {addresses_by("{topic}"), addresses_by("{event_type}"), addresses_by("{routing_key}")};
+}
+
+bool MessageWriter::fields_say_all() const {
+  return !addresses_by("{aggregate_type}") && !addresses_by("{aggregate_id}") && !addresses_by("{event_no}");
+}
+
+Message MessageWriter::write(const Event& event, std::string_view origin) const {
+  Message message{.topic = topic_.fill(event, origin, needs_topic_),
+                  .routing_key = routing_key_.fill(event, origin),
+                  .key = key_.fill(event, origin),
+                  .id = event.event_no,
+                  .type = event.event_type,
+                  .headers = cloudevent_attributes(event)};
+  if (message.topic.find('\0') != std::string::npos) throw InvalidEvent("topic", "its address holds a NUL character");
+  const bool adds_origin = !origin.empty() && header_named(message.headers, "waybillorigin") == message.headers.end();
+  if (structured_) {
+    message.headers.clear();
+    message.body = to_cloudevent(event);
+    if (adds_origin) message.body.insert(message.body.size() - 1, R"(,"waybillorigin":")" + std::string{origin} + '"');
+    put_content_type("application/cloudevents+json", message);
+  } else {
+    message.body = event.event_payload;
+    if (adds_origin) message.headers.emplace_back("waybillorigin", origin);
+    put_attributes(message);
+  }
+  if (event.event_headers) put_own_headers(event, message);
+  if (event.trace_id && header_named(message.headers, "traceparent") == message.headers.end())
+    if (std::string parent = traceparent_of(event); !parent.empty())
+      message.headers.emplace_back("traceparent", std::move(parent));
+  return message;
+}
+
+void MessageWriter::put_content_type(std::string type, Message& message) const {
+  if (binding_.content_type.empty())
+    message.content_type = std::move(type);
+  else
+    message.headers.emplace_back(binding_.content_type, std::move(type));
+}
+
+/// Turns the attributes that stand in the message's headers into the binding's.
+void MessageWriter::put_attributes(Message& message) const {
+  const auto found = header_named(message.headers, "datacontenttype");
+  std::string type = std::move(found->second);
+  message.headers.erase(found);
+  const auto is_plain = [](char c) { return transports::kInHeader.has(c); };
+  for (auto& [name, value] : message.headers) {
+    name.insert(0, binding_.prefix);
+    if (binding_.percent_encoded && !std::all_of(value.begin(), value.end(), is_plain))
+      percent_encode(std::exchange(value, {}), transports::kInHeader, value);
+  }
+  put_content_type(std::move(type), message);
+}
+
+/// For consumers that know nothing of CloudEvents. What is left out here is still among the attributes.
+void MessageWriter::put_own_headers(const Event& event, Message& message) const {
+  for (auto& [name, json] : json_fields(*event.event_headers, kMostOwnHeaders)) {
+    if (name.size() > kLongestOwnName || !transports::is_header_name(name) || is_reserved_header(name)) continue;
+    if (json == "null" || reads_like(name, binding_.content_type)) continue;
+    if (!structured_ && !attribute_named_by(binding_, name).empty()) continue;
+    std::string value = json.starts_with('"') ? json_unquote(json) : std::string{json};
+    if (printable_line(value) == value) message.headers.emplace_back(std::move(name), std::move(value));
+  }
+}
+
+std::vector<Message> messages_of(const Broker& broker, const Url& url, std::span<const Event> events) {
+  const MessageWriter writer(broker, settings_of(broker, Role::producer, url));
+  std::vector<Message> messages;
+  messages.reserve(events.size());
+  for (const Event& event : events) messages.push_back(writer.write(event, {}));
+  return messages;
+}
+
+std::optional<NewEvent> binary_event(const Binding& binding, const Message& message) {
+  std::string_view type = message.content_type;
+  std::vector<Attribute> attributes;
+  for (const auto& [header, value] : message.headers) {
+    if (reads_like(header, binding.content_type.empty() ? "content-type" : binding.content_type))
+      type = type.empty() ? value : type;
+    else if (std::string name = attribute_named_by(binding, header); !name.empty())
+      attributes.emplace_back(std::move(name), binding.percent_encoded ? percent_decode(value).value_or(value) : value);
+  }
+  if (begins_like(type, "application/cloudevents") || header_named(attributes, "specversion") == attributes.end())
+    return std::nullopt;
+  if (!type.empty() && header_named(attributes, "datacontenttype") == attributes.end())
+    attributes.emplace_back("datacontenttype", type);
+  return parse_cloudevent(attributes, message.body);
+}
+
+}  // namespace waybill::brokers

@@ -1,0 +1,41 @@
+#pragma once
+// An event as a broker's message: the protocol bindings of CloudEvents.
+
+#include <string_view>
+
+#include "broker/name_template.hpp"
+#include "waybill/endpoint.hpp"
+#include "waybill/transports/broker_client.hpp"
+
+namespace waybill::brokers {
+
+/// Immutable, thread-safe.
+class MessageWriter {
+ public:
+  /// Throws ConfigError.
+  MessageWriter(const Broker& broker, const Settings& settings);
+
+  /// `origin`: of the store; may be empty. Throws InvalidEvent.
+  [[nodiscard]] Message write(const Event& event, std::string_view origin) const;
+  /// Those that choose topic and routing key.
+  [[nodiscard]] EndpointFields fields() const;
+  /// False when other fields have a say, too: events of one endpoint may then go to different topics.
+  [[nodiscard]] bool fields_say_all() const;
+
+ private:
+  [[nodiscard]] bool addresses_by(std::string_view name) const {
+    return topic_.names(name) || routing_key_.names(name);
+  }
+  void put_content_type(std::string type, Message& message) const;
+  void put_attributes(Message& message) const;
+  void put_own_headers(const Event& event, Message& message) const;
+
+  Binding binding_;
+  bool structured_;
+  bool needs_topic_;
+  NameTemplate topic_;
+  NameTemplate routing_key_;
+  NameTemplate key_;
+};
+
+}  // namespace waybill::brokers

@@ -1,0 +1,209 @@
+// Delivery to any broker: what is sent when, and what its receipts mean for the events.
+
+#include <algorithm>
+#include <set>
+#include <unordered_map>
+
+#include "broker/binding.hpp"
+#include "broker/connector.hpp"
+#include "common/aggregate_window.hpp"
+#include "common/shortest_try.hpp"
+#include "common/store_origin.hpp"
+#include "waybill/in_order.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+/// Of bodies: each is held by the relay, its message and the client's library.
+constexpr std::size_t kMostBytesInFlight = std::size_t{4} << 20U;
+/// A connection that the broker closed while it was idle fails within a round trip.
+constexpr Duration kStaleWithin = std::chrono::seconds{1};
+
+/// One call of deliver().
+class Dispatch {
+ public:
+  Dispatch(Connector<IProducer>& connector, const MessageWriter& writer, std::string origin,
+           std::span<const Event> events, Duration budget)
+      : connector_(connector),
+        writer_(writer),
+        origin_(std::move(origin)),
+        events_(events),
+        outcomes_(events.size()),
+        window_(events, connector.settings().in_flight),
+        budget_(budget),
+        shortest_(transports::shortest_try(timeout_, budget)) {}
+  /// The client may refer to the messages, and its receipts would be taken for the next batch's.
+  ~Dispatch() {
+    if (!flying_.empty()) connector_.disconnect();
+  }
+  Dispatch(const Dispatch&) = delete;
+  Dispatch& operator=(const Dispatch&) = delete;
+
+  [[nodiscard]] std::vector<Outcome> run() {
+    for (bool more = true; more;) {
+      try {
+        fill_window();
+        more = !window_.idle();
+        if (more) await_receipts();
+      } catch (const TransportError& error) {
+        take_receipts();
+        lose_connection(error.what());
+      }
+    }
+    if (confirmed_ && !writer_.fields_say_all()) charge_the_misaddressed();
+    hold_back_followers(events_, outcomes_);
+    return std::move(outcomes_);
+  }
+
+ private:
+  void fill_window() {
+    while (bytes_ < kMostBytesInFlight) {
+      const auto at = window_.next();
+      if (!at) return;
+      if (ended_)
+        end(*at, *ended_);
+      else if (budget_.left() < shortest_)
+        end(*at, Outcome::not_attempted("the batch's time is up"));
+      else if (!closed_.empty() && closed_.contains(Endpoint::of(fields_, events_[*at])))
+        end(*at, Outcome::not_attempted("its topic takes nothing now"));
+      else
+        send(*at);
+    }
+  }
+
+  void send(std::size_t at) {
+    try {
+      const Message& message = flying_.emplace(at, writer_.write(events_[at], origin_)).first->second;
+      bytes_ += message.body.size();
+      IProducer& producer = connector_.connect(budget_.left());
+      if (flying_.size() == 1) silence_ = Countdown{timeout_};
+      producer.send(at, message);
+    } catch (const InvalidEvent& error) {
+      end(at, Outcome::rejected(error.what()));
+    }
+  }
+
+  void await_receipts() {
+    IProducer& producer = *connector_.client();
+    producer.collect(std::min(silence_.left(), budget_.left()), receipts_);
+    take_receipts();
+    if (!ended_ && (flying_.empty() || (!silence_.over() && !budget_.over()))) return;
+    if (!ended_ && confirmed_ && !silence_.over()) ended_ = Outcome::not_attempted("the batch's time was up");
+    const std::string trouble = producer.trouble();
+    may_be_stale_ = false;
+    lose_connection(
+        (silence_.over() ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
+        (trouble.empty() ? "" : ": " + trouble));
+  }
+
+  void take_receipts() {
+    if (receipts_.empty()) return;
+    silence_ = Countdown{timeout_};
+    may_be_stale_ = false;
+    for (const Receipt& receipt : receipts_) {
+      const auto found = flying_.find(receipt.tag);
+      if (found == flying_.end()) continue;
+      bytes_ -= found->second.body.size();
+      flying_.erase(found);
+      take(receipt);
+    }
+    receipts_.clear();
+  }
+
+  void take(const Receipt& receipt) {
+    const std::size_t at = receipt.tag;
+    switch (receipt.kind) {
+      case Receipt::Kind::confirmed:
+        confirmed_ = true;
+        return end(at, Outcome::delivered());
+      case Receipt::Kind::again:
+        return window_.repeat(at);
+      case Receipt::Kind::suspect:
+        if (!window_.alone()) return window_.repeat_alone(at);
+        [[fallthrough]];
+      case Receipt::Kind::rejected:
+        return end(at, Outcome::rejected(connector_.told(receipt.reason)));
+      case Receipt::Kind::no_topic:
+        end(at, Outcome::unavailable(connector_.told(receipt.reason)));
+        outcomes_[at].endpoint = fields_;
+        if (writer_.fields_say_all()) closed_.insert(Endpoint::of(fields_, events_[at]));
+        return;
+      case Receipt::Kind::no_broker:
+        ended_ = Outcome::unavailable(connector_.told(receipt.reason));
+        return end(at, *ended_);
+    }
+  }
+
+  /// With nothing in flight nothing is lost: the next message gets a new connection.
+  void lose_connection(const std::string& reason) {
+    connector_.disconnect();
+    const bool was_stale = std::exchange(may_be_stale_, false) && !fresh_.over();
+    if (!ended_ && !was_stale && !flying_.empty()) ended_ = Outcome::unavailable(connector_.told(reason));
+    for (const auto& [at, message] : flying_) window_.repeat(at);
+    flying_.clear();
+    bytes_ = 0;
+  }
+
+  /// No pause can single out the topic of one aggregate, so where others get through, its events pay.
+  void charge_the_misaddressed() {
+    for (Outcome& outcome : outcomes_)
+      if (!ended_ && outcome.kind == Outcome::Kind::unavailable) outcome.kind = Outcome::Kind::retry;
+  }
+
+  void end(std::size_t at, Outcome outcome) {
+    window_.end(at, outcome.kind == Outcome::Kind::delivered);
+    outcomes_[at] = std::move(outcome);
+  }
+
+  Connector<IProducer>& connector_;
+  const MessageWriter& writer_;
+  EndpointFields fields_{writer_.fields()};
+  Duration timeout_{connector_.settings().timeout};
+  std::string origin_;
+  std::span<const Event> events_;
+  std::vector<Outcome> outcomes_;
+  transports::AggregateWindow window_;
+  Countdown budget_;
+  Duration shortest_;  ///< with less of the budget left, nothing is sent
+  Countdown silence_{timeout_};
+  Countdown fresh_{kStaleWithin};
+  bool may_be_stale_{connector_.client() != nullptr};
+  bool confirmed_{false};
+  std::unordered_map<std::size_t, Message> flying_;
+  std::size_t bytes_{0};
+  std::vector<Receipt> receipts_;
+  std::set<Endpoint> closed_;
+  std::optional<Outcome> ended_;  ///< of all that are still to go
+};
+
+class BrokerTransport final : public ITransport {
+ public:
+  BrokerTransport(const Broker& broker, const Url& url, const OpenContext& context)
+      : connector_(broker, broker.producer, url),
+        writer_(broker, connector_.settings()),
+        origin_(transports::origin_of_store(context)) {}
+
+  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
+    return Dispatch(connector_, writer_, origin_ ? origin_() : "", events, budget).run();
+  }
+
+ private:
+  Connector<IProducer> connector_;
+  MessageWriter writer_;
+  std::function<std::string()> origin_;
+};
+
+}  // namespace
+
+void register_broker(TransportRegistry& registry, const Broker& broker) {
+  const auto open = [&broker](const Url& url, const OpenContext& context) {
+    return std::make_unique<BrokerTransport>(broker, url, context);
+  };
+  for (const std::string& scheme : {std::string{broker.scheme}, std::string{broker.tls_scheme}})
+    if (!scheme.empty())
+      registry.add(scheme, {open, scheme + "://" + std::string{broker.producer.usage},
+                            "CloudEvents to " + std::string{broker.name} + ", each confirmed by the broker",
+                            options_of(broker, Role::producer)});
+}
+
+}  // namespace waybill::brokers

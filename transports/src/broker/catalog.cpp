@@ -1,0 +1,44 @@
+// The brokers of this build.
+
+#include <string>
+#include <vector>
+
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::brokers {
+
+std::span<const Broker* const> builtin_brokers() {
+  static const std::vector<const Broker*> kBuilt{
+#ifdef WAYBILL_WITH_AMQP
+      &amqp_broker(),
+#endif
+#ifdef WAYBILL_WITH_KAFKA
+      &kafka_broker(),
+#endif
+#ifdef WAYBILL_WITH_MQTT
+      &mqtt_broker(),
+#endif
+#ifdef WAYBILL_WITH_NATS
+      &nats_broker(),
+#endif
+#ifdef WAYBILL_WITH_ROCKETMQ
+      &rocketmq_broker(),
+#endif
+  };
+  return kBuilt;
+}
+
+const Broker* find_broker(std::string_view scheme) {
+  for (const Broker* broker : builtin_brokers())
+    if (!scheme.empty() && (scheme == broker->scheme || scheme == broker->tls_scheme)) return broker;
+  return nullptr;
+}
+
+const Broker& broker_of(const Url& url) {
+  if (const Broker* broker = find_broker(url.scheme)) return *broker;
+  std::string known;
+  for (const Broker* broker : builtin_brokers()) known.append(known.empty() ? "" : ", ").append(broker->scheme);
+  throw ConfigError("'" + url.redacted() + "' names no broker; this build knows: " + (known.empty() ? "none" : known));
+}
+
+}  // namespace waybill::brokers

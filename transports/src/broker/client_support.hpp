@@ -1,0 +1,52 @@
+#pragma once
+// Small things that clients share.
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include "waybill/transports/broker_client.hpp"
+
+namespace waybill::brokers {
+
+/// A length of time that is running out.
+class Countdown {
+ public:
+  explicit Countdown(Duration length) : end_(std::chrono::steady_clock::now() + length) {}
+  [[nodiscard]] Duration left() const {
+    return std::max(Duration{0}, std::chrono::ceil<Duration>(end_ - std::chrono::steady_clock::now()));
+  }
+  [[nodiscard]] bool over() const { return left() == Duration{0}; }
+
+ private:
+  std::chrono::steady_clock::time_point end_;
+};
+
+/// A message whose receipt has not come.
+struct Unconfirmed {
+  std::size_t tag{0};
+  const Message* message{nullptr};
+};
+
+/// Rounded up.
+[[nodiscard]] inline int whole_milliseconds(Duration length) {
+  return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(length).count());
+}
+
+/// Broker::Side::connect for a client that is made of the settings and one host: the first that takes it.
+template <class Interface, class Client>
+[[nodiscard]] std::unique_ptr<Interface> connect_to_any(const Settings& settings) {
+  std::string reasons;
+  for (const Host& host : settings.hosts) {
+    try {
+      return std::make_unique<Client>(settings, host);
+    } catch (const TransportError& error) {
+      if (settings.hosts.size() == 1) throw;
+      reasons += (reasons.empty() ? "" : "; ") + host.text() + ": " + error.what();
+    }
+  }
+  throw TransportError(reasons);
+}
+
+}  // namespace waybill::brokers

@@ -1,0 +1,110 @@
+#pragma once
+// Connecting within a time limit, which name resolution and some libraries' handshakes do not offer.
+
+#include <algorithm>
+#include <future>
+#include <memory>
+#include <string>
+#include <thread>
+#include <type_traits>
+#include <utility>
+
+#include "broker/client_support.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::brokers {
+
+/// Holds at most one client of a broker. Thread-compatible.
+/// An attempt runs on a thread of its own, and one that is late goes on: a slow name server delays, but does not
+/// prevent, a connection.
+template <class Client>
+class Connector {
+ public:
+  /// Throws ConfigError.
+  Connector(const Broker& broker, const Broker::Side<Client>& side, Url url)
+      : broker_(broker), connect_(side.connect), url_(std::move(url)), settings_(settings_of(broker, kRole, url_)) {}
+  ~Connector() { drop(); }
+  Connector(const Connector&) = delete;
+  Connector& operator=(const Connector&) = delete;
+
+  [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
+  /// nullptr: not connected.
+  [[nodiscard]] Client* client() const { return attempt_ && !thread_.joinable() ? attempt_->client.get() : nullptr; }
+
+  /// The client that is there, or a new one. Throws TransportError.
+  Client& connect(Duration most = Duration::max()) {
+    if (client() != nullptr) return *client();
+    if (!attempt_ || (ends_within(Duration{0}) ? !attempt_->client : patience_.over())) begin();
+    // A little longer than the client, which has the better reason.
+    if (!ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
+      throw TransportError("no connection within " + format_duration(std::min(most, settings_.connect_timeout)) +
+                           ": the host or its name server does not answer");
+    thread_.join();
+    if (!attempt_->client) throw TransportError(attempt_->failure);
+    return *attempt_->client;
+  }
+
+  /// Of a client that has failed; an attempt that is still running goes on.
+  void disconnect() {
+    if (client() != nullptr) drop();
+  }
+
+  /// The reason with the broker's name and address in front.
+  [[nodiscard]] std::string told(std::string_view reason) const {
+    std::string hosts;
+    for (const Host& host : settings_.hosts) hosts += (hosts.empty() ? "" : ",") + host.text();
+    return std::string{broker_.name} + " at " + hosts + ": " + printable_line(reason);
+  }
+
+ private:
+  static constexpr Role kRole = std::is_same_v<Client, IProducer> ? Role::producer : Role::consumer;
+
+  struct Attempt {
+    Settings settings;
+    std::unique_ptr<Client> client{};
+    std::string failure{};
+    std::promise<void> end{};
+    std::future<void> ended{end.get_future()};
+  };
+
+  [[nodiscard]] bool ends_within(Duration wait) const {
+    return attempt_->ended.wait_for(wait) == std::future_status::ready;
+  }
+
+  void drop() {
+    if (thread_.joinable()) ends_within(Duration{0}) ? thread_.join() : thread_.detach();
+    attempt_.reset();
+  }
+
+  void begin() {
+    drop();
+    try {
+      attempt_ = std::make_shared<Attempt>(Attempt{settings_of(broker_, kRole, url_)});  // its files may be new
+    } catch (const ConfigError& error) {
+      throw TransportError(error.what());
+    }
+    std::vector<Host>& hosts = attempt_->settings.hosts;  // one that hangs must not always be the first
+    std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempts_++ % hosts.size()), hosts.end());
+    patience_ = Countdown{5 * settings_.connect_timeout};
+    thread_ = std::thread([attempt = attempt_, open = connect_] {
+      try {
+        attempt->client = open(attempt->settings);
+      } catch (const std::exception& error) {
+        attempt->failure = error.what();
+      }
+      attempt->end.set_value();
+    });
+  }
+
+  const Broker& broker_;
+  std::unique_ptr<Client> (*connect_)(const Settings&);
+  Url url_;
+  Settings settings_;
+  std::shared_ptr<Attempt> attempt_;
+  std::thread thread_;
+  Countdown patience_{Duration{0}};  ///< with the attempt that is running
+  std::size_t attempts_{0};
+};
+
+}  // namespace waybill::brokers

@@ -1,0 +1,61 @@
+#include "broker/name_template.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "waybill/error.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+using PlaceholderTexts = std::array<std::string_view, 7>;
+
+constexpr PlaceholderTexts kPlaceholders{"{topic}",        "{routing_key}", "{event_type}", "{aggregate_type}",
+                                         "{aggregate_id}", "{event_no}",    "{origin}"};
+
+PlaceholderTexts placeholder_values(const Event& event, std::string_view origin) {
+  const auto view = [](const std::optional<std::string>& text) { return text ? *text : std::string_view{}; };
+  return {view(event.topic),
+          view(event.routing_key),
+          event.event_type,
+          event.aggregate_type,
+          event.aggregate_id,
+          event.event_no,
+          origin};
+}
+
+}  // namespace
+
+NameTemplate::NameTemplate(std::string_view text) {
+  for (std::size_t brace = 0; (brace = text.find_first_of("{}")) != std::string_view::npos;) {
+    const std::string_view name = text.substr(brace, std::min(text.find('}'), text.size()) - brace + 1);
+    const auto* found = std::find(kPlaceholders.begin(), kPlaceholders.end(), name);
+    if (found == kPlaceholders.end()) {
+      std::string message = "'" + std::string{name} + "' in the address is none of";
+      for (const std::string_view known : kPlaceholders) message.append(" ").append(known);
+      throw ConfigError(message);
+    }
+    parts_.push_back({std::string{text.substr(0, brace)}, static_cast<std::size_t>(found - kPlaceholders.begin())});
+    text.remove_prefix(brace + name.size());
+  }
+  tail_ = text;
+}
+
+std::string NameTemplate::fill(const Event& event, std::string_view origin, bool whole) const {
+  const PlaceholderTexts values = placeholder_values(event, origin);
+  std::string name;
+  for (const Part& part : parts_) {
+    if (whole && values[part.placeholder].empty())
+      throw InvalidEvent("", "its address names " + std::string{kPlaceholders[part.placeholder]} + ", which is empty");
+    name.append(part.text).append(values[part.placeholder]);
+  }
+  name += tail_;
+  return name;
+}
+
+bool NameTemplate::names(std::string_view placeholder) const {
+  return std::any_of(parts_.begin(), parts_.end(),
+                     [&](const Part& part) { return kPlaceholders[part.placeholder] == placeholder; });
+}
+
+}  // namespace waybill::brokers

@@ -1,0 +1,115 @@
+// What the URLs of all brokers have in common.
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <mutex>
+
+#include "waybill/text_file.hpp"
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::array<OptionSpec, 2> kSendingOptions{{
+    {"mode", OptionType::choice, "binary", "binary: attributes as headers; structured: one JSON object",
+     "binary|structured"},
+    {"in_flight", OptionType::integer, "1000", "unconfirmed messages of a worker; never two of an aggregate",
+     "1..10000"},
+}};
+constexpr std::array<OptionSpec, 1> kReceivingOptions{{
+    {"in_flight", OptionType::integer, "500", "messages stored in one transaction", "1..10000"},
+}};
+constexpr std::array<OptionSpec, 3> kConnectingOptions{{
+    {"timeout", OptionType::duration, "4s", "how long the broker may stay silent", "10ms..1h"},
+    {"connect_timeout", OptionType::duration, "3s", "how long to try to connect and log in", "10ms..10m"},
+    {"password_file", OptionType::text, "", "file whose first line is the password"},
+}};
+constexpr std::array<OptionSpec, 5> kBrokerTlsOptions{{
+    {"tls", OptionType::boolean, "no", "use TLS; amqps: and mqtts: always do"},
+    {"ca_file", OptionType::text, "", "PEM file of the authorities to trust instead of the system's"},
+    {"client_cert_file", OptionType::text, "", "PEM file of the certificate for mutual TLS"},
+    {"client_key_file", OptionType::text, "", "PEM file of its key"},
+    {"verify", OptionType::boolean, "yes", "check the broker's certificate"},
+}};
+
+std::string pem_file(const Options& given, const std::string& option) {
+  const std::string& path = given.text(option);
+  if (!path.empty() && read_text_file(path, option).find("-----BEGIN ") == std::string::npos)
+    throw ConfigError(option + ": '" + path + "' is no PEM file");
+  return path;
+}
+
+Tls read_tls(const Options& given, bool by_scheme) {
+  if (by_scheme && given.given("tls") && !given.boolean("tls")) throw ConfigError("tls=no contradicts the scheme");
+  Tls tls{by_scheme || given.boolean("tls"), given.boolean("verify"), pem_file(given, "ca_file"),
+          pem_file(given, "client_cert_file"), pem_file(given, "client_key_file")};
+  if (tls.cert_file.empty() != tls.key_file.empty())
+    throw ConfigError("client_cert_file and client_key_file need each other");
+  // Who names a certificate believes that the password travels encrypted.
+  if (!tls.on && (given.given("verify") || !tls.ca_file.empty() || !tls.cert_file.empty()))
+    throw ConfigError("ca_file, client_cert_file and verify need TLS; add tls=yes");
+  return tls;
+}
+
+std::vector<Host> read_host_list(const Url& url, std::uint16_t port) {
+  if (url.host.find(',') == std::string::npos) return {{url.host, url.port.value_or(port)}};
+  std::vector<Host> hosts;
+  for (std::size_t at = 0, end = 0; at < url.host.size(); at = end + 1) {
+    end = std::min(url.host.find(',', at), url.host.size());
+    const Url one = Url::parse("tcp://" + url.host.substr(at, end - at));
+    hosts.push_back({one.host, one.port.value_or(port)});
+  }
+  return hosts;
+}
+
+std::string read_password(const Url& url, const std::string& file) {
+  if (file.empty()) return url.password.value_or("");
+  if (url.password) throw ConfigError("'" + url.redacted() + "': a password and a password_file; leave one out");
+  const std::string text = read_text_file(file, "password_file");
+  if (text.empty()) throw ConfigError("password_file '" + file + "' is empty");
+  return text.substr(0, text.find('\n'));
+}
+
+}  // namespace
+
+std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
+  // Options and registries keep views of a table.
+  static std::mutex mutex;
+  static std::map<std::pair<const Broker*, Role>, std::vector<OptionSpec>> tables;
+  const std::lock_guard lock(mutex);
+  std::vector<OptionSpec>& table = tables[{&broker, role}];
+  if (!table.empty()) return table;
+  const auto add = [&](std::span<const OptionSpec> more) { table.insert(table.end(), more.begin(), more.end()); };
+  add(role == Role::producer ? broker.producer.options : broker.consumer.options);
+  role == Role::producer ? add(kSendingOptions) : add(kReceivingOptions);
+  add(kConnectingOptions);
+  if (broker.tls_port != 0) add(kBrokerTlsOptions);
+  return table;
+}
+
+Settings settings_of(const Broker& broker, Role role, const Url& url) {
+  const bool sends = role == Role::producer;
+  const auto lacking = [&](const std::string& what) {
+    return ConfigError("'" + url.redacted() + "' names no " + what + "; write " + url.scheme + "://" +
+                       std::string{sends ? broker.producer.usage : broker.consumer.usage});
+  };
+  Settings settings{Options(url, options_of(broker, role))};
+  const Options& given = settings.options;
+  if (broker.tls_port != 0) settings.tls = read_tls(given, url.scheme == broker.tls_scheme);
+  settings.hosts = read_host_list(url, settings.tls.on ? broker.tls_port : broker.port);
+  for (const Host& host : settings.hosts)
+    if (host.name.empty() || host.name.find('*') != std::string::npos || host.port == 0) throw lacking("host");
+  settings.path = url.path.substr(url.path.empty() ? 0 : 1);
+  if (settings.path.empty() && broker.topic_option.empty()) throw lacking("topic");
+  if (!sends && settings.path.find("{topic}") != std::string::npos) throw lacking("topic but a placeholder");
+  settings.user = url.user;
+  settings.password = read_password(url, given.text("password_file"));
+  settings.connect_timeout = given.duration("connect_timeout");
+  settings.timeout = given.duration("timeout");
+  settings.in_flight = static_cast<std::size_t>(given.integer("in_flight"));
+  if (const auto check = sends ? broker.producer.check : broker.consumer.check) check(settings);
+  return settings;
+}
+
+}  // namespace waybill::brokers

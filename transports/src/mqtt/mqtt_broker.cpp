@@ -1,0 +1,180 @@
+// MQTT 5 at QoS 1.
+
+#include <array>
+#include <unordered_map>
+
+#include "broker/client_support.hpp"
+#include "mqtt/mqtt_session.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::array<OptionSpec, 3> kMqttProducerOptions{{
+    {"client_id", OptionType::text, "", "empty: the broker gives one. A named client can have one worker only"},
+    {"retain", OptionType::boolean, "no", "the broker keeps a topic's last message for later subscribers"},
+    {"no_subscriber", OptionType::choice, "deliver", "when nobody subscribes: count it as delivered, or wait",
+     "deliver|wait"},
+}};
+constexpr std::array<OptionSpec, 1> kMqttConsumerOptions{{
+    {"client_id", OptionType::text, "waybill", "names the session that the broker keeps; each consumer needs its own"},
+}};
+
+bool blames_the_packet(int code) {
+  return code == MQTT_RC_PACKET_TOO_LARGE || code == MQTT_RC_TOPIC_NAME_INVALID ||
+         code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_MALFORMED_PACKET;
+}
+
+/// With all lengths at their longest. The library's own check is a few bytes short, and then drops it without a word.
+std::size_t mqtt_packet_bytes(const Message& message) {
+  std::size_t bytes = 16 + message.topic.size() + message.content_type.size() + message.body.size();
+  for (const auto& [name, value] : message.headers) bytes += 5 + name.size() + value.size();
+  return bytes;
+}
+
+class MqttProducer final : public IProducer {
+ public:
+  MqttProducer(const Settings& settings, const Host& host)
+      : session_(settings, host, Role::producer),
+        retain_(settings.options.boolean("retain")),
+        needs_subscriber_(settings.options.text("no_subscriber") == "wait"),
+        system_topics_(settings.path.starts_with('$')) {}
+  ~MqttProducer() override {
+    if (pending_.empty()) session_.leave();
+  }
+
+  void send(std::size_t tag, const Message& message) override {
+    const auto refuse = [&](std::string why) { refused_.push_back({tag, Receipt::Kind::rejected, std::move(why)}); };
+    if (const std::size_t most = session_.heard().largest_packet; mqtt_packet_bytes(message) > most)
+      return refuse("the message is too large: it takes " + std::to_string(most) + " bytes at most");
+    if (message.topic.starts_with('$') && !system_topics_) return refuse("topics that begin with $ are the broker's");
+    MqttProperties properties;
+    if (!put_properties(message, properties))
+      return refuse("an attribute has a control character or 64 KiB; mode=structured can carry it");
+    int id = 0;
+    const int status =
+        api_.mosquitto_publish_v5(session_.handle(), &id, message.topic.c_str(), static_cast<int>(message.body.size()),
+                                  message.body.data(), 1, retain_, properties.list);
+    if (status == MOSQ_ERR_INVAL || status == MOSQ_ERR_MALFORMED_UTF8)
+      return refuse("'" + message.topic + "' is no topic: it has +, # or a control character");
+    session_.require(status);
+    pending_[id] = {tag, &message};
+  }
+
+  void collect(Duration wait, std::vector<Receipt>& receipts) override {
+    if (!refused_.empty()) {
+      receipts.insert(receipts.end(), refused_.begin(), refused_.end());
+      return refused_.clear();
+    }
+    try {
+      session_.turn(wait);
+    } catch (const TransportError& error) {
+      take_pubacks(receipts);
+      if (blames_the_packet(session_.heard().disconnect))
+        for (const auto& [id, sent] : pending_) receipts.push_back({sent.tag, Receipt::Kind::suspect, error.what()});
+      throw;
+    }
+    take_pubacks(receipts);
+  }
+
+ private:
+  [[nodiscard]] bool put_properties(const Message& message, MqttProperties& properties) const {
+    const auto fits = [](const std::string& text) {
+      return text.size() <= UINT16_MAX && text.find('\0') == std::string::npos;
+    };
+    for (const auto& [name, value] : message.headers)
+      if (!fits(name) || !fits(value) ||
+          api_.mosquitto_property_add_string_pair(&properties.list, MQTT_PROP_USER_PROPERTY, name.c_str(),
+                                                  value.c_str()) != 0)
+        return false;
+    return api_.mosquitto_property_add_string(&properties.list, MQTT_PROP_CONTENT_TYPE, message.content_type.c_str()) ==
+           0;
+  }
+
+  void take_pubacks(std::vector<Receipt>& receipts) {
+    for (const auto& [id, code] : session_.heard().pubacks) {
+      const auto sent = pending_.extract(id);
+      if (sent.empty()) continue;
+      Receipt& receipt = receipts.emplace_back(Receipt{sent.mapped().tag});
+      if (code == MQTT_RC_SUCCESS || (code == MQTT_RC_NO_MATCHING_SUBSCRIBERS && !needs_subscriber_)) continue;
+      receipt.kind = blames_the_packet(code) ? Receipt::Kind::rejected : Receipt::Kind::no_topic;
+      receipt.reason = "topic '" + sent.mapped().message->topic + "': " + api_.mosquitto_reason_string(code);
+    }
+    session_.heard().pubacks.clear();
+  }
+
+  const MosquittoApi& api_{libmosquitto()};
+  MqttSession session_;
+  bool retain_;
+  bool needs_subscriber_;
+  bool system_topics_;
+  std::unordered_map<int, Unconfirmed> pending_;  ///< by packet identifier
+  std::vector<Receipt> refused_;
+};
+
+class MqttConsumer final : public IConsumer {
+ public:
+  // It does not wait for the SUBACK: what the session has kept comes first.
+  MqttConsumer(const Settings& settings, const Host& host)
+      : settings_(settings), session_(settings, host, Role::consumer) {
+    session_.require(libmosquitto().mosquitto_subscribe_v5(session_.handle(), nullptr, settings.path.c_str(), 1,
+                                                           MQTT_SUB_OPT_SEND_RETAIN_NEW, nullptr));
+    session_.flush();
+  }
+  ~MqttConsumer() override { session_.leave(); }
+
+  std::vector<Message> receive(Duration wait) override {
+    MqttSession::Heard& heard = session_.heard();
+    const Countdown time{wait};
+    while (heard.messages.size() < settings_.in_flight && heard.bytes < kMostReceived)
+      if (!session_.turn(heard.messages.empty() ? time.left() : Duration{0})) break;
+    if (const int code = heard.suback.value_or(0); code >= MQTT_RC_UNSPECIFIED)
+      throw TransportError("the subscription to '" + settings_.path +
+                           "' is refused: " + libmosquitto().mosquitto_reason_string(code));
+    heard.bytes = 0;
+    subscribed_ = heard.suback.has_value();
+    return std::exchange(heard.messages, {});
+  }
+
+  void acknowledge() override {
+    session_.heard().unacknowledged = false;
+    session_.flush();
+  }
+
+  [[nodiscard]] bool ready() const override { return subscribed_; }
+
+ private:
+  const Settings& settings_;
+  MqttSession session_;
+  bool subscribed_{false};
+};
+
+void check_mqtt_producer(const Settings& settings) {
+  static_cast<void>(libmosquitto());
+  if (settings.path.find_first_of("+#") != std::string::npos)
+    throw ConfigError("mqtt: + and # are for subscribers; a topic can't have them");
+}
+
+void check_mqtt_consumer(const Settings& settings) {
+  if (libmosquitto().mosquitto_sub_topic_check(settings.path.c_str()) != MOSQ_ERR_SUCCESS)
+    throw ConfigError("mqtt: '" + settings.path + "' is no topic filter; write orders/+/paid or orders/%23");
+  if (settings.options.text("client_id").empty()) throw ConfigError("mqtt: a consumer needs a client_id");
+}
+
+}  // namespace
+
+const Broker& mqtt_broker() {
+  static const Broker broker{
+      .name = "MQTT",
+      .scheme = "mqtt",
+      .port = 1883,
+      .tls_scheme = "mqtts",
+      .tls_port = 8883,
+      .producer = {"[USER@]HOST:PORT/TOPIC", kMqttProducerOptions, connect_to_any<IProducer, MqttProducer>,
+                   check_mqtt_producer},
+      .consumer = {"[USER@]HOST:PORT/FILTER", kMqttConsumerOptions, connect_to_any<IConsumer, MqttConsumer>,
+                   check_mqtt_consumer},
+  };
+  return broker;
+}
+
+}  // namespace waybill::brokers

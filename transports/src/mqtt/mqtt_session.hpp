@@ -1,0 +1,109 @@
+#pragma once
+// A connection of libmosquitto, driven by its caller: no thread, and nothing happens between two calls.
+
+#include <mosquitto.h>
+#include <mqtt_protocol.h>
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/shared_library.hpp"
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::brokers {
+
+struct MosquittoApi {
+  SharedLibrary library{"libmosquitto.so.1", "libmosquitto1"};
+  WAYBILL_IMPORT(mosquitto_connect_bind_v5);
+  WAYBILL_IMPORT(mosquitto_connect_v5_callback_set);
+  WAYBILL_IMPORT(mosquitto_destroy);
+  WAYBILL_IMPORT(mosquitto_disconnect);
+  WAYBILL_IMPORT(mosquitto_disconnect_callback_set);
+  WAYBILL_IMPORT(mosquitto_int_option);
+  WAYBILL_IMPORT(mosquitto_lib_init);
+  WAYBILL_IMPORT(mosquitto_log_callback_set);
+  WAYBILL_IMPORT(mosquitto_loop_misc);
+  WAYBILL_IMPORT(mosquitto_loop_read);
+  WAYBILL_IMPORT(mosquitto_loop_write);
+  WAYBILL_IMPORT(mosquitto_message_v5_callback_set);
+  WAYBILL_IMPORT(mosquitto_new);
+  WAYBILL_IMPORT(mosquitto_property_add_int32);
+  WAYBILL_IMPORT(mosquitto_property_add_string);
+  WAYBILL_IMPORT(mosquitto_property_add_string_pair);
+  WAYBILL_IMPORT(mosquitto_property_free_all);
+  WAYBILL_IMPORT(mosquitto_property_read_int32);
+  WAYBILL_IMPORT(mosquitto_property_read_string);
+  WAYBILL_IMPORT(mosquitto_property_read_string_pair);
+  WAYBILL_IMPORT(mosquitto_publish_v5);
+  WAYBILL_IMPORT(mosquitto_publish_v5_callback_set);
+  WAYBILL_IMPORT(mosquitto_reason_string);
+  WAYBILL_IMPORT(mosquitto_socket);
+  WAYBILL_IMPORT(mosquitto_strerror);
+  WAYBILL_IMPORT(mosquitto_sub_topic_check);
+  WAYBILL_IMPORT(mosquitto_subscribe_callback_set);
+  WAYBILL_IMPORT(mosquitto_subscribe_v5);
+  WAYBILL_IMPORT(mosquitto_threaded_set);
+  WAYBILL_IMPORT(mosquitto_tls_insecure_set);
+  WAYBILL_IMPORT(mosquitto_tls_opts_set);
+  WAYBILL_IMPORT(mosquitto_tls_set);
+  WAYBILL_IMPORT(mosquitto_username_pw_set);
+  WAYBILL_IMPORT(mosquitto_want_write);
+  int initialised = mosquitto_lib_init();
+};
+
+/// Throws ConfigError.
+[[nodiscard]] const MosquittoApi& libmosquitto();
+
+/// Owns a list of properties.
+struct MqttProperties {
+  MqttProperties() = default;
+  MqttProperties(const MqttProperties&) = delete;
+  MqttProperties& operator=(const MqttProperties&) = delete;
+  ~MqttProperties() { libmosquitto().mosquitto_property_free_all(&list); }
+
+  mosquitto_property* list{nullptr};
+};
+
+/// Thread-compatible. Errors: TransportError.
+class MqttSession {
+ public:
+  /// What the broker has said; the numbers are MQTT's reason codes.
+  struct Heard {
+    std::optional<int> connack{};
+    std::optional<int> suback{};
+    int disconnect{0};
+    std::uint32_t largest_packet{MQTT_MAX_PAYLOAD};
+    std::vector<std::pair<int, int>> pubacks{};  ///< behind the packet's identifier
+    std::vector<Message> messages{};
+    std::size_t bytes{0};        ///< of their bodies
+    bool unacknowledged{false};  ///< while it is set nothing is written, and so no PUBACK
+    std::string complaint{};     ///< the library's first, while connecting
+  };
+
+  MqttSession(const Settings& settings, const Host& host, Role role);
+
+  [[nodiscard]] mosquitto* handle() const noexcept { return handle_.get(); }
+  [[nodiscard]] Heard& heard() noexcept { return heard_; }
+  /// Reads and writes what can be, after waiting for that. False: nothing could.
+  bool turn(Duration wait);
+  /// Writes what is queued, as far as that goes without waiting.
+  void flush();
+  /// Says goodbye, unless that would acknowledge something.
+  void leave() noexcept;
+  /// Throws unless the library's status is success.
+  void require(int status) const;
+
+ private:
+  void listen();
+  void secure(const Tls& tls);
+
+  const MosquittoApi& api_{libmosquitto()};
+  Heard heard_;
+  std::unique_ptr<mosquitto, void (*)(mosquitto*)> handle_{nullptr, api_.mosquitto_destroy};
+};
+
+}  // namespace waybill::brokers

@@ -1,0 +1,1 @@
+target_sources(waybill_transports PRIVATE nats_broker.cpp nats_connection.cpp)

@@ -1,0 +1,66 @@
+#include "nats/nats_connection.hpp"
+
+#include "broker/client_support.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+void secure_nats(natsOptions* options, const Tls& tls, const Host& host) {
+  const NatsApi& api = libnats();
+  require_nats(api.natsOptions_SetSecure(options, true), "tls");
+  require_nats(api.natsOptions_SetExpectedHostname(options, host.name.c_str()), "tls");
+  require_nats(api.natsOptions_SkipServerVerification(options, !tls.verify), "tls");
+  if (!tls.ca_file.empty())
+    require_nats(api.natsOptions_LoadCATrustedCertificates(options, tls.ca_file.c_str()), "ca_file");
+  if (!tls.cert_file.empty())
+    require_nats(api.natsOptions_LoadCertificatesChain(options, tls.cert_file.c_str(), tls.key_file.c_str()),
+                 "client_cert_file and client_key_file");
+}
+
+}  // namespace
+
+const NatsApi& libnats() {
+  static const NatsApi api;
+  return api;
+}
+
+void require_nats(natsStatus status, std::string_view doing) {
+  if (status == NATS_OK) return;
+  natsStatus last = NATS_OK;
+  const char* detail = libnats().nats_GetLastError(&last);
+  std::string why = detail != nullptr && last == status ? detail : libnats().natsStatus_GetText(status);
+  if (const std::size_t end = why.find("): "); why.starts_with('(') && end != std::string::npos)
+    why.erase(0, end + 3);  // the place in its sources
+  throw TransportError(std::string{doing} + ": " + why);
+}
+
+NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host) {
+  const NatsApi& api = libnats();
+  // Not when it is loaded: its threads must inherit the signals that the program has blocked. No spinning for locks.
+  [[maybe_unused]] static const natsStatus opened = api.nats_Open(0);
+  const auto set = [](natsStatus status) { require_nats(status, "can't connect"); };
+  const auto owned = make_nats("can't connect", api.natsOptions_Destroy, api.natsOptions_Create);
+  natsOptions* options = owned.get();
+  set(api.natsOptions_SetURL(options, ("nats://" + host.text()).c_str()));
+  set(api.natsOptions_SetName(options, "waybill"));
+  set(api.natsOptions_SetAllowReconnect(options, false));
+  set(api.natsOptions_SetTimeout(options, whole_milliseconds(settings.connect_timeout)));
+  set(api.natsOptions_SetWriteDeadline(options, whole_milliseconds(settings.timeout)));
+  const natsErrHandler keep_quiet = [](natsConnection*, natsSubscription*, natsStatus, void*) {};
+  set(api.natsOptions_SetErrorHandler(options, keep_quiet, nullptr));
+  if (!settings.user.empty())
+    set(api.natsOptions_SetUserInfo(options, settings.user.c_str(), settings.password.c_str()));
+  else if (!settings.password.empty())
+    set(api.natsOptions_SetToken(options, settings.password.c_str()));
+  if (const std::string& file = settings.options.text("creds_file"); !file.empty())
+    set(api.natsOptions_SetUserCredentialsFromFiles(options, file.c_str(), nullptr));
+  if (settings.tls.on) secure_nats(options, settings.tls, host);
+  return make_nats("can't connect", api.natsConnection_Destroy, api.natsConnection_Connect, options);
+}
+
+std::string nats_complaint(natsConnection* connection) {
+  const char* text = nullptr;
+  return libnats().natsConnection_GetLastError(connection, &text) == NATS_OK || text == nullptr ? "" : text;
+}
+
+}  // namespace waybill::brokers

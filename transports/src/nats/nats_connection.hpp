@@ -1,0 +1,96 @@
+#pragma once
+// A connection of libnats.
+
+#include <nats/nats.h>
+
+#include <memory>
+#include <string>
+
+#include "broker/shared_library.hpp"
+#include "waybill/transports/broker_client.hpp"
+
+namespace waybill::brokers {
+
+struct NatsApi {
+  // Its structures change with each minor version, and so does its name.
+  static std::string version() { return std::to_string(NATS_VERSION_MAJOR) + "." + std::to_string(NATS_VERSION_MINOR); }
+  SharedLibrary library{"libnats.so." + version(), "libnats" + version()};
+  WAYBILL_IMPORT(jsConsumerInfo_Destroy);
+  WAYBILL_IMPORT(jsCtx_Destroy);
+  WAYBILL_IMPORT(jsFetchRequest_Init);
+  WAYBILL_IMPORT(jsMsgMetaData_Destroy);
+  WAYBILL_IMPORT(jsOptions_Init);
+  WAYBILL_IMPORT(jsSubOptions_Init);
+  WAYBILL_IMPORT(js_PullSubscribe);
+  WAYBILL_IMPORT(natsConnection_Close);
+  WAYBILL_IMPORT(natsConnection_Connect);
+  WAYBILL_IMPORT(natsConnection_Destroy);
+  WAYBILL_IMPORT(natsConnection_FlushTimeout);
+  WAYBILL_IMPORT(natsConnection_GetLastError);
+  WAYBILL_IMPORT(natsConnection_GetMaxPayload);
+  WAYBILL_IMPORT(natsConnection_IsClosed);
+  WAYBILL_IMPORT(natsConnection_JetStream);
+  WAYBILL_IMPORT(natsConnection_PublishMsg);
+  WAYBILL_IMPORT(natsConnection_Subscribe);
+  WAYBILL_IMPORT(natsInbox_Create);
+  WAYBILL_IMPORT(natsInbox_Destroy);
+  WAYBILL_IMPORT(natsMsgHeader_Add);
+  WAYBILL_IMPORT(natsMsgHeader_Get);
+  WAYBILL_IMPORT(natsMsgHeader_Keys);
+  WAYBILL_IMPORT(natsMsgList_Destroy);
+  WAYBILL_IMPORT(natsMsg_Ack);
+  WAYBILL_IMPORT(natsMsg_Create);
+  WAYBILL_IMPORT(natsMsg_Destroy);
+  WAYBILL_IMPORT(natsMsg_GetData);
+  WAYBILL_IMPORT(natsMsg_GetDataLength);
+  WAYBILL_IMPORT(natsMsg_GetMetaData);
+  WAYBILL_IMPORT(natsMsg_GetSubject);
+  WAYBILL_IMPORT(natsOptions_Create);
+  WAYBILL_IMPORT(natsOptions_Destroy);
+  WAYBILL_IMPORT(natsOptions_LoadCATrustedCertificates);
+  WAYBILL_IMPORT(natsOptions_LoadCertificatesChain);
+  WAYBILL_IMPORT(natsOptions_SetAllowReconnect);
+  WAYBILL_IMPORT(natsOptions_SetErrorHandler);
+  WAYBILL_IMPORT(natsOptions_SetExpectedHostname);
+  WAYBILL_IMPORT(natsOptions_SetName);
+  WAYBILL_IMPORT(natsOptions_SetSecure);
+  WAYBILL_IMPORT(natsOptions_SetTimeout);
+  WAYBILL_IMPORT(natsOptions_SetToken);
+  WAYBILL_IMPORT(natsOptions_SetURL);
+  WAYBILL_IMPORT(natsOptions_SetUserCredentialsFromFiles);
+  WAYBILL_IMPORT(natsOptions_SetUserInfo);
+  WAYBILL_IMPORT(natsOptions_SetWriteDeadline);
+  WAYBILL_IMPORT(natsOptions_SkipServerVerification);
+  WAYBILL_IMPORT(natsStatus_GetText);
+  WAYBILL_IMPORT(natsSubscription_Destroy);
+  WAYBILL_IMPORT(natsSubscription_FetchRequest);
+  WAYBILL_IMPORT(natsSubscription_GetConsumerInfo);
+  WAYBILL_IMPORT(natsSubscription_SetOnCompleteCB);
+  WAYBILL_IMPORT(nats_GetLastError);
+  WAYBILL_IMPORT(nats_Open);
+};
+
+/// Throws ConfigError.
+[[nodiscard]] const NatsApi& libnats();
+
+template <class Thing>
+using NatsOwned = std::unique_ptr<Thing, void (*)(Thing*)>;
+
+/// Throws TransportError, with what the library knows, unless the status is NATS_OK.
+void require_nats(natsStatus status, std::string_view doing = "the connection is lost");
+
+/// What `create` puts into its first argument.
+template <class Thing, class Create, class... Arguments>
+[[nodiscard]] NatsOwned<Thing> make_nats(std::string_view doing, void (*destroy)(Thing*), Create create,
+                                         Arguments... arguments) {
+  Thing* thing = nullptr;
+  require_nats(create(&thing, arguments...), doing);
+  return {thing, destroy};
+}
+
+/// It never reconnects by itself: what was buffered would arrive behind its repetition. Throws TransportError.
+[[nodiscard]] NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host);
+/// The last error that the server has sent, such as of permissions; empty: none.
+[[nodiscard]] std::string nats_complaint(natsConnection* connection);
+
+}  // namespace waybill::brokers
