@@ -1,6 +1,7 @@
 #include "sqlite/sqlite_wakeup.hpp"
 
 #include <poll.h>
+#include <sqlite3.h>
 #include <sys/eventfd.h>
 #include <sys/inotify.h>
 #include <unistd.h>
@@ -8,7 +9,6 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
-#include <optional>
 
 namespace waybill::sqlite {
 namespace {
@@ -17,10 +17,24 @@ using std::chrono::steady_clock;
 
 constexpr Duration kShortestNap{50};
 constexpr Duration kLongestNap = std::chrono::milliseconds{20};
+constexpr Duration kQuickCommit{100};
 // As long as a sync may take on a slow card.
 constexpr Duration kLongestSync = std::chrono::seconds{2};
 constexpr Duration kLongestWait = std::chrono::hours{24 * 365};  // no overflow beyond
 constexpr Duration kWithoutInotify = std::chrono::milliseconds{10};
+
+/// False when nobody has the WAL's write lock, which is given up only after a commit has become visible. Asked through
+/// SQLite: closing a descriptor of our own would drop all locks that the process has on the file.
+bool may_be_committing(const Connection& connection) {
+  constexpr int kWalWriteLock = 0;  // sqlite.org/walformat.html#wal_locks
+  sqlite3_file* file = nullptr;
+  sqlite3_file_control(connection.handle(), "main", SQLITE_FCNTL_FILE_POINTER, &file);
+  if (file == nullptr || file->pMethods == nullptr || file->pMethods->iVersion < 2) return true;
+  const auto shm_lock = file->pMethods->xShmLock;
+  if (shm_lock(file, kWalWriteLock, 1, SQLITE_SHM_LOCK | SQLITE_SHM_SHARED) != SQLITE_OK) return true;
+  shm_lock(file, kWalWriteLock, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_SHARED);
+  return false;
+}
 
 }  // namespace
 
@@ -81,17 +95,19 @@ void WakeUp::block(Deadline deadline, bool quiet) {
 
 bool WakeUp::wait(Connection& connection, std::int64_t seen, Duration timeout) {
   const auto deadline = steady_clock::now() + std::min(timeout, kLongestWait);
-  std::optional<Deadline> written;
+  constexpr Deadline kNoWrite = Deadline::min();
+  Deadline written = kNoWrite;
   for (;;) {
     if (take_wake()) return true;
     if (drain()) written = steady_clock::now();
     if (connection.data_version() != seen) return true;
     const auto now = steady_clock::now();
     if (now >= deadline) return false;
-    if (written && now - *written > kLongestSync) written.reset();
-    if (written) {
-      const auto nap = std::clamp(std::chrono::duration_cast<Duration>(now - *written) / 16, kShortestNap, kLongestNap);
+    if (now < written + kLongestSync) {
+      const auto nap = std::clamp(std::chrono::duration_cast<Duration>(now - written) / 16, kShortestNap, kLongestNap);
       block(std::min<Deadline>(deadline, now + nap), false);
+      // Our own commits and others' rollbacks write too, and never change data_version.
+      if (now > written + kQuickCommit && !may_be_committing(connection)) written = kNoWrite;
     } else if (watch_ < 0) {
       block(std::min<Deadline>(deadline, now + kWithoutInotify), false);
     } else {

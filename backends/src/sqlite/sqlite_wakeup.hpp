@@ -7,8 +7,8 @@ namespace waybill::sqlite {
 
 /// Watches the WAL with inotify and asks `PRAGMA data_version` whether a commit has become visible. The file changes
 /// before the commit is visible (the sync comes between), so one look is not enough: after a write it looks again and
-/// again, first every 50 us, then after each sixteenth of the time that has passed. It watches from the first wait on:
-/// each watch makes every write to the file a little dearer, for whoever writes.
+/// again, first every 50 us, then after each sixteenth of the time that has passed, for as long as somebody writes.
+/// It watches from the first wait on: each watch makes every write to the file a little dearer, for whoever writes.
 class WakeUp {
  public:
   WakeUp();

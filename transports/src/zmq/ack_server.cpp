@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "waybill/error.hpp"
+#include "waybill/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -18,7 +19,6 @@ constexpr int kMostReturns = 5;    ///< of a subscriber that comes back again an
 constexpr std::chrono::seconds kAway{5};            ///< without a hello, which comes each second
 constexpr std::chrono::milliseconds kGrace{500};    ///< for a subscriber that is just connecting again
 constexpr std::chrono::milliseconds kBusyLook{20};  ///< while a batch is on its way
-constexpr std::chrono::milliseconds kIdleLook{500};
 
 }  // namespace
 
@@ -27,6 +27,8 @@ AckServer::AckServer(Premises& premises, const ZmqAckOptions& options)
       required_(options.required),
       quorum_(options.quorum),
       resend_(options.resend),
+      high_water_bytes_(queue_budget(options.high_water_bytes)),
+      high_water_(options.high_water),
       listener_(premises, zmq::socket_type::router, options.endpoint,
                 {.outgoing = options.high_water, .incoming = kMostWaiting, .largest_frame = kLargestFrame}) {
   thread_ = std::thread([this] { run(); });
@@ -66,7 +68,7 @@ void AckServer::run() {
   if (premises_.doorkeeper) items.push_back({premises_.doorkeeper->socket().handle(), 0, ZMQ_POLLIN, 0});
   bool busy = false;
   while (!stop_) {
-    wait_for(items, busy ? kBusyLook : kIdleLook);
+    wait_for(items, busy ? Duration{kBusyLook} : kUntilWoken);
     bell_.hush();
     if (premises_.doorkeeper) premises_.doorkeeper->answer();
     const std::lock_guard lock(mutex_);
@@ -136,6 +138,7 @@ void AckServer::on_hello(const std::string& identity, int connection, const std:
   peer.connection = connection;
   if (peer.identity == identity) return;
   peer.former = std::exchange(peer.identity, identity);
+  peer.unsent.emplace(high_water_bytes_, high_water_);
   answer(identity, kind::kWelcome, "{}");
   if (!batch_) return;
   // A new connection: what was on its way to the old one is sent again.
@@ -174,11 +177,12 @@ void AckServer::send_batch(const std::string& name, Peer& peer) {
 }
 
 bool AckServer::send_item(Peer& peer, std::size_t index) {
+  if (peer.unsent->is_full()) return false;
   const AckItem& item = batch_->items[index];
   Frames frames;
   for (const std::string_view text : {std::string_view(peer.identity), kind::kEvent, std::string_view(item.topic),
                                       std::string_view(item.attributes), std::string_view(item.payload)})
-    frames.push_back(frame_of(text));
+    frames.push_back(peer.unsent->frame(text));
   try {
     return send(listener_.socket(), frames);
   } catch (const zmq::error_t& error) {

@@ -52,10 +52,11 @@ class AckServer {
     std::string former;  ///< the identity before: an acknowledgement of its may still be on its way
     int connection{-1};  ///< its descriptor
     SteadyClock::time_point heard{};
-    SteadyClock::time_point moved_at{};  ///< the last item that was sent or acknowledged
-    std::vector<State> states{};         ///< of the batch
-    std::size_t next{0};                 ///< the first item that was not acknowledged when it last came back,
-    int returns{0};                      ///< … so many times without getting past it
+    SteadyClock::time_point moved_at{};   ///< the last item that was sent or acknowledged
+    std::vector<State> states{};          ///< of the batch
+    std::size_t next{0};                  ///< the first item that was not acknowledged when it last came back,
+    int returns{0};                       ///< … so many times without getting past it
+    std::optional<UnsentBytes> unsent{};  ///< of its connection
   };
   struct Batch {
     std::vector<AckItem> items;
@@ -85,6 +86,8 @@ class AckServer {
   std::vector<std::string> required_;
   std::size_t quorum_;
   Duration resend_;
+  std::size_t high_water_bytes_;
+  int high_water_;
   std::string epoch_{new_epoch()};
   Listener listener_;
 

@@ -57,8 +57,8 @@ void Doorkeeper::answer() {
 
 ConnectionWatch::ConnectionWatch(zmq::context_t& context, zmq::socket_t& watched, Refusals& refusals)
     : watched_(watched), refusals_(refusals), socket_(context, zmq::socket_type::pair) {
-  constexpr int kEvents =
-      ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL;
+  constexpr int kEvents = ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |
+                          ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL;
   std::ostringstream endpoint_text;
   endpoint_text << "inproc://watch-" << watched_.handle();  // a name that no other socket's watch has
   const std::string endpoint = endpoint_text.str();
@@ -77,10 +77,14 @@ void ConnectionWatch::look(const std::function<void(int)>& ended) {
     std::int32_t value = 0;
     std::memcpy(&event, frames.front().data(), sizeof event);
     std::memcpy(&value, static_cast<const char*>(frames.front().data()) + sizeof event, sizeof value);
-    if (event == ZMQ_EVENT_DISCONNECTED)
+    if (event == ZMQ_EVENT_ACCEPTED) {
+      open_.insert(value);
+    } else if (event == ZMQ_EVENT_DISCONNECTED) {
+      open_.erase(value);
       ended(value);
-    else
+    } else {
       refusals_.count("a client was refused: no key, a wrong one, or not ZeroMQ at all");
+    }
   }
 }
 

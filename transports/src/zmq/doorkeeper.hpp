@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -40,11 +41,14 @@ class ConnectionWatch {
   [[nodiscard]] zmq::socket_t& socket() { return socket_; }
   /// Counts who was refused; `ended` gets the descriptor that each connection had.
   void look(const std::function<void(int)>& ended);
+  /// The descriptors of the connections, as of the last look.
+  [[nodiscard]] const std::set<int>& open() const { return open_; }
 
  private:
   zmq::socket_t& watched_;
   Refusals& refusals_;
   zmq::socket_t socket_;
+  std::set<int> open_;
 };
 
 }  // namespace waybill::transports

@@ -144,7 +144,7 @@ void PubSubscriber::catch_up(const std::optional<Position>& need) {
 void PubSubscriber::hold(ReceivedEvent event) {
   Held held{std::move(event), 0};
   held.bytes = held.event.attributes.size() + held.event.payload.size();
-  if (held_.size() >= kMostHeld || held_bytes_ + held.bytes > kMostHeldBytes) {
+  if (held_.size() >= kMostHeld || held_bytes_ + held.bytes > std::min(kMostHeldBytes, budget_)) {
     held_.clear();
     held_bytes_ = 0;
     need_ = held.event.bookmark.position;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "waybill/memory_budget.hpp"
 #include "waybill/transports/subscriber.hpp"
 #include "zmq/live_stream.hpp"
 #include "zmq/seen.hpp"
@@ -73,9 +74,10 @@ class PubSubscriber final : public Subscriber {
 
   std::string request_;  ///< waiting for its end; empty: none
   std::uint64_t requests_{0};
-  std::int64_t window_{64};           ///< the most that may be on their way
-  std::int64_t average_bytes_{4096};  ///< of a payload, lately
-  std::int64_t credit_{0};            ///< events that may still come for it
+  std::size_t budget_{queue_budget()};  ///< bytes that may be held
+  std::int64_t window_{16};             ///< the most that may be on their way
+  std::int64_t average_bytes_{4096};    ///< of a payload, lately
+  std::int64_t credit_{0};              ///< events that may still come for it
   std::optional<Position> asked_from_;
   SteadyClock::time_point ask_at_{};
   SteadyClock::time_point answered_{};               ///< the last sign of an answer

@@ -25,6 +25,7 @@ class ZmqPubTransport final : public ITransport {
   }
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration) override {
+    publisher_->make_room();
     std::vector<Outcome> outcomes(events.size());
     StoppedAggregates stopped;
     std::vector<Outgoing> batch;
@@ -61,12 +62,12 @@ class ZmqPubTransport final : public ITransport {
     Outgoing one;
     one.topic = event.topic.value_or("");
     one.sequence = numbers.sequence;
-    one.attributes = transports::frame_of(
+    one.attributes = publisher_->frame(
         to_cloudevent_attributes(event, {{"epoch", std::string_view(numbers.epoch)},
                                          {"sequence", numbers.sequence},
                                          {"previous", numbers.previous},
                                          {"position", std::string_view(to_string(numbers.position))}}));
-    one.payload = transports::frame_of(event.event_payload);
+    one.payload = publisher_->frame(event.event_payload);
     publication_.accept(event);  // what can't be sent leaves no hole that looks like a loss
     if (replay_ && numbers.sequence == 1) replay_->begin_epoch(numbers.epoch, numbers.position);
     return one;

@@ -1,9 +1,12 @@
 #include "zmq/publisher.hpp"
 
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <utility>
+
+#include "waybill/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -15,6 +18,8 @@ constexpr std::size_t kMostSubscriptionBytes = 1U << 20U;  ///< … together: Ze
 constexpr int kSubscriptionsAtOnce = 100;                  ///< subscriptions read before the next batch gets its turn
 constexpr std::size_t kListedTopics = 1000;                ///< in a heartbeat
 constexpr std::chrono::milliseconds kShortestBeat{10};     ///< between heartbeats for newcomers
+constexpr std::chrono::seconds kTimeToCatchUp{1};
+constexpr std::chrono::milliseconds kRoomLook{1};
 
 }  // namespace
 
@@ -24,6 +29,7 @@ Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head
     : premises_(premises),
       replay_(std::move(replay)),
       heartbeat_(options.heartbeat),
+      unsent_(queue_budget(options.high_water_bytes), options.high_water),
       listener_(premises, zmq::socket_type::xpub, options.endpoint,
                 {.outgoing = options.high_water,
                  .incoming = 1,
@@ -37,6 +43,28 @@ Publisher::~Publisher() {
   stop_ = true;
   bell_.ring();
   thread_.join();
+}
+
+void Publisher::make_room() {
+  if (await_room()) return;
+  overfull_ = true;
+  bell_.ring();
+  await_room();  // else the next batch would make laggards of all
+}
+
+bool Publisher::await_room() const {
+  const auto until = SteadyClock::now() + kTimeToCatchUp;
+  while (unsent_.is_full() && SteadyClock::now() < until) std::this_thread::sleep_for(kRoomLook);
+  return !unsent_.is_full();
+}
+
+// ZeroMQ can't tell whose queue is long, nor shorten one. The kernel knows whose connection is full.
+void Publisher::cut_off_laggards() {
+  for (const int connection : listener_.connections().open()) {
+    if (pollfd writable{connection, POLLOUT, 0}; ::poll(&writable, 1, 0) != 0) continue;
+    ::shutdown(connection, SHUT_RDWR);
+    premises_.refusals.count("a subscriber was cut off: it lags by more than hwm_bytes");
+  }
 }
 
 void Publisher::publish(std::vector<Outgoing> batch, const Head& head) {
@@ -79,12 +107,14 @@ void Publisher::run() {
     if (premises_.doorkeeper) premises_.doorkeeper->answer();
     const std::lock_guard lock(mutex_);
     forget_old_connections();
+    if (overfull_.exchange(false)) cut_off_laggards();
     if (SteadyClock::now() >= next_beat_) send_heartbeat();
     more = read_subscriptions();  // last, since sending takes the socket's signals
   }
 }
 
 Duration Publisher::until_beat() {
+  if (listener_.connections().open().empty()) return kUntilWoken;
   const std::lock_guard lock(mutex_);
   return std::chrono::duration_cast<Duration>(next_beat_ - SteadyClock::now());
 }

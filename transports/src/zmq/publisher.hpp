@@ -34,6 +34,10 @@ class Publisher {
   Publisher(const Publisher&) = delete;
   Publisher& operator=(const Publisher&) = delete;
 
+  /// Before the frames of a batch are made. Waits only above high_water_bytes, and two seconds at most.
+  void make_room();
+  /// The text as a frame of an Outgoing.
+  [[nodiscard]] zmq::message_t frame(std::string_view text) const { return unsent_.frame(text); }
   /// Returns once all is with ZeroMQ, which never waits for a subscriber. `head` is where publication stands then.
   void publish(std::vector<Outgoing> batch, const Head& head);
   [[nodiscard]] const std::string& endpoint() const { return listener_.endpoint(); }
@@ -48,6 +52,9 @@ class Publisher {
   };
 
   void run();
+  /// False when too many bytes still wait after a second.
+  bool await_room() const;
+  void cut_off_laggards();
   void note_topic(const Outgoing& one);
   [[nodiscard]] Duration until_beat();
   void send_heartbeat();
@@ -61,6 +68,7 @@ class Publisher {
   Premises& premises_;
   std::string replay_;
   Duration heartbeat_;
+  UnsentBytes unsent_;
   Listener listener_;
 
   Bell bell_;
@@ -73,6 +81,7 @@ class Publisher {
   bool newcomer_{false};  ///< somebody waits for the first heartbeat
   SteadyClock::time_point next_beat_{};
   std::unordered_map<int, Load> loads_;  ///< by the connection's descriptor
+  std::atomic<bool> overfull_{false};
   std::atomic<bool> stop_{false};
   std::thread thread_;
 };

@@ -5,6 +5,7 @@
 
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"
+#include "waybill/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -20,7 +21,6 @@ constexpr int kRequestsAtOnce = 100;
 constexpr int kMostRequestsWaiting = 10;   ///< messages of one client that wait in ZeroMQ
 constexpr std::chrono::seconds kIdle{60};  ///< a client that grants no credit for so long has gone
 constexpr std::chrono::milliseconds kRest{10};
-constexpr std::chrono::milliseconds kSessionLook{500};
 
 std::size_t bytes_of(const PublishedPage& page) {
   std::size_t bytes = 0;
@@ -41,6 +41,7 @@ ReplayServer::ReplayServer(Premises& premises, const ZmqPubOptions& options, con
     : publication_(publication),
       refusals_(premises.refusals),
       routes_(options.routes),
+      most_unsent_(std::min(kMostUnsentBytes, queue_budget(options.high_water_bytes))),
       open_store_(options.open_store),
       epochs_(options.open_store, options.endpoint, options.log) {
   require_replayable(options);
@@ -74,7 +75,7 @@ void ReplayServer::run() {
                                      {listener_->connections().socket().handle(), 0, ZMQ_POLLIN, 0}};
   bool again = false;
   while (!stop_) {
-    const Duration rest = sessions_.empty() ? Duration{kSessionLook} : Duration{kRest};
+    const Duration rest = sessions_.empty() ? kUntilWoken : Duration{kRest};
     wait_for(items, again ? Duration{0} : rest);
     listener_->connections().look([](int) {});
     read_requests();
@@ -125,7 +126,7 @@ void ReplayServer::begin(const std::string& peer, ReplayRequest request) {
     return;
   }
   const Head head = publication_.head();
-  Session session;
+  Session session{.unsent = UnsentBytes(most_unsent_, static_cast<int>(kMostCredit))};
   session.request = std::move(request.request);
   session.epoch = head.epoch;
   session.credit = std::min(request.credit, kMostCredit);
@@ -146,9 +147,7 @@ bool ReplayServer::serve_all() {
   for (auto next = sessions_.begin(); next != sessions_.end();) {
     Session& session = next->second;
     const bool is_idle = now - session.heard > kIdle;
-    const auto may_go = [&] {
-      return session.credit > 0 && now >= session.rest_until && *session.bytes < kMostUnsentBytes;
-    };
+    const auto may_go = [&] { return session.credit > 0 && now >= session.rest_until && !session.unsent.is_full(); };
     if (is_idle || (may_go() && serve(next->first, session))) {
       next = sessions_.erase(next);
       continue;
@@ -184,7 +183,7 @@ bool ReplayServer::serve_page(const std::string& peer, Session& session, const H
   Sent sent = session.started ? Sent::all : send_start(peer, session, page);
   // What the relay holds now comes later, and in its place.
   const auto is_open = [&](const Position& position) { return page.in_progress && position >= *page.in_progress; };
-  for (Event& event : page.events) {
+  for (const Event& event : page.events) {
     if (sent != Sent::all || is_open(position_of(event))) break;
     sent = send_event(peer, session, event);
   }
@@ -221,7 +220,7 @@ ReplayServer::Sent ReplayServer::send_start(const std::string& peer, Session& se
   return sent;
 }
 
-ReplayServer::Sent ReplayServer::send_event(const std::string& peer, Session& session, Event& event) {
+ReplayServer::Sent ReplayServer::send_event(const std::string& peer, Session& session, const Event& event) {
   std::string attributes;
   try {
     attributes = to_cloudevent_attributes(event, {{"epoch", std::string_view(session.epoch)},
@@ -235,8 +234,8 @@ ReplayServer::Sent ReplayServer::send_event(const std::string& peer, Session& se
   for (const std::string_view text : {std::string_view(peer), kind::kEvent, std::string_view(session.request)})
     frames.push_back(frame_of(text));
   frames.push_back(frame_of(event.topic.value_or("")));
-  frames.push_back(frame_of(attributes));
-  frames.push_back(counted_frame(std::move(event.event_payload), session.bytes));
+  frames.push_back(session.unsent.frame(attributes));
+  frames.push_back(session.unsent.frame(event.event_payload));
   const Sent sent = send_frames(frames);
   if (sent != Sent::all) return sent;
   session.wanted.after = position_of(event);

@@ -33,13 +33,13 @@ class ReplayServer {
 
   /// One request that is not answered to its end.
   struct Session {
-    std::string request;
-    PublishedRequest wanted;
-    std::string epoch;  ///< of the publisher when the request came
+    std::string request{};
+    PublishedRequest wanted{};
+    std::string epoch{};  ///< of the publisher when the request came
     std::int64_t credit{0};
     std::size_t rows{32};  ///< of the next page: as many as are not too large together
     bool started{false};
-    BytesOnTheirWay bytes = std::make_shared<std::atomic<std::size_t>>(0);
+    UnsentBytes unsent;
     SteadyClock::time_point heard{};
     SteadyClock::time_point rest_until{};
   };
@@ -57,7 +57,7 @@ class ReplayServer {
   [[nodiscard]] bool serve_page(const std::string& peer, Session& session, const Head& head);
   [[nodiscard]] bool is_recorded(const Position& position);
   [[nodiscard]] Sent send_start(const std::string& peer, Session& session, const PublishedPage& page);
-  [[nodiscard]] Sent send_event(const std::string& peer, Session& session, Event& event);
+  [[nodiscard]] Sent send_event(const std::string& peer, Session& session, const Event& event);
   [[nodiscard]] Sent send_texts(const std::string& peer, std::initializer_list<std::string_view> texts);
   [[nodiscard]] Sent send_frames(Frames& frames);
   void send_error(const std::string& peer, std::string_view request, std::string_view message);
@@ -65,6 +65,7 @@ class ReplayServer {
   const Publication& publication_;
   Refusals& refusals_;
   RouteFilter routes_;
+  std::size_t most_unsent_;
   std::function<std::unique_ptr<IEventRepository>()> open_store_;
   std::unique_ptr<IEventRepository> store_;
   EpochLog epochs_;

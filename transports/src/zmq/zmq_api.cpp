@@ -15,7 +15,7 @@ constexpr int kMilliseconds = 1000;
 
 struct Cargo {
   std::string text;
-  BytesOnTheirWay bytes;
+  std::shared_ptr<std::atomic<std::size_t>> bytes;
 };
 
 void unload(void*, void* hint) {
@@ -67,17 +67,22 @@ bool send(zmq::socket_t& socket, Frames& frames) {
   return true;
 }
 
-zmq::message_t counted_frame(std::string text, const BytesOnTheirWay& bytes) {
-  auto cargo = std::make_unique<Cargo>(Cargo{std::move(text), bytes});
-  const std::size_t size = cargo->text.size();
-  zmq::message_t frame(cargo->text.data(), size, unload, cargo.get());
+UnsentBytes::UnsentBytes(std::size_t most_bytes, int most_messages)
+    : most_(most_bytes),
+      smallest_counted_(most_messages > 0 ? most_bytes / static_cast<std::size_t>(most_messages) : 0),
+      bytes_(std::make_shared<std::atomic<std::size_t>>(0)) {}
+
+zmq::message_t UnsentBytes::frame(std::string_view text) const {
+  if (text.size() <= smallest_counted_) return frame_of(text);
+  auto cargo = std::make_unique<Cargo>(Cargo{std::string(text), bytes_});
+  zmq::message_t counted(cargo->text.data(), text.size(), unload, cargo.get());
   cargo.release();  // it is the frame's now
-  *bytes += size;
-  return frame;
+  *bytes_ += text.size();
+  return counted;
 }
 
 void wait_for(std::vector<zmq::pollitem_t>& items, Duration longest) {
-  const auto limit = std::clamp<Duration>(longest, Duration{0}, std::chrono::hours{1});
+  const auto limit = std::clamp<Duration>(longest, Duration{0}, kUntilWoken);
   try {
     zmq::poll(items, std::chrono::ceil<std::chrono::milliseconds>(limit));
   } catch (const zmq::error_t& error) {

@@ -38,6 +38,7 @@ inline constexpr std::size_t kMostFrames = 16;
 /// ROUTER that knows no such peer).
 [[nodiscard]] bool send(zmq::socket_t& socket, Frames& frames);
 
+inline constexpr Duration kUntilWoken = std::chrono::hours{1};
 /// Waits for any of the items; what a signal interrupts has waited for nothing.
 void wait_for(std::vector<zmq::pollitem_t>& items, Duration longest);
 
@@ -46,10 +47,18 @@ void wait_for(std::vector<zmq::pollitem_t>& items, Duration longest);
 }
 [[nodiscard]] inline zmq::message_t frame_of(std::string_view text) { return zmq::message_t(text.data(), text.size()); }
 
-/// Bytes that are with ZeroMQ and have not left. Shared with the frames, which outlive whoever made them.
-using BytesOnTheirWay = std::shared_ptr<std::atomic<std::size_t>>;
-/// The text as a frame, counted until it has left.
-[[nodiscard]] zmq::message_t counted_frame(std::string text, const BytesOnTheirWay& bytes);
+/// A high-water mark in bytes, where ZeroMQ has one only in messages: counts its frames until they have left.
+class UnsentBytes {
+ public:
+  UnsentBytes(std::size_t most_bytes, int most_messages);
+  [[nodiscard]] zmq::message_t frame(std::string_view text) const;
+  [[nodiscard]] bool is_full() const { return *bytes_ >= most_; }
+
+ private:
+  std::size_t most_;
+  std::size_t smallest_counted_;                     ///< smaller frames are bounded well enough by their number
+  std::shared_ptr<std::atomic<std::size_t>> bytes_;  ///< shared with the frames, which outlive whoever made them
+};
 
 /// Where the socket was bound or connected last, with the port it got.
 [[nodiscard]] std::string last_endpoint(const zmq::socket_t& socket);

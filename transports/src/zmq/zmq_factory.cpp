@@ -13,14 +13,17 @@ namespace {
 
 constexpr OptionSpec kHighWater{"hwm", OptionType::integer, "10000",
                                 "messages waiting for one subscriber; what is more is lost to that one", "1..1000000"};
+constexpr OptionSpec kHighWaterBytes{"hwm_bytes", OptionType::bytes, "0",
+                                     "bytes waiting for subscribers; 0: an eighth of the memory", "0..2GiB"};
 constexpr OptionSpec kKeyFile{"curve_key_file", OptionType::text, "",
                               "the secret key (waybill keygen); empty: plain text"};
 constexpr OptionSpec kClientsFile{"clients_file", OptionType::text, "",
                                   "public keys that may connect, one a line; empty: all that know the public key"};
 constexpr OptionSpec kInsecure{"insecure", OptionType::boolean, "no", "plain text over a network"};
 
-constexpr std::array<OptionSpec, 6> kPubOptions{{
+constexpr std::array<OptionSpec, 7> kPubOptions{{
     kHighWater,
+    kHighWaterBytes,
     {"replay", OptionType::text, "", "HOST:PORT or /path of the replay socket; empty: no replay"},
     {"heartbeat", OptionType::duration, "1s", "between heartbeats", "10ms..1m"},
     kKeyFile,
@@ -28,11 +31,12 @@ constexpr std::array<OptionSpec, 6> kPubOptions{{
     kInsecure,
 }};
 
-constexpr std::array<OptionSpec, 7> kAckOptions{{
+constexpr std::array<OptionSpec, 8> kAckOptions{{
     {"required", OptionType::text, "", "names that must acknowledge each event, joined by commas"},
     {"quorum", OptionType::integer, "0", "or how many of any must; 0: required= says", "0..1000"},
     {"resend", OptionType::duration, "5s", "what was not acknowledged is sent again after so long", "10ms..1h"},
     kHighWater,
+    kHighWaterBytes,
     kKeyFile,
     kClientsFile,
     kInsecure,
@@ -46,9 +50,11 @@ std::vector<std::string> split(const std::string& text) {
   return parts;
 }
 
-void read_listen_options(const Url& url, const Options& given, const OpenContext& context, ZmqListenOptions& options) {
+template <typename ListenOptions>
+void read_listen_options(const Url& url, const Options& given, const OpenContext& context, ListenOptions& options) {
   options.endpoint = endpoint_of(url);
   options.high_water = static_cast<int>(given.integer("hwm"));
+  options.high_water_bytes = static_cast<std::size_t>(given.bytes("hwm_bytes"));
   options.curve_key_file = given.text("curve_key_file");
   options.clients_file = given.text("clients_file");
   options.insecure = given.boolean("insecure");
