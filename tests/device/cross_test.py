@@ -1,0 +1,88 @@
+"""The main job on another architecture; run by tools/device. WAYBILL_COMMAND starts that program, WAYBILL_NATIVE is
+this machine's, and WAYBILL_EVENTS may name an NDJSON file to take the events from."""
+
+import datetime
+import json
+import os
+import random
+import subprocess
+import unittest
+from pathlib import Path
+
+from rig import DEFAULTS, PROFILE, WAYBILL, Rig, event
+
+NATIVE = os.environ["WAYBILL_NATIVE"]
+# The emulator's clock is the program's. The library is not for the program itself.
+IN_2039 = ("env", "QEMU_UNSET_ENV=LD_PRELOAD", "NO_FAKE_STAT=1", "faketime", "--exclude-monotonic", "2039-06-01")
+
+
+def sample_events():
+    if name := os.environ.get("WAYBILL_EVENTS"):
+        return [json.loads(line) for line in Path(name).read_bytes().splitlines()]
+    chance = random.Random(1)
+    return [event(n, event_payload={"n": chance.getrandbits(63), "text": 'é温🌡"\n' * chance.randrange(200)})
+            for n in range(150)]
+
+
+class Cross(unittest.TestCase):
+    events = sample_events()
+
+    def setUp(self):
+        self.rig = self.enterContext(Rig())
+
+    def call(self, program, verb, *words, events=(), store=PROFILE):
+        done = subprocess.run([*program, verb, "--store", store, *words], cwd=self.rig.folder, capture_output=True,
+                              input="".join(json.dumps(one) + "\n" for one in events).encode(), timeout=300)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done
+
+    def drain(self, program, **more):
+        done = self.call(program, "relay", "--to", "stdout:", "--drain", **more)
+        return [json.loads(line) for line in done.stdout.splitlines()]
+
+    def assert_all(self, delivered):
+        self.assertEqual([one["id"] for one in delivered], [one["event_no"] for one in self.events])
+        self.assertTrue([one["data"] for one in delivered] == [one["event_payload"] for one in self.events])
+
+    def test_a_file_of_one_architecture_goes_on_in_the_other(self):
+        for first, second in ((WAYBILL, NATIVE), (NATIVE, WAYBILL)):
+            for url in (DEFAULTS, PROFILE):
+                store = url.replace("device.db", f"{first == NATIVE}-{url == PROFILE}.db")
+                with self.subTest(first=first, store=store):
+                    self.call([first], "init", store=store)
+                    self.call([first], "put", events=self.events[:20], store=store)
+                    put = self.call([second], "put", "--json", events=self.events, store=store)
+                    self.assertEqual(json.loads(put.stdout)["duplicates"], 20)
+                    self.assert_all(self.drain([second], store=store))
+                    self.assertEqual(self.drain([first], store=store), [])
+
+    def test_a_subscriber_gets_all(self):
+        self.call([WAYBILL], "put", events=self.events)
+        self.rig.relay("zmq+pub")
+        self.assertEqual(self.rig.subscribe("zmq+pub", len(self.events)).wait(timeout=300), 0)
+        self.assert_all(self.rig.received())
+
+    def touch_in_2039(self):
+        moment = datetime.datetime(2039, 6, 1).timestamp()
+        for path in (self.rig.folder, *self.rig.folder.iterdir()):
+            os.utime(path, (moment, moment))
+
+    def test_clock_and_files_of_2039(self):
+        self.touch_in_2039()
+        put = self.call([*IN_2039, WAYBILL], "put", "--log-format", "json", events=self.events)
+        self.assertEqual(json.loads(put.stderr.splitlines()[-1])["time"][:4], "2039")
+        self.touch_in_2039()
+        delivered = self.drain([*IN_2039, WAYBILL])
+        self.assert_all(delivered)
+        self.assertEqual({one["time"][:4] for one in delivered}, {"2039"})
+
+    def test_a_file_of_3_gb_gets_its_mark(self):
+        mark = self.rig.folder / "device.db-mark"
+        mark.unlink(missing_ok=True)
+        os.truncate(self.rig.folder / "device.db", 3 << 30)
+        self.call([WAYBILL], "put", events=self.events[:1])
+        self.assertGreater(mark.stat().st_size, 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
