@@ -6,16 +6,19 @@ waybill_library(backends SOURCES
   src/common/adopted_store.cpp
   src/common/adopted_table.cpp
   src/common/adopted_values.cpp
+  src/common/ages.cpp
   src/common/books.cpp
   src/common/clock_watch.cpp
   src/common/consuming.cpp
   src/common/new_event_cursor.cpp
+  src/common/positions.cpp
   src/common/questions.cpp
   src/common/requests.cpp
   src/common/rollup.cpp
   src/common/schema.cpp
   src/common/sql_template.cpp
   src/common/statements.cpp
+  src/common/stored_ages.cpp
   src/memory/memory_repository.cpp)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)

@@ -44,6 +44,25 @@ TEST_CASE_METHOD(Engine, "what comes while a transaction commits goes into the n
   REQUIRE(gate.transactions == 2);
 }
 
+TEST_CASE_METHOD(Engine, "the queue is bounded by bytes, and an event larger than the bound still gets through") {
+  auto owned = std::make_unique<GatedRepository>(make_memory_repository(database));
+  GatedRepository& gate = *owned;
+  Appender appender(std::move(owned), {.max_queue_bytes = 2500});
+  const auto sized = [](int number, std::size_t bytes) {
+    NewEvent event = make_event(std::to_string(number));
+    event.event_payload = '"' + std::string(bytes, 'x') + '"';
+    return event;
+  };
+  auto first = appender.submit(sized(100, 5000));
+  gate.entered.wait();
+  int taken = 0;
+  while (taken < 10 && appender.try_submit({sized(taken, 1000)}, [](const auto&) {})) ++taken;
+  gate.go.count_down();
+  CHECK(taken == 3);
+  CHECK(first.get().status == AppendStatus::inserted);
+  CHECK(appender.append(sized(101, 5000)).status == AppendStatus::inserted);
+}
+
 TEST_CASE_METHOD(Engine, "each caller gets the answer for its own event") {
   Appender appender(make_memory_repository(database));
   REQUIRE(appender.append(make_event("a")).status == AppendStatus::inserted);

@@ -2,6 +2,7 @@
 // How results look to people: tables, ages, safe text. All of it goes to standard output through print().
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,7 +34,7 @@ void finish_output();
 /// `2026-11-30 17:38:00`, in UTC: short, for tables.
 [[nodiscard]] std::string format_short(Timestamp time);
 /// "1 event", "3 events".
-[[nodiscard]] std::string counted(std::size_t count, std::string_view noun);
+[[nodiscard]] std::string counted(std::uint64_t count, std::string_view noun);
 
 struct Column {
   std::string title;

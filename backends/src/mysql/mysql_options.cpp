@@ -78,7 +78,7 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   options.tls_ca = given.text("tls_ca");
   options.connect_timeout = given.duration("connect_timeout");
   options.timeout = given.duration("timeout");
-  options.limits.max_payload_bytes = given.bytes("max_payload");
+  options.limits.max_payload_bytes = static_cast<std::size_t>(given.bytes("max_payload"));
   options.table = chosen_table(given.text("table"), context.table);
   options.full_indexes = given.text("indexes") == "full";
   options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
