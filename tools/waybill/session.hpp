@@ -69,7 +69,7 @@ class Session {
   [[nodiscard]] Limits store_limits() const;
   /// For messages: without password.
   [[nodiscard]] std::string store_name() const;
-  /// To standard error through spdlog, from the level asked for.
+  /// To standard error, from the level asked for.
   [[nodiscard]] LogSink log() const;
   /// Takes the lines of --log-level debug; empty at any other level.
   [[nodiscard]] std::function<void(std::string_view)> debug_log() const;
