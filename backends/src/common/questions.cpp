@@ -52,7 +52,7 @@ Stats stats_of(Table& table, Statement& counts) {
   std::optional<std::int64_t> first_pending;
   for (const Query rows(counts); rows->next();) {
     if (rows->count(0) >= stats.by_status.size()) continue;  // no status of ours
-    stats.by_status[rows->count(0)] += rows->count(1);
+    stats.by_status[static_cast<std::size_t>(rows->count(0))] += rows->count(1);
     stats.dead += rows->count(2);
     if (!rows->is_null(3)) first_pending = rows->integer(3);
   }

@@ -102,7 +102,7 @@ std::size_t ManualJob::upper_bound() {
   const Stats stats = repository_->stats({});
   std::size_t bound = 0;
   for (const Status status : kAllStatuses)
-    if (change_.from().contains(status)) bound += stats.of(status);
+    if (change_.from().contains(status)) bound += static_cast<std::size_t>(stats.of(status));
   return bound;
 }
 
