@@ -10,10 +10,10 @@
 namespace waybill::test {
 namespace {
 
-constexpr std::uintmax_t kPage = 4096;
+constexpr std::uintmax_t kCheckpointPage = 4096;
 constexpr std::uint32_t kDue = 100;
 /// Where the WAL may be between two checkpoints: due, and what a transaction or two add.
-constexpr std::uintmax_t kUsualWal = 2 * kDue * kPage;
+constexpr std::uintmax_t kUsualWal = 2 * kDue * kCheckpointPage;
 
 class Checkpoints {
  protected:
@@ -89,13 +89,13 @@ TEST_CASE_METHOD(Checkpoints, "our connections never checkpoint by themselves") 
   file.options.checkpoint_pages = 1'000'000;
   store = file.open();
   // SQLite's own rule would start at 1000 pages.
-  for (int i = 0; i < 60 && file.wal_bytes() < 1500 * kPage; ++i) {
+  for (int i = 0; i < 60 && file.wal_bytes() < 1500 * kCheckpointPage; ++i) {
     std::vector<NewEvent> events = make_events("B" + std::to_string(i) + "-", 20);
     for (NewEvent& event : events) event.event_payload = "\"" + std::string(10'000, 'x') + "\"";
     (void)store->append(events);
   }
-  CHECK(file.wal_bytes() >= 1500 * kPage);
-  CHECK(fs::file_size(file.path()) < 100 * kPage);  // none of it has reached the file
+  CHECK(file.wal_bytes() >= 1500 * kCheckpointPage);
+  CHECK(fs::file_size(file.path()) < 100 * kCheckpointPage);  // none of it has reached the file
   SECTION("a program's connection with our settings neither") {
     store.reset();
     SQLite::Database program = file.other_program();
@@ -103,7 +103,7 @@ TEST_CASE_METHOD(Checkpoints, "our connections never checkpoint by themselves") 
     const auto size = fs::file_size(file.path());
     program.exec("CREATE TABLE big (text TEXT)");
     for (int i = 0; i < 1500; ++i) program.exec("INSERT INTO big VALUES (zeroblob(4096))");
-    CHECK(file.wal_bytes() >= 1500 * kPage);
+    CHECK(file.wal_bytes() >= 1500 * kCheckpointPage);
     CHECK(fs::file_size(file.path()) == size);
   }
 }
@@ -113,7 +113,7 @@ TEST_CASE_METHOD(Checkpoints, "a foreign program's commits are checkpointed by o
   SqliteOutbox::configure(program.getHandle());
   program.exec("CREATE TABLE big (text TEXT)");
   for (int i = 0; i < 500; ++i) program.exec("INSERT INTO big VALUES (zeroblob(4096))");
-  CHECK(file.wal_bytes() > 500 * kPage);
+  CHECK(file.wal_bytes() > 500 * kCheckpointPage);
   append_batches(3);
   CHECK(file.wal_bytes() <= kUsualWal);
   CHECK(number_of(program, "SELECT count(*) FROM big") == 500);
@@ -160,7 +160,7 @@ TEST_CASE_METHOD(Checkpoints, "purge gives the space back to the disk") {
   (void)store->archive(file.clock->now(), 1000);
   while (store->purge(file.clock->now() + 1h, 200) != 0) {
   }
-  CHECK(fs::file_size(file.path()) < 100 * kPage);
+  CHECK(fs::file_size(file.path()) < 100 * kCheckpointPage);
   CHECK(store->stats({}).purged == 500);
 }
 
