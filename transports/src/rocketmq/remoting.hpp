@@ -1,0 +1,71 @@
+#pragma once
+// Requests to RocketMQ's servers. All of it is thread-compatible and throws TransportError.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/client_support.hpp"
+#include "rocketmq/rocketmq_wire.hpp"
+
+namespace waybill::brokers::rocketmq {
+
+/// Connections, each made when its address is first used, with any number of requests in flight.
+class Remoting {
+ public:
+  using Responses = std::map<std::uint32_t, Response>;
+
+  explicit Remoting(const Settings& settings);
+  ~Remoting();
+
+  /// Buffers a request and returns its id.
+  std::uint32_t post(const std::string& address, Request request);
+  /// Sends, and waits up to `wait` for responses; may return early with none.
+  [[nodiscard]] Responses exchange(Duration wait);
+  /// Waits for one response, for Settings::timeout at most. Others are kept for exchange().
+  [[nodiscard]] Response await(std::uint32_t id);
+
+ private:
+  class Connection;
+  void transfer(Duration wait);
+
+  const Settings& settings_;
+  std::map<std::string, std::unique_ptr<Connection>> connections_;
+  Responses responses_;
+  std::uint32_t last_id_{0};
+};
+
+/// Where topics are, as the name servers say.
+class Directory {
+ public:
+  struct Entry {
+    std::vector<Queue> queues{};
+    std::string refusal{};  ///< why there are none
+    Countdown valid{Duration{0}};
+  };
+
+  /// Finds a name server that answers.
+  Directory(const Settings& settings, Access access);
+
+  /// Valid until the next call.
+  [[nodiscard]] const Entry& find(const std::string& topic);
+  void forget(const std::string& topic) { entries_.erase(topic); }
+
+ private:
+  [[nodiscard]] Entry ask(const std::string& topic);
+
+  const Settings& settings_;
+  Access access_;
+  std::size_t host_{0};  ///< that answered last
+  std::map<std::string, Entry> entries_;
+};
+
+/// From which a broker copies the settings of a topic that it creates by itself.
+inline constexpr const char* kModelTopic = "TBW102";
+
+[[nodiscard]] std::unique_ptr<IProducer> connect_producer(const Settings& settings);
+[[nodiscard]] std::unique_ptr<IConsumer> connect_consumer(const Settings& settings);
+
+}  // namespace waybill::brokers::rocketmq

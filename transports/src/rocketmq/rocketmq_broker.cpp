@@ -1,0 +1,43 @@
+// RocketMQ's URL.
+
+#include <array>
+
+#include "rocketmq/remoting.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::array<OptionSpec, 3> kRocketmqProducerOptions{{
+    {"tag", OptionType::text, "{routing_key}", "the message's tag; empty: none"},
+    {"key", OptionType::text, "{aggregate_id}", "chooses the queue; empty: each in turn"},
+    {"group", OptionType::text, "waybill", "the producer group"},
+}};
+
+constexpr std::array<OptionSpec, 1> kRocketmqConsumerOptions{{
+    {"group", OptionType::text, "waybill", "the consumer group, whose offsets the brokers keep"},
+}};
+
+void check_rocketmq(const Settings& settings) {
+  if (settings.path.empty() || settings.options.text("group").empty())
+    throw ConfigError("name a topic and a group: rocketmq://NAMESRV/TOPIC?group=waybill");
+  if (settings.user.empty() != settings.password.empty())
+    throw ConfigError("a login to RocketMQ needs both keys: rocketmq://ACCESS_KEY@NAMESRV/TOPIC?password_file=FILE");
+}
+
+}  // namespace
+
+const Broker& rocketmq_broker() {
+  constexpr std::string_view kForm = "[ACCESS_KEY@]NAMESRV[:PORT][,NAMESRV...]/TOPIC";
+  static const Broker broker{.name = "RocketMQ",
+                             .scheme = "rocketmq",
+                             .port = 9876,
+                             .tls_port = 9876,
+                             .binding = {"CE_", "CE_contenttype"},  // as CloudEvents' Java SDK
+                             .routing_key_option = "tag",
+                             .key_option = "key",
+                             .producer = {kForm, kRocketmqProducerOptions, rocketmq::connect_producer, check_rocketmq},
+                             .consumer = {kForm, kRocketmqConsumerOptions, rocketmq::connect_consumer, check_rocketmq}};
+  return broker;
+}
+
+}  // namespace waybill::brokers

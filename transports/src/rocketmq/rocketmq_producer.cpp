@@ -1,0 +1,93 @@
+// Each message is a request of its own, to the queue that its key chooses.
+
+#include <unordered_map>
+#include <utility>
+
+#include "rocketmq/remoting.hpp"
+
+namespace waybill::brokers::rocketmq {
+namespace {
+
+constexpr std::size_t kRoomForHeader = 65536;
+
+Receipt::Kind kind_of_refusal(const Response& response) {
+  switch (response.code) {
+    case Code::message_illegal:
+      return Receipt::Kind::rejected;
+    case Code::system_busy:  // a broker drops what has waited for 200 ms, as the end of a large window may
+      return response.remark.starts_with("[TIMEOUT_CLEAN_QUEUE]") ? Receipt::Kind::again : Receipt::Kind::no_broker;
+    case Code::flush_disk_timeout:
+    case Code::slave_not_available:
+    case Code::flush_slave_timeout:
+    case Code::service_not_available:
+      return Receipt::Kind::no_broker;
+    default:
+      return Receipt::Kind::no_topic;
+  }
+}
+
+class Producer final : public IProducer {
+ public:
+  explicit Producer(const Settings& settings)
+      : group_(settings.options.text("group")), directory_(settings, Access::write), brokers_(settings) {}
+
+  void send(std::size_t tag, const Message& message) override {
+    const Unconfirmed sent{tag, &message};
+    auto properties = properties_of(message);
+    if (!properties)
+      return refuse(sent, Receipt::Kind::rejected, "its properties are larger than 32 KiB, or hold U+0001 or U+0002");
+    if (message.body.size() > kLongestFrame - kRoomForHeader)
+      return refuse(sent, Receipt::Kind::rejected, "too large for a frame of 16 MiB");
+    const Directory::Entry& route = directory_.find(message.topic);
+    const std::size_t count = route.queues.size();
+    if (count == 0) return refuse(sent, Receipt::Kind::no_topic, route.refusal);
+    const Queue& queue = route.queues[message.key.empty() ? turn_++ % count : queue_of_key(message.key, count)];
+    if (queue.address.empty())  // in another queue it could overtake those of its key
+      return refuse(sent, Receipt::Kind::no_topic, "broker " + queue.broker + " has no master");
+    const auto now = std::chrono::floor<std::chrono::milliseconds>(SystemClock{}.now().time_since_epoch());
+    Fields fields{{"a", group_},
+                  {"b", message.topic},
+                  {"c", kModelTopic},
+                  {"d", "4"},  // queues of a topic made from that
+                  {"e", std::to_string(queue.number)},
+                  {"f", "0"},  // system flags
+                  {"g", std::to_string(now.count())},
+                  {"h", "0"},  // the producer's flag
+                  {"i", std::move(*properties)},
+                  {"n", queue.broker}};
+    unconfirmed_.emplace(brokers_.post(queue.address, {Operation::send, std::move(fields), message.body}), sent);
+  }
+
+  void collect(Duration wait, std::vector<Receipt>& receipts) override {
+    for (const auto& [id, response] : brokers_.exchange(refusals_.empty() ? wait : Duration{0})) {
+      const auto sent = unconfirmed_.extract(id);
+      if (!sent) continue;
+      if (response.code == Code::success) {
+        receipts.push_back({sent.mapped().tag});
+        continue;
+      }
+      const Receipt::Kind kind = kind_of_refusal(response);
+      if (kind == Receipt::Kind::no_topic) directory_.forget(sent.mapped().message->topic);
+      refuse(sent.mapped(), kind, response.reason());
+    }
+    for (Receipt& refusal : std::exchange(refusals_, {})) receipts.push_back(std::move(refusal));
+  }
+
+ private:
+  void refuse(Unconfirmed sent, Receipt::Kind kind, const std::string& reason) {
+    refusals_.push_back({sent.tag, kind, "topic '" + sent.message->topic + "': " + reason});
+  }
+
+  std::string group_;
+  Directory directory_;
+  Remoting brokers_;
+  std::unordered_map<std::uint32_t, Unconfirmed> unconfirmed_;  ///< by request
+  std::vector<Receipt> refusals_;
+  std::size_t turn_{0};
+};
+
+}  // namespace
+
+std::unique_ptr<IProducer> connect_producer(const Settings& settings) { return std::make_unique<Producer>(settings); }
+
+}  // namespace waybill::brokers::rocketmq

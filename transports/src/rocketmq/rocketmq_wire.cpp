@@ -1,0 +1,286 @@
+#include "rocketmq/rocketmq_wire.hpp"
+
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <zlib.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <charconv>
+#include <cstdlib>
+#include <nlohmann/json.hpp>
+
+namespace waybill::brokers::rocketmq {
+namespace {
+
+constexpr std::uint8_t kJsonHeader = 0, kBinaryHeader = 1;
+constexpr std::uint8_t kLanguageCpp = 1;
+constexpr std::uint16_t kVersion494 = 401;
+constexpr std::uint32_t kIsResponse = 1;
+constexpr std::uint32_t kCompressed = 1, kBornOnIpv6 = 1U << 4U, kStoredOnIpv6 = 1U << 5U;
+constexpr std::uint32_t kMagic = 0xDAA320A7, kMagicOfLongTopic = 0xDAA320AB;
+constexpr char kAfterName = '\1', kAfterValue = '\2';
+constexpr std::size_t kLongestProperties = 32767;
+constexpr std::size_t kMostQueues = 65536;
+
+[[noreturn]] void malformed() { throw TransportError("the answer is not RocketMQ's remoting protocol"); }
+
+std::string_view cut(std::string_view& bytes, std::size_t size) {
+  if (size > bytes.size()) malformed();
+  const std::string_view front = bytes.substr(0, size);
+  bytes.remove_prefix(size);
+  return front;
+}
+
+template <class Number>
+Number cut_number(std::string_view& bytes) {
+  std::uint64_t number = 0;
+  for (const char byte : cut(bytes, sizeof(Number))) number = number << 8U | static_cast<unsigned char>(byte);
+  return static_cast<Number>(number);
+}
+
+template <class Size>
+std::string_view cut_sized(std::string_view& bytes) {
+  return cut(bytes, cut_number<Size>(bytes));
+}
+
+std::string_view cut_until(std::string_view& bytes, char end) {
+  const std::string_view front = bytes.substr(0, bytes.find(end));
+  bytes.remove_prefix(std::min(front.size() + 1, bytes.size()));
+  return front;
+}
+
+template <class Number>
+void put_number(std::size_t number, std::string& out) {
+  for (std::size_t byte = sizeof(Number); byte-- > 0;) out += static_cast<char>(number >> (8 * byte));
+}
+
+template <class Size>
+void put_sized(std::string_view text, std::string& out) {
+  put_number<Size>(text.size(), out);
+  out += text;
+}
+
+std::uint32_t whole(const nlohmann::json& number) {
+  if (!number.is_number_integer()) malformed();
+  return number.get<std::uint32_t>();
+}
+
+/// Both return the header's flags.
+std::uint32_t read_json_header(std::string_view text, Response& response) try {
+  const auto header = nlohmann::json::parse(text);
+  response.id = whole(header.at("opaque"));
+  response.code = static_cast<Code>(whole(header.at("code")));
+  response.remark = header.value("remark", "");
+  response.fields = header.value("extFields", Fields{});
+  return whole(header.at("flag"));
+} catch (const nlohmann::json::exception&) {
+  malformed();
+}
+
+std::uint32_t read_binary_header(std::string_view header, Response& response) {
+  response.code = static_cast<Code>(cut_number<std::uint16_t>(header));
+  cut(header, 1 + 2);  // language, version
+  response.id = cut_number<std::uint32_t>(header);
+  const auto flags = cut_number<std::uint32_t>(header);
+  response.remark = cut_sized<std::uint32_t>(header);
+  for (std::string_view fields = cut_sized<std::uint32_t>(header); !fields.empty();) {
+    const std::string_view name = cut_sized<std::uint16_t>(fields);
+    response.fields.emplace(name, cut_sized<std::uint32_t>(fields));
+  }
+  return flags;
+}
+
+/// Older name servers write {0:"host:port"}.
+std::string with_quoted_keys(std::string_view text) {
+  std::string json;
+  while (!text.empty()) {
+    json += cut(text, 1);
+    if (json.back() != '{' && json.back() != ',') continue;
+    const std::size_t digits = text.find_first_not_of("0123456789");
+    if (digits > 0 && digits < text.size() && text[digits] == ':') json.append("\"").append(cut(text, digits)) += '"';
+  }
+  return json;
+}
+
+/// DELAY, TRAN_MSG, __SHARDINGKEY and many more steer the broker, and each version adds some.
+bool is_system_property(std::string_view name) {
+  return name.starts_with("__") ||
+         name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string_view::npos;
+}
+
+std::string unpacked(std::string_view packed) {
+  for (std::size_t room = kLongestFrame >> 10U; room <= kLongestFrame; room *= 4) {
+    std::string plain(room, '\0');
+    uLongf size = room;
+    const int result = ::uncompress(reinterpret_cast<Bytef*>(plain.data()), &size,
+                                    reinterpret_cast<const Bytef*>(packed.data()), packed.size());
+    if (result == Z_OK) return plain.substr(0, size);
+    if (result != Z_BUF_ERROR) break;
+  }
+  return std::string{packed};
+}
+
+std::string name_of(Code code) {
+  switch (code) {
+    case Code::flush_disk_timeout:
+      return "not flushed to disk in time";
+    case Code::slave_not_available:
+      return "no replica is available";
+    case Code::flush_slave_timeout:
+      return "not replicated in time";
+    case Code::message_illegal:
+      return "too large or illegal";
+    case Code::no_permission:
+      return "wrong login or no permission";
+    case Code::topic_not_exist:
+      return "no such topic";
+    default:
+      return "response code " + std::to_string(static_cast<int>(code));
+  }
+}
+
+}  // namespace
+
+std::uint64_t Response::number(const std::string& name) const {
+  const auto found = fields.find(name);
+  if (found == fields.end()) malformed();
+  const std::string& text = found->second;
+  std::uint64_t value = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), value).ec != std::errc{}) malformed();
+  return value;
+}
+
+std::string Response::reason() const {
+  return name_of(code) + (remark.empty() ? "" : ": " + remark.substr(0, std::min<std::size_t>(remark.find('\n'), 300)));
+}
+
+void sign(Request& request, const std::string& access_key, std::string_view secret_key) {
+  request.fields["AccessKey"] = access_key;
+  std::string content;
+  for (const auto& [name, value] : request.fields) content += value;
+  content += request.body;
+  std::array<unsigned char, 20> digest{};
+  if (::HMAC(::EVP_sha1(), secret_key.data(), static_cast<int>(secret_key.size()),
+             reinterpret_cast<const unsigned char*>(content.data()), content.size(), digest.data(), nullptr) == nullptr)
+    throw TransportError("OpenSSL offers no HMAC-SHA1 to log in with");
+  std::array<unsigned char, 29> base64{};
+  ::EVP_EncodeBlock(base64.data(), digest.data(), static_cast<int>(digest.size()));
+  request.fields["Signature"] = reinterpret_cast<const char*>(base64.data());
+}
+
+void append_frame(const Request& request, std::uint32_t id, std::string& out) {
+  std::string fields;
+  for (const auto& [name, value] : request.fields) {
+    put_sized<std::uint16_t>(name, fields);
+    put_sized<std::uint32_t>(value, fields);
+  }
+  std::string header;
+  put_number<std::uint16_t>(static_cast<std::size_t>(request.operation), header);
+  put_number<std::uint8_t>(kLanguageCpp, header);
+  put_number<std::uint16_t>(kVersion494, header);
+  put_number<std::uint32_t>(id, header);
+  put_number<std::uint32_t>(0, header);  // flags
+  put_sized<std::uint32_t>("", header);  // remark
+  put_sized<std::uint32_t>(fields, header);
+  put_number<std::uint32_t>(4 + header.size() + request.body.size(), out);
+  put_number<std::uint32_t>(std::size_t{kBinaryHeader} << 24U | header.size(), out);
+  out.append(header).append(request.body);
+}
+
+std::optional<Response> take_response(std::string_view& bytes) {
+  while (bytes.size() >= 4) {
+    std::string_view rest = bytes;
+    const auto size = cut_number<std::uint32_t>(rest);
+    if (size > kLongestFrame) malformed();
+    if (size > rest.size()) break;
+    std::string_view frame = cut_sized<std::uint32_t>(bytes);
+    const auto form_and_size = cut_number<std::uint32_t>(frame);
+    const std::string_view header = cut(frame, form_and_size & 0xFFFFFFU);
+    const auto read_header = form_and_size >> 24U == kJsonHeader ? read_json_header : read_binary_header;
+    Response response{.body = std::string{frame}};
+    if ((read_header(header, response) & kIsResponse) != 0) return response;
+  }
+  return std::nullopt;
+}
+
+std::vector<Queue> queues_of(std::string_view route, Access access) try {
+  const auto json = nlohmann::json::parse(with_quoted_keys(route));
+  Fields masters;
+  for (const auto& broker : json.at("brokerDatas"))
+    masters[broker.at("brokerName").get<std::string>()] = broker.at("brokerAddrs").value("0", "");
+  std::map<std::string, std::uint32_t> counts;
+  for (const auto& part : json.at("queueDatas"))
+    if ((whole(part.at("perm")) & static_cast<unsigned>(access)) != 0)
+      counts[part.at("brokerName").get<std::string>()] =
+          whole(part.at(access == Access::write ? "writeQueueNums" : "readQueueNums"));
+  std::vector<Queue> queues;
+  for (const auto& [broker, count] : counts) {
+    if (count > kMostQueues - queues.size() || broker.size() + masters[broker].size() > 512) malformed();
+    for (std::uint32_t number = 0; number < count; ++number) queues.push_back({broker, masters[broker], number});
+  }
+  return queues;
+} catch (const nlohmann::json::exception&) {
+  malformed();
+}
+
+std::size_t queue_of_key(std::string_view key, std::size_t count) {
+  std::uint32_t hash = 0;  // String.hashCode(), which is over UTF-16
+  while (!key.empty()) {
+    const auto first = cut_number<std::uint8_t>(key);
+    const int length = std::countl_one(first);
+    std::uint32_t point = first & (0x7FU >> length);
+    for (int at = 1; at < length && !key.empty(); ++at) point = point << 6U | (cut_number<std::uint8_t>(key) & 0x3FU);
+    if (point > 0xFFFF) {
+      hash = 31 * hash + 0xD800 + ((point - 0x10000) >> 10U);
+      point = 0xDC00 + (point & 0x3FFU);
+    }
+    hash = 31 * hash + point;
+  }
+  return static_cast<std::size_t>(std::abs(static_cast<std::int32_t>(hash) % static_cast<std::int32_t>(count)));
+}
+
+std::optional<std::string> properties_of(const Message& message) {
+  std::string text;
+  bool plain = true;
+  const auto put = [&](std::string_view name, std::string_view value) {
+    plain =
+        plain && value.find(kAfterName) == std::string_view::npos && value.find(kAfterValue) == std::string_view::npos;
+    if (!value.empty()) text.append(name).append(1, kAfterName).append(value).append(1, kAfterValue);
+  };
+  put("KEYS", message.id);
+  put("TAGS", message.routing_key);
+  put("WAIT", "true");  // for the disk and the replicas, where the broker is set up so
+  for (const auto& [name, value] : message.headers)
+    if (!is_system_property(name)) put(name, value);
+  if (!plain || text.size() > kLongestProperties) return std::nullopt;
+  return text;
+}
+
+Pulled take_message(std::string_view& bytes) {
+  std::string_view record = cut(bytes, cut_number<std::uint32_t>(bytes) - 4U);  // the size counts itself
+  const auto magic = cut_number<std::uint32_t>(record);
+  if (magic != kMagic && magic != kMagicOfLongTopic) malformed();
+  cut(record, 4 + 4 + 4);  // checksum, queue, the producer's flag
+  Pulled pulled{.offset = cut_number<std::uint64_t>(record)};
+  const auto place_in_log = cut_number<std::uint64_t>(record);
+  const auto flags = cut_number<std::uint32_t>(record);
+  const auto host_size = [&](std::uint32_t ipv6) { return (flags & ipv6) != 0 ? 20U : 8U; };
+  cut(record, 8 + host_size(kBornOnIpv6));  // when and where it was made
+  Message& message = pulled.message;
+  message.id = std::to_string(place_in_log) + '-' + std::to_string(cut_number<std::uint64_t>(record));  // time stored
+  cut(record, host_size(kStoredOnIpv6) + 4 + 8);  // the broker, redeliveries, transaction
+  const std::string_view body = cut_sized<std::uint32_t>(record);
+  message.body = (flags & kCompressed) != 0 ? unpacked(body) : std::string{body};
+  message.topic = magic == kMagic ? cut_sized<std::uint8_t>(record) : cut_sized<std::uint16_t>(record);
+  for (std::string_view properties = cut_sized<std::uint16_t>(record); !properties.empty();) {
+    std::string_view value = cut_until(properties, kAfterValue);
+    const std::string_view name = cut_until(value, kAfterName);
+    if (name == "TAGS") message.routing_key = value;
+    if (!is_system_property(name)) message.headers.emplace_back(name, value);
+  }
+  return pulled;
+}
+
+}  // namespace waybill::brokers::rocketmq

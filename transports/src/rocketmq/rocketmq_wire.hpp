@@ -1,0 +1,92 @@
+#pragma once
+// RocketMQ's remoting protocol, which 4.x and 5.x servers speak, without I/O. What reads takes any bytes, and throws
+// TransportError for those that are not the protocol.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/transports/broker_client.hpp"
+
+namespace waybill::brokers::rocketmq {
+
+/// A server closes the connection on a longer one.
+inline constexpr std::size_t kLongestFrame = std::size_t{16} << 20U;
+
+enum class Operation : std::uint16_t { pull = 11, query_offset = 14, update_offset = 15, route = 105, send = 310 };
+
+enum class Code {
+  success = 0,
+  system_busy = 2,
+  flush_disk_timeout = 10,
+  slave_not_available = 11,
+  flush_slave_timeout = 12,
+  message_illegal = 13,
+  service_not_available = 14,
+  no_permission = 16,
+  topic_not_exist = 17,
+  pull_not_found = 19,
+  pull_again = 20,
+  pull_offset_moved = 21,
+  query_not_found = 22,
+};
+
+using Fields = std::map<std::string, std::string>;
+
+struct Request {
+  Operation operation{};
+  Fields fields{};
+  std::string_view body{};
+};
+
+struct Response {
+  std::uint32_t id{0};  ///< of its request
+  Code code{};
+  std::string remark{};
+  Fields fields{};
+  std::string body{};
+
+  /// The field, which must be a number.
+  [[nodiscard]] std::uint64_t number(const std::string& name) const;
+  /// Code and remark, for people.
+  [[nodiscard]] std::string reason() const;
+};
+
+/// Adds the fields by which access control knows the user.
+void sign(Request& request, const std::string& access_key, std::string_view secret_key);
+void append_frame(const Request& request, std::uint32_t id, std::string& out);
+/// Cuts off the first response, and the server's own requests before it; nullopt while it is not whole.
+[[nodiscard]] std::optional<Response> take_response(std::string_view& bytes);
+
+/// A partition of a topic.
+struct Queue {
+  std::string broker{};
+  std::string address{};  ///< of the broker's master; empty: it has none now
+  std::uint32_t number{0};
+
+  bool operator==(const Queue&) const = default;
+};
+
+enum class Access : unsigned { write = 2, read = 4 };
+
+/// Of a name server's route, in the order that Java's client has them.
+[[nodiscard]] std::vector<Queue> queues_of(std::string_view route, Access access);
+/// Which of `count` queues Java's SelectMessageQueueByHash chooses for a string.
+[[nodiscard]] std::size_t queue_of_key(std::string_view key, std::size_t count);
+
+/// Headers, tag and id as a message's properties; nullopt if they can't be written.
+[[nodiscard]] std::optional<std::string> properties_of(const Message& message);
+
+struct Pulled {
+  Message message{};
+  std::uint64_t offset{0};
+};
+
+/// Cuts off the first message of a pull's body. What zlib can't unpack stays as it is.
+[[nodiscard]] Pulled take_message(std::string_view& bytes);
+
+}  // namespace waybill::brokers::rocketmq
