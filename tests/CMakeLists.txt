@@ -13,6 +13,7 @@ add_subdirectory(sql)
 add_subdirectory(transports)
 add_subdirectory(crash)
 add_subdirectory(simulation)
+add_subdirectory(device)
 
 # These drive the whole command.
 if(WAYBILL_WITH_SERVE AND WAYBILL_WITH_BENCH)
@@ -23,6 +24,7 @@ if(WAYBILL_WITH_SERVE AND WAYBILL_WITH_BENCH)
   add_subdirectory(serve)
   if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_SQLITE)
     add_subdirectory(readme)
+    add_subdirectory(brokers)
   endif()
 endif()
 

@@ -46,6 +46,7 @@ endfunction()
 
 waybill_broker(AMQP HEADER amqp.h PACKAGE librabbitmq-dev)
 waybill_broker(MQTT HEADER mqtt_protocol.h PACKAGE libmosquitto-dev)
+waybill_broker(KAFKA HEADER librdkafka/rdkafka.h PACKAGE librdkafka-dev)
 waybill_broker(NATS HEADER nats/nats.h PACKAGE libnats-dev)
 
 if(WAYBILL_WITH_HTTP)
@@ -62,6 +63,13 @@ if(WAYBILL_WITH_HTTP)
     src/http/webhook_signature.cpp)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_transports PRIVATE CURL::libcurl OpenSSL::Crypto)
+  waybill_broker(ROCKETMQ HEADER zlib.h PACKAGE zlib1g-dev)  # connects and signs with the same libraries
+  if(WAYBILL_WITH_ROCKETMQ)
+    find_package(ZLIB REQUIRED)
+    target_link_libraries(waybill_transports PRIVATE ZLIB::ZLIB nlohmann_json::nlohmann_json)
+  endif()
+else()
+  set(WAYBILL_WITH_ROCKETMQ OFF PARENT_SCOPE)
 endif()
 
 if(WAYBILL_WITH_ZMQ)

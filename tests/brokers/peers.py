@@ -4,6 +4,7 @@ import asyncio
 import base64
 import contextlib
 import json
+import signal
 import subprocess
 import sys
 import time
@@ -37,18 +38,18 @@ class Peer:
     Clients are imported where they are used: a run needs one of them, and together they take a second to load.
     """
 
-    kind = prefix = None
+    kind = prefix = address = None
     login = ""
-    crash_signal = "kill"
+    crash_signal = signal.SIGKILL
 
     def __init__(self, folder):
         self.folder = Path(folder)
 
     def start(self):
-        subprocess.run([BROKER_SERVER, "start", self.kind, self.folder], check=True, stdout=subprocess.DEVNULL)
+        self.address = subprocess.check_output([BROKER_SERVER, "start", self.kind, self.folder], text=True).strip()
 
-    def end(self, how="stop"):
-        subprocess.run([BROKER_SERVER, how, self.folder], check=True)
+    def stop(self):
+        subprocess.run([BROKER_SERVER, "stop", self.folder], check=True)
 
     def close(self):
         """Ends the client."""
@@ -234,7 +235,7 @@ class Nats(Peer):
 class Mqtt(Peer):
     kind, prefix = "mqtt", ""
     # Mosquitto acknowledges from memory, and writes to disk when it is stopped.
-    crash_signal = "stop"
+    crash_signal = signal.SIGTERM
 
     def url(self, topic, **options):
         return super().url(topic, no_subscriber="wait", **options)

@@ -3,7 +3,8 @@
 # lets pass: a sanitizer's report of a process whose end no test looks at, and in CI a skipped test.
 set -euo pipefail
 
-mysql_server=$(dirname "${BASH_SOURCE[0]}")/../../tools/mysql-server
+tools=$(dirname "${BASH_SOURCE[0]}")/../../tools
+mysql_server=$tools/mysql-server
 read -ra kinds <<<"$1"
 scratch=$(mktemp -d /tmp/waybill-test.XXXXXX) # short: a socket's path may have 107 bytes
 export WAYBILL_TEST_SERVERS=$scratch/private  # of the tests that stop, kill and fill theirs
@@ -11,6 +12,9 @@ export WAYBILL_TEST_SERVERS=$scratch/private  # of the tests that stop, kill and
 clean_up() {
   for folder in "$scratch"/* "$WAYBILL_TEST_SERVERS"/*/server; do
     [ ! -e "$folder/pid" ] || "$mysql_server" stop "$folder" || true
+  done
+  for folder in "$WAYBILL_TEST_SERVERS"/*/broker; do
+    [ ! -e "$folder/pid" ] || "$tools/broker-server" kill "$folder" || true
   done
   rm -rf "$scratch"
 }

@@ -1,0 +1,20 @@
+# One contract for all brokers, each against a server of its own.
+set(broker_server "${PROJECT_SOURCE_DIR}/tools/broker-server")
+set(kinds)
+foreach(broker Kafka Amqp Nats Mqtt Rocketmq)
+  string(TOLOWER ${broker} kind)
+  string(TOUPPER ${broker} switch)
+  # ThreadSanitizer does not know of threads that C11's thrd_create starts, as librdkafka's are.
+  if(NOT WAYBILL_WITH_${switch} OR (kind STREQUAL "kafka" AND WAYBILL_SANITIZE MATCHES "thread"))
+    continue()
+  endif()
+  list(APPEND kinds ${kind})
+  add_test(NAME brokers.${kind} COMMAND ${broker_server} python ${CMAKE_CURRENT_SOURCE_DIR}/brokers_test.py ${broker})
+  set_tests_properties(brokers.${kind} PROPERTIES
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 200)
+endforeach()
+
+if(kinds)
+  add_custom_target(broker_packages COMMAND ${broker_server} install ${kinds} USES_TERMINAL)
+  add_dependencies(test_packages broker_packages)
+endif()

@@ -1,0 +1,102 @@
+"""tools/broker-server python brokers_test.py [Kafka[.test_...]]: the contract, and what only one broker has."""
+
+import unittest
+
+import peers
+from contract import Bounded, Contract, Partitioned
+
+
+class Kafka(Contract, Partitioned, unittest.TestCase):
+    peer_class = peers.Kafka
+    says_missing, says_wrong_password, says_forbidden = "Unknown topic", "Invalid username or password", "authorization"
+
+    def check_native(self, message):
+        self.assertEqual(message.native["key"], b"1")
+
+    def test_scram_and_compression(self):
+        self.put(range(20))
+        self.finish(self.relay(sasl="scram-sha-512", compression="gzip", **self.peer.secure()))
+        self.audit()
+
+    def test_tombstones_on_request(self):
+        for number, wanted in enumerate(["no", "yes"]):
+            self.stage.waybill("put", "--format", "cloudevents", stdin=(
+                f'{{"specversion":"1.0","id":"{number}","source":"s","type":"T","topic":"{self.topic}","data":null}}'))
+            self.finish(self.relay(tombstones=wanted, key="{event_type}"))
+        self.assertEqual([(each.native["key"], each.body) for each in self.peer.read(self.topic)],
+                         [(b"T", b"null"), (b"T", None)])
+
+    def test_a_batch_beyond_the_limit_of_its_topic_kills_no_event(self):
+        self.topic = "narrow"
+        self.peer.create(self.topic, {"max.message.bytes": "2000"})
+        self.put(range(40), aggregates=20)
+        self.finish(self.relay())
+        self.audit()
+
+
+class Amqp(Contract, Bounded, unittest.TestCase):
+    peer_class = peers.Amqp
+    says_missing, says_wrong_password, says_forbidden = "no exchange", "Login was refused", "access to exchange"
+    says_full = "full"
+
+    def check_native(self, message):
+        self.assertEqual([message.native[name] for name in ("routing_key", "message_id", "type", "delivery_mode")],
+                         ["eu", "E1", "ORDER_PAID", 2])
+
+    def test_what_no_queue_takes_is_not_delivered(self):
+        with self.peer.channel() as channel:
+            channel.queue_delete(self.topic)
+        self.is_refused("no queue")
+
+    def test_an_alarm_is_waited_for(self):
+        self.put(range(16), aggregates=8, event_payload="x" * 500_000)
+        self.peer.limit_memory(0.0)
+        try:
+            self.stage.wait(lambda: "memory resource limit alarm set" in (self.peer.folder / "log").read_text())
+            relay = self.relay(timeout="2s")
+            self.says("low on memory")
+        finally:
+            self.peer.limit_memory(0.4)
+        self.finish(relay)
+        self.audit(may_repeat=True)
+
+
+class Nats(Contract, Bounded, unittest.TestCase):
+    peer_class = peers.Nats
+    says_missing, says_wrong_password, says_forbidden = "no .*stream", "Auth", "Permissions Violation"
+    says_full = "maximum messages"
+    repeats = False
+
+    def check_native(self, message):
+        self.assertRegex(message.headers["Nats-Msg-Id"], "^E1~.")
+
+
+class Mqtt(Contract, unittest.TestCase):
+    peer_class = peers.Mqtt
+    says_missing, says_wrong_password, says_forbidden = " subscribe", "login is refused", "Not authorized"
+
+    def check_native(self, message):
+        self.assertEqual(message.native["qos"], 1)
+
+    def subscribe(self):
+        self.consume(self.stage)
+
+
+class Rocketmq(Contract, Partitioned, unittest.TestCase):
+    peer_class = peers.Rocketmq
+    says_missing, says_wrong_password, says_forbidden = "no such topic", "signature", "has no permission"
+
+    def check_native(self, message):
+        self.assertEqual([message.headers[name] for name in ("TAGS", "KEYS")], ["eu", "E1"])
+
+    def test_headers_do_not_steer_the_broker(self):
+        self.put([1], routing_key="eu", event_headers={"DELAY": "18", "TAGS": "other"})
+        self.put([2], routing_key="eu\x02DELAY\x0118")
+        relay = self.relay()
+        self.stage.wait(lambda: self.stage.count("fail_reason LIKE '%U+0001%'"))
+        self.finish(relay, but=1)
+        self.check_native(*self.audit())
+
+
+if __name__ == "__main__":
+    unittest.main()

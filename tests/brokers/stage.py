@@ -1,0 +1,73 @@
+"""A store beside a broker, and the books of what went from one to the other."""
+
+import contextlib
+import json
+import os
+import sqlite3
+import sys
+from collections import defaultdict
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from interop.world import WAYBILL, World, event, eventually, stop  # noqa: E402,F401
+
+SUCCEEDED, FAILED = 2, 3
+
+
+class Stage(World):
+    def run(self, verb, *words):
+        """In the background."""
+        with (self.folder / "log").open("a") as log:
+            return self.start(WAYBILL, verb, "--store", "sqlite:events.db", *words, stderr=log)
+
+    def deliver(self, url, *words):
+        (self.folder / "relay.toml").write_text(f'[[route]]\nto = {json.dumps(url)}\nbreaker = "200ms,1s"\n')
+        return self.run("relay", "--config", "relay.toml", "--order", "aggregate", *words)
+
+    def log(self):
+        return "".join(file.read_text() for file in self.folder.glob("log"))
+
+    def rows(self, columns, condition="1", *values):
+        with contextlib.closing(sqlite3.connect(f"file:{self.folder}/events.db?mode=ro", 60, uri=True)) as store:
+            return store.execute(f"SELECT {columns} FROM biz_outbox_event WHERE {condition} ORDER BY id",
+                                 values).fetchall()
+
+    def count(self, condition="1", *values):
+        return self.rows("count(*)", condition, *values)[0][0]
+
+    def wait(self, condition, seconds=120):
+        try:
+            eventually(condition, seconds)
+        except AssertionError:
+            raise AssertionError(f"waited in vain; the log ends with:\n{self.log()[-3000:]}") from None
+
+    def wait_for_delivery(self, but=0):
+        self.wait(lambda: self.count("publish_status <> ?", SUCCEEDED) == but)
+
+    def crash_after(self, event_no, peer):
+        """Signals the server itself: its script takes so long to start that a backlog could be gone by then."""
+        self.wait(lambda: self.count("event_no = ? AND publish_status = ?", event_no, SUCCEEDED))
+        os.kill(peer.number("pid"), peer.crash_signal)
+        peer.stop()
+
+    def books(self, peer, messages):
+        """The faults, and the number of repetitions. Each delivered event is expected, byte for byte."""
+        expected = {number: (payload.encode(), (kind, aggregate), at) for at, (number, payload, kind, aggregate)
+                    in enumerate(self.rows("event_no, event_payload, aggregate_type, aggregate_id",
+                                           "publish_status = ?", SUCCEEDED))}
+        faults, seen, last = defaultdict(list), set(), {}
+        for message in messages:
+            number = peer.attribute(message, "id")
+            payload, aggregate, at = expected.get(number, (None, None, 0))
+            if message.body != payload:
+                faults["changed or unknown"].append(number)
+            if number not in seen:
+                if at < last.get(aggregate, 0):
+                    faults["out of order"].append(number)
+                last[aggregate] = at
+                seen.add(number)
+        faults["lost"] = sorted(expected.keys() - seen)
+        faults["charged an attempt"] = self.rows("event_no", "publish_status <> ? AND retry_count > 0", FAILED)
+        told = [f"{len(some)} {fault}, such as {some[0]}" for fault, some in faults.items() if some]
+        return told, len(messages) - len(seen)
