@@ -76,6 +76,13 @@ std::size_t end_of_aggregate_type(const std::string& text, IEventQueries& store)
 
 }  // namespace
 
+std::vector<std::string_view> comma_parts(std::string_view text) {
+  std::vector<std::string_view> parts;
+  for (std::size_t begin = 0; begin <= text.size(); begin += parts.back().size() + 1)
+    parts.push_back(text.substr(begin, text.find(',', begin) - begin));
+  return parts;
+}
+
 std::string name_advice(std::string_view name, const std::vector<std::string>& known) {
   if (known.empty()) return "none is known here";
   if (const std::string near = nearest_name(name, known); !near.empty()) return "did you mean '" + near + "'?";
@@ -93,11 +100,7 @@ void apply_aggregate(const std::string& text, IEventQueries& store, EventFilter&
 void apply_statuses(const std::vector<std::string>& texts, EventFilter& filter) {
   std::set<std::string> names;
   for (const std::string_view text : texts)
-    for (std::size_t begin = 0; begin <= text.size();) {
-      const std::size_t end = std::min(text.find(',', begin), text.size());
-      names.insert(status_name(text.substr(begin, end - begin)));
-      begin = end + 1;
-    }
+    for (const std::string_view part : comma_parts(text)) names.insert(status_name(part));
   for (const std::string& name : names) {
     if (const auto status = parse_status(name)) {
       filter.statuses.push_back(*status);
@@ -114,10 +117,11 @@ bool FilterOptions::any() const {
   const bool texts = !statuses.empty() || !event_no.empty() || !topic.empty() || !type.empty() || !channel.empty() ||
                      !aggregate.empty() || !aggregate_type.empty() || !aggregate_id.empty() || !trace.empty() ||
                      !since.empty() || !until.empty();
-  return texts || older_than > Duration{0} || min_retries > 0;
+  const bool searched = std::any_of(terms.begin(), terms.end(), [](const auto& term) { return !term.second.empty(); });
+  return texts || searched || older_than > Duration{0} || min_retries > 0;
 }
 
-EventFilter FilterOptions::filter(IEventRepository& store) const {
+Search FilterOptions::search(IEventRepository& store) const {
   const Timestamp now = store.now();
   EventFilter filter;
   apply_statuses(statuses, filter);
@@ -136,7 +140,28 @@ EventFilter FilterOptions::filter(IEventRepository& store) const {
     filter.created_until = std::min(limit, filter.created_until.value_or(limit));
   }
   if (min_retries > 0) filter.min_retry_count = static_cast<std::int32_t>(min_retries);
-  return filter;
+  Search whole{std::move(filter)};
+  for (const SearchTerm& term : search_terms()) {
+    try {
+      if (const std::string& text = terms.at(term.flag); !text.empty()) term.add(text, store, whole);
+    } catch (const ConfigError& error) {
+      throw ConfigError(std::string{term.flag} + ": " + error.what());
+    }
+  }
+  return whole;
+}
+
+std::string FilterOptions::advice() const {
+  for (const auto& [flag, text] : {std::pair{"--event-no", &event_no},
+                                   {"--topic", &topic},
+                                   {"--type", &type},
+                                   {"--channel", &channel},
+                                   {"--aggregate", &aggregate},
+                                   {"--trace", &trace}})
+    if (!text->empty())
+      return std::string{flag} + " takes one exact value; " + flag +
+             "-like takes prefixes, globs and lists in any letter case";
+  return {};
 }
 
 void add_filter_options(CLI::App& app, FilterOptions& options) {
@@ -158,6 +183,7 @@ void add_filter_options(CLI::App& app, FilterOptions& options) {
   text("--aggregate-type", options.aggregate_type, "TYPE", "this aggregate type, slashes and all");
   text("--aggregate-id", options.aggregate_id, "ID", "this aggregate id");
   text("--trace", options.trace, "ID", "this trace id");
+  for (const SearchTerm& term : search_terms()) text(term.flag, options.terms[term.flag], term.type, term.help);
   add_time(app, "--since", options.since,
            "created at or after: 2026-11-30, '2026-11-30 17:38' (UTC), RFC 3339, or 2h for two hours ago")
       ->group(group);

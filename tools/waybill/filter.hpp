@@ -1,11 +1,13 @@
 #pragma once
 // The options that choose events, shared by list, retry and cancel.
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "search.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace CLI {
@@ -28,11 +30,14 @@ struct FilterOptions {
   std::string until;
   Duration older_than{0};
   std::size_t min_retries{0};
+  std::map<std::string_view, std::string> terms{};  ///< by the flags of search_terms(); empty: not given
 
   /// True when any of them was given.
   [[nodiscard]] bool any() const;
   /// Throws ConfigError for statuses that can't be asked for together.
-  [[nodiscard]] EventFilter filter(IEventRepository& store) const;
+  [[nodiscard]] Search search(IEventRepository& store) const;
+  /// What to try when no event was found; empty: nothing.
+  [[nodiscard]] std::string advice() const;
 };
 
 void add_filter_options(CLI::App& app, FilterOptions& options);
@@ -45,6 +50,9 @@ void apply_statuses(const std::vector<std::string>& texts, EventFilter& filter);
 /// TYPE or TYPE/ID. Either may hold slashes: the type is the shortest one with which the store has such an event.
 /// Throws ConfigError when the filter names type or id already.
 void apply_aggregate(const std::string& text, IEventQueries& store, EventFilter& filter);
+
+/// What stands between the commas; empty parts too.
+[[nodiscard]] std::vector<std::string_view> comma_parts(std::string_view text);
 
 /// "did you mean …" where one of `known` is near, else all of them.
 [[nodiscard]] std::string name_advice(std::string_view name, const std::vector<std::string>& known);

@@ -7,7 +7,7 @@
 namespace waybill::cli {
 namespace {
 
-constexpr std::size_t kQueryRows = 500;
+constexpr std::size_t kIdsSearchedAtOnce = 100'000;
 
 /// As find(), but reads the payload only of an event in the archive, where query() doesn't look.
 std::optional<Event> state_of(IEventQueries& store, const std::string& event_no) {
@@ -58,12 +58,13 @@ std::string ManualChange::one(const std::string& event_no) {
   return "it changed meanwhile, try again";
 }
 
-std::size_t ManualChange::matching(const EventFilter& filter, std::size_t limit,
+std::size_t ManualChange::matching(Search search, std::size_t limit,
                                    const std::function<void(std::size_t changed)>& progress) {
-  if (options_.dry_run) return count(filter, limit);
+  search.keep_only(from());
+  if (options_.dry_run || !search.tests.empty()) return by_ids(search, limit, progress);
   std::size_t changed = 0;
   while (changed < limit) {
-    const std::size_t now = apply_once(filter, std::min(options_.batch, limit - changed));
+    const std::size_t now = apply_once(search.filter, std::min(options_.batch, limit - changed));
     if (now == 0) break;
     changed += now;
     progress(changed);
@@ -71,27 +72,28 @@ std::size_t ManualChange::matching(const EventFilter& filter, std::size_t limit,
   return changed;
 }
 
-/// How many events the filter would change.
-std::size_t ManualChange::count(EventFilter filter, std::size_t limit) {
-  std::vector<Status> statuses;
-  for (const Status status : kAllStatuses) {
-    const auto& asked = filter.statuses;
-    const bool wanted = asked.empty() || std::find(asked.begin(), asked.end(), status) != asked.end();
-    if (wanted && from().contains(status)) statuses.push_back(status);
-  }
-  if (statuses.empty()) return 0;
-  filter.statuses = statuses;
+/// The store checks its own conditions again as it changes them: an event that has moved on meanwhile is left alone.
+std::size_t ManualChange::by_ids(const Search& search, std::size_t limit,
+                                 const std::function<void(std::size_t changed)>& progress) {
+  EventFilter chosen = search.filter;
+  chosen.ids.emplace();
+  // New rows of an adopted table may get their ids only with a change, even one of no event.
+  if (!options_.dry_run) (void)apply_once(chosen, 1);
+  std::size_t changed = 0;
   Page page;
-  page.payloads = false;
-  std::size_t total = 0;
-  while (total < limit) {
-    page.limit = std::min(kQueryRows, limit - total);
-    const auto events = store_.query(filter, page);
-    total += events.size();
-    if (events.size() < page.limit) break;
-    page.after_id = events.back().id;
+  while (changed < limit) {
+    page.limit = std::min(kIdsSearchedAtOnce, limit - changed);
+    const FoundIds found = find_ids(store_, search, page);
+    for (std::span rest(found.ids); !rest.empty(); rest = rest.subspan(chosen.ids->size())) {
+      const auto part = rest.first(std::min(rest.size(), options_.batch));
+      chosen.ids->assign(part.begin(), part.end());
+      changed += options_.dry_run ? part.size() : apply_once(chosen, part.size());
+      if (!options_.dry_run) progress(changed);
+    }
+    if (!found.next && found.ids.empty()) break;
+    page.after_id = found.next ? *found.next : found.ids.back();
   }
-  return total;
+  return changed;
 }
 
 }  // namespace waybill::cli

@@ -4,6 +4,7 @@
 #include <functional>
 #include <string>
 
+#include "search.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/lifecycle.hpp"
 
@@ -25,15 +26,15 @@ class ManualChange {
   /// The event with this number. Says why it is not changed; empty: it is.
   [[nodiscard]] std::string one(const std::string& event_no);
   /// Up to `limit` events that match. Returns how many, and tells it after each transaction.
-  std::size_t matching(const EventFilter& filter, std::size_t limit,
-                       const std::function<void(std::size_t changed)>& progress);
+  std::size_t matching(Search search, std::size_t limit, const std::function<void(std::size_t changed)>& progress);
   /// The statuses it changes.
   [[nodiscard]] StatusSet from() const { return transition(options_.command).from; }
 
  private:
   [[nodiscard]] std::string take_back(Event event);
   [[nodiscard]] std::size_t apply_once(const EventFilter& filter, std::size_t limit);
-  [[nodiscard]] std::size_t count(EventFilter filter, std::size_t limit);
+  [[nodiscard]] std::size_t by_ids(const Search& search, std::size_t limit,
+                                   const std::function<void(std::size_t changed)>& progress);
 
   IEventRepository& store_;
   const Options options_;

@@ -53,6 +53,7 @@ struct Endpoint {
 };
 
 [[nodiscard]] std::span<const Endpoint> read_endpoints();
+[[nodiscard]] std::span<const Endpoint> survey_endpoints();
 [[nodiscard]] std::span<const Endpoint> operate_endpoints();
 [[nodiscard]] std::span<const Endpoint> ingest_endpoints();
 [[nodiscard]] std::span<const Endpoint> control_endpoints();

@@ -67,7 +67,7 @@ Fields fields_of(const Json& object) {
 /// The events that a body means: by number, by filter, or all of them.
 struct Choice {
   std::vector<std::string> numbers;
-  EventFilter filter;
+  Search search;
   std::string text;  ///< JSON, for the audit log
 };
 
@@ -87,7 +87,7 @@ Choice read_choice(const Context& context, Json& body) {
   if (choice.numbers.size() > kMostNumbers)
     throw ConfigError("parameter event_no: at most " + std::to_string(kMostNumbers) + " numbers a call");
   check_names(conditions, {}, true);
-  choice.filter = read_filter(conditions, context);
+  choice.search = read_search(conditions, context);
   choice.text = (conditions.empty() ? said : said["filter"]).dump(-1, ' ', false, Json::error_handler_t::replace);
   return choice;
 }
@@ -124,7 +124,7 @@ void change(ManualChange manual, const Choice& choice, Outcome& outcome) {
   }
   if (!choice.numbers.empty()) return;
   outcome.changed =
-      manual.matching(choice.filter, kMostChanges, [&outcome](std::size_t changed) { outcome.changed = changed; });
+      manual.matching(choice.search, kMostChanges, [&outcome](std::size_t changed) { outcome.changed = changed; });
   outcome.more = outcome.changed == kMostChanges;
 }
 

@@ -83,6 +83,7 @@ void check_names(const Fields& parameters, std::initializer_list<std::string_vie
     known.emplace_back(kStatus);
     known.emplace_back(kAggregate);
     for (const Condition& condition : kConditions) known.emplace_back(condition.name);
+    for (const SearchTerm& term : search_terms()) known.emplace_back(term.parameter);
   }
   for (const auto& parameter : parameters) {
     const auto& [name, text] = parameter;
@@ -93,7 +94,7 @@ void check_names(const Fields& parameters, std::initializer_list<std::string_vie
   }
 }
 
-EventFilter read_filter(const Fields& parameters, const Context& context) {
+Search read_search(const Fields& parameters, const Context& context) {
   const Timestamp now = context.stores.use([](IEventRepository& store) { return store.now(); });
   EventFilter filter;
   read_statuses(parameters, filter);
@@ -103,7 +104,17 @@ EventFilter read_filter(const Fields& parameters, const Context& context) {
         refuse(condition.name, problem);
   if (const std::string* text = find(parameters, kAggregate))
     context.stores.use([&](IEventRepository& store) { return apply_aggregate(*text, store, filter), true; });
-  return filter;
+  Search search{std::move(filter)};
+  for (const SearchTerm& term : search_terms()) {
+    const std::string* text = find(parameters, term.parameter);
+    if (text == nullptr) continue;
+    try {
+      context.stores.use([&](IEventRepository& store) { return term.add(*text, store, search), true; });
+    } catch (const ConfigError& error) {
+      refuse(term.parameter, error.what());
+    }
+  }
+  return search;
 }
 
 std::optional<std::string> read_text(const Fields& parameters, std::string_view name) {

@@ -7,18 +7,19 @@
 #include <string>
 #include <string_view>
 
+#include "../search.hpp"
 #include "api.hpp"
 
 namespace waybill::cli::api {
 
 using server::Fields;
 
-/// Refuses what is neither in `own` nor, with_filter, a condition of read_filter(); what is empty; what stands twice.
+/// Refuses what is neither in `own` nor, with_filter, a condition of read_search(); what is empty; what stands twice.
 void check_names(const Fields& parameters, std::initializer_list<std::string_view> own, bool with_filter = false);
 
 /// The conditions among the parameters: named as the columns, and status, aggregate, created_from, created_until,
-/// min_retry_count. Durations count from the store's now.
-[[nodiscard]] EventFilter read_filter(const Fields& parameters, const Context& context);
+/// min_retry_count, and those of search_terms(). Durations count from the store's now.
+[[nodiscard]] Search read_search(const Fields& parameters, const Context& context);
 
 [[nodiscard]] std::optional<std::string> read_text(const Fields& parameters, std::string_view name);
 [[nodiscard]] bool read_flag(const Fields& parameters, std::string_view name);

@@ -77,22 +77,26 @@ bool fetch_payload(IEventRepository& store, Event& event) {
 }
 
 /// Nobody knows how large payloads are before they are read, so they are read one by one.
-std::string page_json(const Context& context, IEventRepository& store, const EventFilter& filter, const Page& wanted) {
+std::string page_json(const Context& context, IEventRepository& store, const Search& search, const Page& wanted) {
   std::string body = R"({"events":[)";
   std::size_t count = 0;
   Page part{0, wanted.newest_first, wanted.after_id, false};
+  const auto ended = [&] {
+    if (!part.after_id) return std::move(body) + R"(],"next":null})";
+    return std::move(body) + R"(],"next":")" + std::to_string(static_cast<std::uint64_t>(*part.after_id)) + "\"}";
+  };
   for (std::size_t rows = wanted.payloads ? kFirstRowsWithPayloads : kRowsAtOnce;; rows = kRowsAtOnce) {
     part.limit = std::min(rows, wanted.limit - count + 1);  // one more tells whether there are more
-    std::vector<Event> events = store.query(filter, part);
-    for (Event& event : events) {
-      if (count == wanted.limit || body.size() >= kPageBytes)
-        return std::move(body) + R"(],"next":")" + std::to_string(static_cast<std::uint64_t>(*part.after_id)) + "\"}";
+    FoundEvents found = find_events(store, search, part);
+    for (Event& event : found.events) {
+      if (count == wanted.limit || body.size() >= kPageBytes) return ended();
       part.after_id = event.id;
       if (wanted.payloads && !fetch_payload(store, event)) continue;
       if (count++ > 0) body += ',';
       body += event_json(context, std::move(event), wanted.payloads);
     }
-    if (events.size() < part.limit) return std::move(body) + R"(],"next":null})";
+    part.after_id = found.next;
+    if (found.events.size() < part.limit) return ended();
   }
 }
 
@@ -105,9 +109,9 @@ HttpResponse list(const Context& context, const Call& call) {
   if (read_text(query, "after"))
     page.after_id =
         static_cast<std::int64_t>(read_number(query, "after", {0, std::numeric_limits<std::size_t>::max(), 0}));
-  const EventFilter filter = read_filter(query, context);
+  const Search search = read_search(query, context);
   return json_response(
-      context.stores.use([&](IEventRepository& store) { return page_json(context, store, filter, page); }));
+      context.stores.use([&](IEventRepository& store) { return page_json(context, store, search, page); }));
 }
 
 server::Load load_of_list(const HttpRequest& request) {

@@ -25,6 +25,7 @@ Exit status: 1 when one of the numbers is not there or not failed.
 Examples:
   waybill retry --store sqlite:events.db ORDER-4711-PAID
   waybill retry --store sqlite:events.db --status dead --topic 'order.paid' --dry-run
+  waybill retry --store sqlite:events.db --reason-like 'HTTP 5??'
   waybill retry --store sqlite:events.db --all)";
 
 constexpr const char* kCancelExamples =
@@ -107,9 +108,11 @@ std::size_t ManualJob::upper_bound() {
 }
 
 void ManualJob::by_filter() {
-  const EventFilter filter = options_.filter.filter(*repository_);
+  const Search search = options_.filter.search(*repository_);
   const std::size_t limit = options_.dry_run ? SIZE_MAX : upper_bound();
-  changed_ = change_.matching(filter, limit, [this](std::size_t changed) { show_progress(changed); });
+  changed_ = change_.matching(search, limit, [this](std::size_t changed) { show_progress(changed); });
+  if (const std::string advice = options_.filter.advice(); changed_ == 0 && !advice.empty() && !session_.common.json)
+    session_.tell(manual_.verb + (": " + advice));
 }
 
 void ManualJob::show_progress(std::size_t changed) const {

@@ -1,0 +1,98 @@
+// Questions about many events at once: why they fail, and what one may search them for.
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "../cause.hpp"
+#include "../failure_groups.hpp"
+#include "api.hpp"
+#include "parameters.hpp"
+
+namespace waybill::cli::api {
+namespace {
+
+constexpr std::size_t kSuggestedFrom = 10'000;  // the newest events
+constexpr std::size_t kMostTallied = 1000;      // values of a field
+constexpr std::size_t kMostSuggested = 200;
+
+HttpResponse survey_response(const nlohmann::ordered_json& body) {
+  return json_response(body.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
+}
+
+HttpResponse answer_groups(const Context& context, const Call& call) {
+  const Fields& query = call.request.query;
+  check_names(query, {"by", "limit"}, true);
+  const GroupBy by = GroupBy::parse(read_text(query, "by").value_or("reason,type,destination"));
+  const std::size_t limit = read_number(query, "limit", {1, 1000, 100});
+  const Search search = read_search(query, context);
+  const FailureGroups found =
+      context.stores.use([&](IEventRepository& store) { return group_failures(store, search, by, limit); });
+  auto groups = nlohmann::ordered_json::array();
+  for (const FailureGroup& group : found.groups) groups.push_back(group_json(group));
+  return survey_response({{"groups", std::move(groups)}, {"others", found.others}});
+}
+
+class ValueTally {
+ public:
+  void add(std::string_view value) {
+    if (const auto known = counts_.find(value); known != counts_.end())
+      ++known->second;
+    else if (!value.empty() && counts_.size() < kMostTallied)
+      counts_.emplace(value, 1);
+  }
+
+  [[nodiscard]] std::vector<std::string> commonest() const {
+    std::vector<std::string> values;
+    values.reserve(counts_.size());
+    for (const auto& one : counts_) values.push_back(one.first);
+    std::stable_sort(values.begin(), values.end(),
+                     [&](const std::string& a, const std::string& b) { return counts_.at(a) > counts_.at(b); });
+    values.resize(std::min(values.size(), kMostSuggested));
+    return values;
+  }
+
+ private:
+  std::map<std::string, std::size_t, std::less<>> counts_;
+};
+
+HttpResponse answer_suggestions(const Context& context, const Call& call) {
+  check_names(call.request.query, {}, true);
+  const Search search = read_search(call.request.query, context);
+  ValueTally types;
+  ValueTally topics;
+  ValueTally channels;
+  ValueTally aggregates;
+  ValueTally reasons;
+  const auto count = [&](const Glance& event) {
+    if (!search.passes(event)) return true;
+    types.add(event.event_type);
+    topics.add(event.topic);
+    channels.add(event.publish_channel);
+    aggregates.add(event.aggregate_type);
+    reasons.add(cause_of(event));
+    return true;
+  };
+  context.stores.use([&](IEventRepository& store) {
+    return store.scan(search.filter, {kSuggestedFrom, true, {}, false}, count), true;
+  });
+  return survey_response({{"event_type", types.commonest()},
+                          {"topic", topics.commonest()},
+                          {"publish_channel", channels.commonest()},
+                          {"aggregate", aggregates.commonest()},
+                          {"reason", reasons.commonest()}});
+}
+
+server::Load load_of_survey(const HttpRequest& /*request*/) { return {"surveys", std::size_t{4} << 20U}; }
+
+constexpr auto kSurveyEndpoints = std::to_array<Endpoint>({
+    {"GET", "/api/v1/groups", Role::read, answer_groups, nullptr, load_of_survey},
+    {"GET", "/api/v1/suggestions", Role::read, answer_suggestions, nullptr, load_of_survey},
+});
+
+}  // namespace
+
+std::span<const Endpoint> survey_endpoints() { return kSurveyEndpoints; }
+
+}  // namespace waybill::cli::api

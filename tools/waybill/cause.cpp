@@ -1,0 +1,113 @@
+#include "cause.hpp"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+namespace waybill::cli {
+namespace cause {
+namespace {
+
+constexpr std::size_t kLongestCode = 6;
+constexpr std::size_t kShortestToken = 8;  // letters that may be drawn by chance
+constexpr auto kBeforeCodes = std::to_array<std::string_view>(
+    {"http", "http/1.1", "http/2", "status", "code", "signal", "errno", "error", "sqlstate"});
+constexpr auto kCalendar =
+    std::to_array<std::string_view>({"Monday",  "Tuesday",   "Wednesday", "Thursday", "Friday",   "Saturday", "Sunday",
+                                     "January", "February",  "March",     "April",    "May",      "June",     "July",
+                                     "August",  "September", "October",   "November", "December", "AM",       "PM"});
+
+bool is_digit(char c) { return c >= '0' && c <= '9'; }
+bool is_upper(char c) { return c >= 'A' && c <= 'Z'; }
+bool is_lower(char c) { return c >= 'a' && c <= 'z'; }
+bool is_alnum(char c) { return is_digit(c) || is_upper(c) || is_lower(c); }
+
+/// Of the word at the beginning: `cus_9s6X`, `10.0.0.7`, `ann@example.com` and a UUID are one word each.
+std::size_t word_length(std::string_view text) {
+  std::size_t length = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (is_alnum(c))
+      length = at + 1;
+    else if (c != '-' && c != '_' && c != '.' && c != '@' && c != '+')
+      break;
+  }
+  return length;
+}
+
+/// `before` ends in `status `, `"errorCode": "` or the like.
+bool announces_code(std::string_view before) {
+  before = before.substr(0, before.find_last_not_of(" :=\"'([") + 1);
+  const auto same = [](char lower, char c) { return lower == (is_upper(c) ? c - 'A' + 'a' : c); };
+  return std::any_of(kBeforeCodes.begin(), kBeforeCodes.end(), [&](std::string_view name) {
+    return before.size() >= name.size() && std::equal(name.rbegin(), name.rend(), before.rbegin(), same);
+  });
+}
+
+/// `before` ends in `id=`, `"requestId": "` or the like.
+bool announces_id(std::string_view before) {
+  const std::string_view key = before.substr(0, before.find_last_not_of(" :=\"'") + 1);
+  if (before.find_first_of("=\"'", key.size()) == std::string_view::npos || before.ends_with(' ')) return false;
+  return key.ends_with("Id") || (key.ends_with("id") && (key.size() == 2 || !is_alnum(key[key.size() - 3])));
+}
+
+/// A random token that happens to have no digit.
+bool is_token(std::string_view word) {
+  word.remove_prefix(word.find_last_of("-_") + 1);
+  if (word.size() < kShortestToken) return false;
+  if (word.find_first_not_of("abcdef") == std::string_view::npos) return true;
+  const auto capitals = static_cast<std::size_t>(std::count_if(word.begin(), word.end(), is_upper));
+  const bool is_class = word.ends_with("Error") || word.ends_with("Exception");
+  return 3 * capitals >= word.size() && !is_class && std::any_of(word.begin(), word.end(), is_lower);
+}
+
+bool is_of_date(std::string_view word) {
+  return is_upper(word.front()) && std::any_of(kCalendar.begin(), kCalendar.end(), [&](std::string_view name) {
+           return word == name || word == name.substr(0, 3);
+         });
+}
+
+/// The word of the reason at `at` says which event failed or when, not why.
+bool varies(const Glance& event, std::size_t at, std::string_view word) {
+  const std::string_view before = event.fail_reason.substr(0, at);
+  if (std::any_of(word.begin(), word.end(), is_digit)) {
+    const std::string_view after = event.fail_reason.substr(at + word.size());
+    const bool is_of_time = after.size() > 1 && (after[0] == ':' || after[0] == '/') && is_digit(after[1]);
+    return word.size() > kLongestCode || is_of_time || !announces_code(before);
+  }
+  return word == event.event_no || word == event.aggregate_id || word == event.trace_id ||
+         word.find('@') != std::string_view::npos || is_token(word) || is_of_date(word) || announces_id(before);
+}
+
+/// One star for all of `Fri, 25 Dec 2026 10:52:59`, and for a list of any length.
+void add_star(std::string& text) {
+  const std::size_t last = text.find_last_not_of(" ,:/-");
+  if (last != std::string::npos && text[last] == '*')
+    text.resize(last + 1);
+  else
+    text += '*';
+}
+
+}  // namespace
+}  // namespace cause
+
+std::string cause_of(const Glance& event) {
+  const std::string_view reason = event.fail_reason;
+  std::string text;
+  text.reserve(reason.size());
+  for (std::size_t at = 0; at < reason.size();) {
+    if (!cause::is_alnum(reason[at])) {
+      text += reason[at++];
+      continue;
+    }
+    const std::string_view word = reason.substr(at, cause::word_length(reason.substr(at)));
+    if (cause::varies(event, at, word))
+      cause::add_star(text);
+    else
+      text += word;
+    at += word.size();
+  }
+  return text;
+}
+
+}  // namespace waybill::cli

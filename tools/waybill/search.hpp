@@ -1,0 +1,52 @@
+#pragma once
+// Which events a person means. The store judges exact values, with its indexes; patterns, routes and groups are judged
+// here, so they mean the same on every store.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/event_repository.hpp"
+
+namespace waybill::cli {
+
+/// Thread-confined.
+struct Search {
+  EventFilter filter{};
+  std::vector<std::function<bool(const Glance&)>> tests{};
+
+  [[nodiscard]] bool passes(const Glance& event) const;
+  /// Leaves the events of other statuses out.
+  void keep_only(StatusSet statuses);
+};
+
+/// A condition that the command and the API both take.
+struct SearchTerm {
+  const char* parameter;
+  const char* flag;
+  const char* type;
+  const char* help;
+  /// Throws ConfigError.
+  void (*add)(const std::string& text, IEventQueries& store, Search& search);
+};
+[[nodiscard]] std::span<const SearchTerm> search_terms();
+
+struct FoundIds {
+  std::vector<std::int64_t> ids{};
+  std::optional<std::int64_t> next{};  ///< the `after_id` to go on with; nullopt: there are no more
+};
+/// Of a page. One that has looked at a million events ends early, so that no request and no snapshot lasts long.
+[[nodiscard]] FoundIds find_ids(IEventQueries& store, const Search& search, const Page& page);
+
+struct FoundEvents {
+  std::vector<Event> events{};
+  std::optional<std::int64_t> next{};
+};
+/// As find_ids(), of a page of a few hundred at most.
+[[nodiscard]] FoundEvents find_events(IEventQueries& store, const Search& search, const Page& page);
+
+}  // namespace waybill::cli
