@@ -11,7 +11,7 @@
 namespace waybill::cli {
 namespace {
 
-constexpr std::array<const char*, 3> kConditions{"dead", "due", "expired"};
+constexpr std::array<const char*, 4> kConditions{"dead", "due", "expired", "waiting"};
 
 /// `--topic "$UNSET"` must not widen a `cancel` to every topic.
 std::string not_empty(const std::string& text) { return text.empty() ? "must not be empty" : ""; }
@@ -110,6 +110,10 @@ void apply_statuses(const std::vector<std::string>& texts, EventFilter& filter) 
     if (name == "dead") filter.dead = true;
     if (name == "due") filter.due = true;
     if (name == "expired") filter.lease_expired = true;
+    if (name == "waiting") {
+      filter.statuses = {Status::pending, Status::in_progress, Status::failed};
+      filter.dead = false;
+    }
   }
 }
 
@@ -169,9 +173,9 @@ void add_filter_options(CLI::App& app, FilterOptions& options) {
   const auto text = [&](const char* name, std::string& target, const char* type, const char* help) {
     app.add_option(name, target, help)->type_name(type)->check(not_empty)->group(group);
   };
-  add_list(
-      app, "--status", options.statuses,
-      "pending, in_progress, succeeded, failed, cancelled (several: failed,pending), or one of: dead, due, expired")
+  add_list(app, "--status", options.statuses,
+           "pending, in_progress, succeeded, failed, cancelled (several: failed,pending), or one of: dead, due, "
+           "expired, waiting (the backlog)")
       ->type_name("STATUS")
       ->check(status_validator())
       ->group(group);

@@ -42,9 +42,9 @@ struct FilterOptions {
 
 void add_filter_options(CLI::App& app, FilterOptions& options);
 
-/// Each text has one or more, with commas between them, in any letter case: statuses of the table, or dead, due or
-/// expired, which people ask for as if they were some. Throws ConfigError for others, and for those that can't be
-/// asked for together.
+/// Each text has one or more, with commas between them, in any letter case: statuses of the table, or dead, due,
+/// expired or waiting, which people ask for as if they were some. Throws ConfigError for others, and for those that
+/// can't be asked for together.
 void apply_statuses(const std::vector<std::string>& texts, EventFilter& filter);
 
 /// TYPE or TYPE/ID. Either may hold slashes: the type is the shortest one with which the store has such an event.

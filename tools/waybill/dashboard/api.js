@@ -3,7 +3,7 @@
 import { hearClock } from "./format.js";
 
 const kLongest = 20_000; // ms for an answer
-const kLongestChange = 120_000; // ms for ten thousand events
+const kLongestChange = 120_000; // ms to change ten thousand events, or to search millions
 
 /** `status` 0: no answer at all. */
 export class ApiError extends Error {
@@ -47,20 +47,25 @@ function exactNumber(key, value, context) {
   return exact || !JSON.rawJSON ? value : JSON.rawJSON(context.source);
 }
 
-/** `path` below api/v1/. `query`: what is empty stays out. Throws ApiError; AbortError when `signal` says so. */
-export async function ask(path, { query = {}, body, signal } = {}) {
+/**
+ * Throws ApiError; AbortError when `signal` says so.
+ * @param {string} path below api/v1/
+ * @param {{query?: object, body?: object | string, signal?: AbortSignal, patient?: boolean, bearer?: ?string}} request
+ *   `query`: what is empty stays out. `body`: a text is JSON already.
+ */
+export async function ask(path, { query = {}, body, signal, patient, bearer = token.get() } = {}) {
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
   const address = `api/v1/${path}` + (given.length ? "?" + new URLSearchParams(given) : "");
-  const headers = token.get() ? { Authorization: `Bearer ${token.get()}` } : {};
+  const headers = bearer ? { Authorization: `Bearer ${bearer}` } : {};
   if (body) headers["Content-Type"] = "application/json";
-  const late = AbortSignal.timeout(body ? kLongestChange : kLongest);
+  const late = AbortSignal.timeout(body || patient ? kLongestChange : kLongest);
   let response;
   let text;
   try {
     response = await fetch(address, {
       method: body ? "POST" : "GET",
       headers,
-      body: body && JSON.stringify(body),
+      body: typeof body === "object" ? JSON.stringify(body) : body,
       signal: signal ? AbortSignal.any([signal, late]) : late,
     });
     text = await response.text();

@@ -1,8 +1,9 @@
 // Retry and cancel by hand. Nothing is changed before the page has said how many events it is about.
 
 import { ask } from "./api.js";
+import { openDialog } from "./dialog.js";
 import { h, setText } from "./dom.js";
-import { count, t } from "./texts.js";
+import { t } from "./texts.js";
 
 const kNamed = 5; // events at most
 
@@ -33,52 +34,36 @@ function questionOf(verb, { changed: n, more, refused }) {
   return left ? `${question} ${t("left_out", { names: left })}` : question;
 }
 
-/** `target`: {event_no: […]} or {filter: {…}}. Calls `done(text)` when events were changed. */
-export function confirmChange(verb, target, done) {
+/**
+ * `target`: {event_no: […]} or {filter: {…}}. Calls `done(text)` when events were changed. `group`: {name, count},
+ * where the target is one.
+ */
+export function confirmChange(verb, target, done, group) {
   const isFinal = verb === "cancel";
   const question = h("p", { id: "question", role: "status" }, t("counting"));
   const reason = h("input", { id: "reason", maxlength: 200, autocomplete: "off" });
   const go = h("button", { class: isFinal ? "danger" : "primary", disabled: true }, t(`${verb}_title`));
-  const back = h("button", { type: "button", onclick: () => dialog.close() }, t("back"));
-  const form = h(
-    "form",
-    { onsubmit: submit },
-    h("h2", { id: "asked" }, t(`${verb}_title`)),
+  const about = target.event_no ? names(target.event_no) : group?.name;
+  const content = [
     question,
-    target.event_no && h("p", { class: "code" }, names(target.event_no)),
+    about && h("p", { class: "code wrap" }, about),
     isFinal && [h("label", { for: "reason" }, t("reason_why")), reason],
-    h("div", { class: "buttons" }, back, go),
-  );
-  const dialog = h("dialog", { "aria-labelledby": "asked", "aria-describedby": "question" }, form);
-  dialog.addEventListener("close", () => dialog.remove());
-  document.body.append(dialog);
-  dialog.showModal();
+  ];
+  const { back, fail } = openDialog(t(`${verb}_title`), content, go, submit);
   let most = 0;
 
-  const fail = (error) => {
-    question.className = "bad";
-    setText(question, error.status === 0 ? t("no_answer") : error.message);
-  };
-
-  async function submit(event) {
-    event.preventDefault();
-    go.disabled = true;
+  async function submit() {
     const whole = reason.value.trim() ? { ...target, reason: reason.value.trim() } : target;
     const told = (n) => setText(question, t("changed_so_far", { n }));
-    try {
-      const changed = await change(verb, whole, most, told);
-      dialog.close();
-      done(t(`${verb}_done`, { n: changed }));
-    } catch (error) {
-      fail(error);
-    }
+    done(t(`${verb}_done`, { n: await change(verb, whole, most, told) }));
   }
 
   async function prepare() {
     const answer = await ask(verb, { body: { ...target, dry_run: true } });
+    if (group && answer.more) Object.assign(answer, { changed: group.count, more: false });
     most = await bound(verb, answer);
     setText(question, questionOf(verb, answer));
-    setText(go, t(`${verb}_go`, { n: most }));
+    if (!answer.more) setText(go, t(`${verb}_go`, { n: most }));
     go.disabled = most === 0;
     (most === 0 ? back : go).focus();
   }

@@ -2,12 +2,15 @@
 
 import { ApiError, ask, session, token } from "./api.js";
 import { confirmChange } from "./change.js";
+import { resend } from "./compose.js";
 import { asCommand, asCurl, asSql } from "./copies.js";
+import { openDialog } from "./dialog.js";
 import { h } from "./dom.js";
-import { alike } from "./events.js";
-import { moment, relative, serverTime, span, tick } from "./format.js";
+import { alike } from "./filter.js";
+import { relative, serverTime, span, tick, zoned } from "./format.js";
 import { jsonTree } from "./json_tree.js";
 import { badge, canCancel, canRetry, kStatuses, stateOf } from "./status.js";
+import { section } from "./table.js";
 import { t } from "./texts.js";
 
 /** What happens next, in a sentence. */
@@ -46,7 +49,7 @@ function lifeLine(event) {
       "li",
       { class: Date.parse(time) > serverTime() ? "coming" : "" },
       h("b", {}, name),
-      h("span", { class: "when" }, moment(time)),
+      h("span", { class: "when" }, zoned(time)),
       h("span", { class: "faint" }, relative(time)),
       h("span", { class: "faint number" }, time === event.create_time ? "" : `+${span(Date.parse(time) - begun)}`),
       remark && h("span", { class: "remark" }, remark),
@@ -54,17 +57,8 @@ function lifeLine(event) {
   return h("ol", { class: "life" }, steps(event).map(item));
 }
 
-const kLinked = ["event_type", "topic", "trace_id"];
-const kPlain = [
-  "publish_channel",
-  "routing_key",
-  "event_source",
-  "event_version",
-  "remark",
-  "locked_by",
-  "version",
-  "id",
-];
+const kLinked = ["event_type", "topic", "publish_channel", "trace_id"];
+const kPlain = ["routing_key", "event_source", "event_version", "remark", "locked_by", "version", "id"];
 
 function facts(event) {
   const item = (name, value) => h("div", {}, h("dt", {}, t(name)), h("dd", { class: "code" }, value));
@@ -97,16 +91,7 @@ async function copy(text, done) {
   } catch {
     const area = h("textarea", { readonly: true, rows: 4, "aria-label": t("copy_by_hand") });
     area.value = text;
-    const dialog = h(
-      "dialog",
-      {},
-      h("p", {}, t("copy_by_hand")),
-      area,
-      h("form", { method: "dialog" }, h("button", {}, t("back"))),
-    );
-    dialog.addEventListener("close", () => dialog.remove());
-    document.body.append(dialog);
-    dialog.showModal();
+    openDialog(t("copy_title"), [h("p", {}, t("copy_by_hand")), area]);
     area.select();
   }
 }
@@ -124,14 +109,16 @@ function tools(event, done) {
   return h(
     "div",
     { class: "buttons" },
-    session.role === "operate" && [change("retry", canRetry(event)), change("cancel", canCancel(event))],
+    session.role === "operate" && [
+      change("retry", canRetry(event)),
+      change("cancel", canCancel(event)),
+      !lacks.payload && h("button", { type: "button", onclick: () => resend(event) }, t("resend")),
+    ],
     copies.map(([name, text]) =>
       h("button", { type: "button", class: "quiet", onclick: () => copy(text(event), done) }, t(`copy_${name}`)),
     ),
   );
 }
-
-const section = (name, ...children) => h("section", { "aria-label": t(name) }, h("h2", {}, t(name)), ...children);
 
 function content(event, done) {
   const payload =

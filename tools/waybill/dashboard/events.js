@@ -1,103 +1,25 @@
-// The views "Events" and "Dead": a filter, a page of events, and what can be done with them.
+// The views "Events", "Failures" and "Dead events": a filter, a page of events, and what can be done with them.
 
 import { ask, session } from "./api.js";
 import { confirmChange } from "./change.js";
 import { h, setText } from "./dom.js";
+import { exportButton } from "./export.js";
+import { filterForm, filterOf, toAddress, without } from "./filter.js";
 import { relative, tick } from "./format.js";
-import { badge, kStatuses, stateOf } from "./status.js";
-import { count, t } from "./texts.js";
+import { groupsOf } from "./groups.js";
+import { badge, stateOf } from "./status.js";
+import { replaceRows } from "./table.js";
+import { t } from "./texts.js";
 
 const kRows = 50;
-const kTexts = ["event_no", "aggregate", "event_type", "topic", "trace_id"];
-const kStates = [...kStatuses, "dead", "due", "expired"];
-const kAges = ["from_15m", "from_1h", "from_1d", "until_1h", "until_1d", "until_7d", "between"];
-const kOrders = ["newest", "oldest"];
-
-const toAddress = (page, values) => `#/${page}?${new URLSearchParams(values)}`;
-
-/** A link to all events that share something with this one. */
-export const alike = (values, ...children) => h("a", { href: toAddress("events", values) }, ...children);
-
-function createdIn({ age, from, until }) {
-  const time = (text) => (text ? new Date(text).toISOString() : undefined);
-  if (age === "between") return { created_from: time(from), created_until: time(until) };
-  const [side, length] = (age ?? "").split("_");
-  return length ? { [`created_${side}`]: length } : {};
-}
-
-/** The API's filter of what the address says; without what is empty. */
-function filterOf(values) {
-  const { age, from, until, after, order, ...filter } = values;
-  // TYPE/ and /ID leave the other half open.
-  const half = /^([^/]*)\/$|^\/([^/]*)$/.exec(filter.aggregate ?? "");
-  if (half) Object.assign(filter, { aggregate: "", aggregate_type: half[1], aggregate_id: half[2] });
-  const all = Object.entries({ ...filter, ...createdIn({ age, from, until }) });
-  return Object.fromEntries(all.filter(([, value]) => value));
-}
-
-function field(name, input) {
-  input.id = `filter-${name}`;
-  input.name = name;
-  return h("div", { class: `field ${name}` }, h("label", { for: input.id }, t(name)), input);
-}
-
-function choice(name, options, value, none) {
-  const texts = options.map((option) =>
-    h("option", { value: option, selected: option === value }, t(`${name}_${option}`)),
-  );
-  return field(name, h("select", {}, none && h("option", { value: "" }, t(none)), texts));
-}
-
-function filterForm(page, values) {
-  // An event's link names type and id apart, as either may hold a slash. They hold until their field is changed.
-  const { aggregate_type, aggregate_id } = values;
-  const linked = aggregate_type && aggregate_id && `${aggregate_type}/${aggregate_id}`;
-  const shown = linked ? { ...values, aggregate: linked } : values;
-  const entriesOf = ([name, value]) => {
-    if (value !== shown[name]) return [[name, value.trim()]];
-    return name === "aggregate" && linked ? Object.entries({ aggregate_type, aggregate_id }) : [[name, value]];
-  };
-  const text = (name) =>
-    field(
-      name,
-      h("input", {
-        type: "search",
-        value: shown[name],
-        spellcheck: "false",
-        autocapitalize: "off",
-        autocomplete: "off",
-      }),
-    );
-  const time = (name) => field(name, h("input", { type: "datetime-local", value: values[name] }));
-  const go = () => {
-    const given = [...new FormData(form)].flatMap(entriesOf).filter(([, value]) => value !== "");
-    location.hash = toAddress(page, Object.fromEntries(given));
-  };
-  const form = h(
-    "form",
-    {
-      class: "filter",
-      role: "search",
-      onchange: go,
-      onsubmit: (event) => {
-        event.preventDefault();
-        go();
-      },
-    },
-    kTexts.map(text),
-    page === "events" && choice("status", kStates, values.status, "any"),
-    choice("age", kAges, values.age, "any"),
-    values.age === "between" && [time("from"), time("until")],
-    choice("order", kOrders, values.order ?? kOrders[0]),
-    h("button", { type: "submit" }, t("search")),
-  );
-  // A phone has other use for the space.
-  const open = !matchMedia("(max-width: 760px)").matches || Object.keys(values).length > 0;
-  return h("details", { open, class: "filters" }, h("summary", {}, t("filter")), form);
-}
+const kLists = {
+  events: { title: "events", none: "no_events" },
+  failed: { title: "failures", none: "no_failed", status: "failed" },
+  dead: { title: "dead_events", none: "no_dead", status: "dead" },
+};
 
 const eventLink = (number) =>
-  h("a", { class: "code", href: `#/event/${encodeURIComponent(number)}`, "data-key": number }, number);
+  h("a", { class: "code", href: `#/event/${encodeURIComponent(number)}`, "data-key": number, title: number }, number);
 
 /** A cell that leaves room for the others. */
 const cut = (text) => h("td", { class: "wide cut", title: text }, text);
@@ -143,7 +65,9 @@ function table(onchoose) {
     age: "number",
     reason: "wide",
   };
-  const head = Object.entries(kinds).map(([name, kind]) => h("th", { scope: "col", class: kind }, t(name)));
+  const head = Object.entries(kinds).map(([name, kind]) =>
+    h("th", { scope: "col", class: `${kind} of-${name}` }, t(name)),
+  );
   const choose = (event) => {
     const boxes = event.target === all ? [...body.querySelectorAll("input")] : [event.target];
     for (const box of boxes) {
@@ -152,17 +76,9 @@ function table(onchoose) {
     }
     onchoose();
   };
-  // Up and down go from event to event.
-  const move = (event) => {
-    const step = { ArrowDown: "nextElementSibling", ArrowUp: "previousElementSibling" }[event.key];
-    const next = step && event.target.closest("tbody tr")?.[step]?.querySelector("a");
-    if (!next) return;
-    event.preventDefault();
-    next.focus();
-  };
   const element = h(
     "table",
-    { class: "events", onchange: choose, onkeydown: move },
+    { class: "events", onchange: choose },
     h("thead", {}, h("tr", {}, h("td", { class: "choose" }, all), head)),
     body,
   );
@@ -171,9 +87,7 @@ function table(onchoose) {
     const text = JSON.stringify(events);
     if (text === shown) return tick(body);
     shown = text;
-    const focused = body.contains(document.activeElement) && document.activeElement.dataset.key;
-    body.replaceChildren(...events.map(row));
-    if (focused) body.querySelector(`[data-key="${CSS.escape(focused)}"]`)?.focus();
+    replaceRows(body, events.map(row));
   };
   const clear = () => {
     chosen.clear();
@@ -200,53 +114,70 @@ function actions(filter, chosen, done) {
     }
   };
   set(false);
-  return { element: h("div", { class: "buttons" }, Object.values(buttons), still), set };
+  return { elements: [...Object.values(buttons), still], set };
+}
+
+/** Reads the page that the address names, and links to its neighbours. `before` is read against the list's order. */
+function pager(page, first, { after, before }) {
+  const [start, previous, next] = ["first", "previous", "next"].map((name) =>
+    h("a", { hidden: true }, t(`${name}_page`)),
+  );
+  const lead = (link, isThere, place) =>
+    Object.assign(link, { hidden: !isThere, href: toAddress(page, { ...first, ...place }) });
+  async function read(filter, signal) {
+    const query = { ...filter, newest: (first.order !== "oldest") === !before, after: before ?? after, limit: kRows };
+    const answer = await ask("events", { query, signal, patient: true });
+    const events = before ? answer.events.reverse() : answer.events;
+    const back = before ? answer.next : after && events[0]?.id;
+    const on = before ? events.at(-1)?.id : answer.next;
+    lead(start, after || before, {});
+    lead(previous, back, { before: back });
+    lead(next, on, { after: on });
+    return { events, more: answer.next !== null };
+  }
+  return { element: h("nav", { class: "pages", "aria-label": t("pages") }, start, previous, next), read };
 }
 
 export function eventsView(page, values, done) {
-  const isDead = page === "dead";
-  const filter = filterOf(isDead ? { ...values, status: "dead" } : values);
-  const query = { ...filter, newest: values.order !== "oldest", after: values.after, limit: kRows };
+  const { title, none, status } = kLists[page];
+  const first = without(values, "after", "before");
+  const filter = filterOf(status ? { ...values, status } : values);
   const changed = (text) => {
     rows.clear();
+    groups?.forget();
     done(text);
   };
   let any = false;
+  const groups = status && groupsOf({ page, values: first, filter, done: changed });
   const rows = table(() => bar?.set(any));
   const bar = session.role === "operate" ? actions(filter, () => rows.chosen, changed) : undefined;
-  const nothing = h("p", { class: "faint", hidden: true }, t(isDead ? "no_dead" : "no_events"));
-  const { after, ...first } = values;
-  const next = h("a", { hidden: true }, t("next_page"));
-  const pages = h(
-    "nav",
-    { class: "pages", "aria-label": t("pages") },
-    after && h("a", { href: toAddress(page, first) }, t("first_page")),
-    next,
-  );
+  const nothing = h("p", { class: "faint" }, t("searching"));
+  const pages = pager(page, first, values);
+  const help = page === "dead" && h("span", { class: "faint wide aside" }, t("dead_help"));
   return {
-    title: t(isDead ? "dead_events" : "events"),
+    title: t(title),
     titleKind: "heard", // the line above shows where one is
     element: h(
       "div",
       {},
-      isDead && h("p", { class: "faint" }, t("dead_help")),
-      filterForm(page, values),
-      bar?.element,
+      filterForm(page, first, status),
+      groups?.element,
+      h("div", { class: "buttons bar" }, bar?.elements, exportButton(filter, done), help),
       rows.element,
       nothing,
-      pages,
+      pages.element,
     ),
     async refresh(stats, signal) {
       // On a busy store rows would move away under the hand that chooses.
       if (rows.chosen.size > 0) return tick(rows.element);
-      const answer = await ask("events", { query, signal });
-      any = answer.events.length > 0;
+      const { events, more } = await pages.read(filter, signal);
+      any = events.length > 0;
+      setText(nothing, t(more ? "none_so_far" : none));
       nothing.hidden = any;
       rows.element.hidden = !any;
-      rows.set(answer.events);
+      rows.set(events);
       bar?.set(any);
-      next.hidden = answer.next === null;
-      next.href = toAddress(page, { ...values, after: answer.next });
+      await groups?.refresh(stats, signal);
     },
   };
 }

@@ -19,6 +19,14 @@ export const serverTime = () => Date.now() + ahead;
 const kMoment = new Intl.DateTimeFormat("sv-SE", { dateStyle: "short", timeStyle: "medium" });
 export const moment = (time) => kMoment.format(new Date(time));
 
+const kZone = new Intl.DateTimeFormat("en", { timeZoneName: "shortOffset" });
+
+/** With the browser's zone, as it was then: UTC+8. */
+export function zoned(time) {
+  const zone = kZone.formatToParts(new Date(time)).find((part) => part.type === "timeZoneName").value;
+  return `${moment(time)} ${zone.replace(/^GMT(\+0$)?/, "UTC")}`;
+}
+
 export const clockTime = (time) => moment(time).slice(11);
 
 const kUnits = [
@@ -44,19 +52,26 @@ export function duration(seconds) {
 }
 
 /** Up to a minute with its fraction: how long a delivery took. */
-export const span = (ms) =>
-  ms < 60_000 ? t("duration_s", { n: (ms / 1000).toFixed(ms < 10_000 ? 2 : 0) }) : duration(ms / 1000);
+export function span(ms) {
+  if (ms < 1000) return t("duration_ms", { n: ms });
+  return ms < 60_000 ? t("duration_s", { n: ms / 1000 }) : duration(ms / 1000);
+}
 
-const fromNow = (time) => {
+const fromNow = (time, words) => {
   const seconds = (serverTime() - Date.parse(time)) / 1000;
   // Seconds count only within the last minute or the next.
   const length = Math.abs(seconds) < 60 ? Math.abs(seconds) : Math.floor(Math.abs(seconds) / 60) * 60;
-  return t(seconds >= 0 ? "ago" : "in_time", { time: duration(length) });
+  return t(words ?? (seconds >= 0 ? "ago" : "in_time"), { time: duration(length) });
 };
 
 /** How long ago, or how soon; `tick` keeps it right. */
-export const relative = (time) => h("time", { datetime: time, title: `${moment(time)} (${time})` }, fromNow(time));
+export const relative = (time, words) =>
+  h("time", { datetime: time, title: `${zoned(time)} (${time})`, "data-words": words }, fromNow(time, words));
+
+/** Of what began then and still holds. */
+export const lasting = (time) => relative(time, "for_time");
 
 export function tick(root) {
-  for (const element of root.querySelectorAll("time")) setText(element, fromNow(element.dateTime));
+  for (const element of root.querySelectorAll("time"))
+    setText(element, fromNow(element.dateTime, element.dataset.words));
 }

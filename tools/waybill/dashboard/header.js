@@ -2,9 +2,10 @@
 
 import { session, token } from "./api.js";
 import { h, setText } from "./dom.js";
+import { showHelp } from "./keys.js";
 import { count, kLanguages, language, setLanguage, t } from "./texts.js";
 
-const kPages = { now: "now", events: "events", dead: "dead_events" };
+const kPages = { now: "now", events: "events", failed: "failures", dead: "dead_events", relays: "relays" };
 const kThemes = ["system", "light", "dark"];
 
 const dead = h("span", { class: "count" });
@@ -32,6 +33,7 @@ function settings({ redraw, leave }) {
     { class: "settings" },
     choice("theme", themes, window.waybillTheme.get(), setTheme),
     choice("language", Object.entries(kLanguages), language, speak),
+    h("button", { type: "button", class: "quiet", "aria-label": t("help"), title: t("help"), onclick: showHelp }, "?"),
     token.get() && h("button", { type: "button", class: "quiet", title: session?.name, onclick: leave }, t("leave")),
   );
 }

@@ -6,7 +6,9 @@ import { eventView } from "./event.js";
 import { eventsView } from "./events.js";
 import { clockTime } from "./format.js";
 import { drawHeader, setDead } from "./header.js";
+import { onKey } from "./keys.js";
 import { nowView } from "./now.js";
+import { relaysView } from "./relays.js";
 import { t } from "./texts.js";
 
 const kPause = 2000; // ms between two looks
@@ -38,12 +40,12 @@ function decode(text) {
 }
 
 function viewOfAddress() {
-  const [path, query = ""] = location.hash.slice(1).split("?");
+  const [path, query = ""] = location.hash.slice(1).split(/\?(.*)/);
   const [, page, name] = path.split("/");
   if (page === "event") return eventView(decode(name), tell);
-  if (page === "events" || page === "dead")
-    return eventsView(page, Object.fromEntries(new URLSearchParams(query)), tell);
-  return nowView();
+  const values = Object.fromEntries(new URLSearchParams(query));
+  if (["events", "failed", "dead"].includes(page)) return eventsView(page, values, tell);
+  return page === "relays" ? relaysView() : nowView(values, tell);
 }
 
 function show(next) {
@@ -161,6 +163,7 @@ addEventListener("hashchange", () => {
   open();
   if (document.activeElement === document.body) part("content").focus();
 });
+addEventListener("keydown", onKey);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", open);
 takeTokenFromAddress();
 open();

@@ -3,14 +3,16 @@
 import { ask } from "./api.js";
 import { dayChart, minuteChart } from "./charts.js";
 import { h, setText } from "./dom.js";
-import { clockTime, duration, relative, serverTime, tick } from "./format.js";
+import { clockTime, duration, serverTime } from "./format.js";
+import { askHistory, historyCharts } from "./history.js";
+import { routesTable, waitingFor } from "./routes.js";
 import { badge, kStatuses } from "./status.js";
+import { section } from "./table.js";
 import { count, t } from "./texts.js";
 
 const kTrend = 60_000; // ms that the backlog's trend is taken over
 const kMinutes = 10_000; // ms between two looks at the timeline
 const kDays = 60_000;
-const kHour = 60; // minutes
 const kOldCount = 10; // s; older numbers say how old they are
 
 /** One number with its name above and a remark below. */
@@ -54,45 +56,6 @@ class Trend {
   }
 }
 
-function routeRow(route) {
-  const error = route.last_error_time
-    ? [relative(route.last_error_time), ": ", h("span", { class: "reason" }, route.last_error)]
-    : h("span", { class: "faint" }, t("none"));
-  return h(
-    "tr",
-    {},
-    h("th", { scope: "row", class: "code wrap" }, route.route),
-    h("td", { class: "number", "data-name": t("backlog") }, count(route.backlog)),
-    h(
-      "td",
-      { "data-name": t("destination") },
-      badge(route.destination),
-      route.since ? [" ", relative(route.since)] : null,
-    ),
-    h("td", { "data-name": t("next_try") }, route.next_try ? relative(route.next_try) : "–"),
-    h("td", { class: "wrap", "data-name": t("last_error") }, error),
-  );
-}
-
-function routesTable() {
-  const body = h("tbody");
-  const head = ["route", "backlog", "destination", "next_try", "last_error"].map((name) => {
-    return h("th", { scope: "col", class: name === "backlog" && "number" }, t(name));
-  });
-  const table = h("table", { class: "routes" }, h("thead", {}, h("tr", {}, head)), body);
-  const nothing = h("p", { class: "faint" }, t("no_routes"));
-  let shown = "";
-  const set = (routes) => {
-    table.hidden = routes.length === 0;
-    nothing.hidden = !table.hidden;
-    const text = JSON.stringify(routes);
-    if (text === shown) return tick(body);
-    shown = text;
-    body.replaceChildren(...routes.map(routeRow));
-  };
-  return { element: h("div", { class: "scroll" }, table, nothing), set };
-}
-
 /** Every event ever accepted is in one of these. */
 function accounts() {
   const places = [...kStatuses, "archived", "purged", "dropped"];
@@ -130,32 +93,62 @@ function setRates(figures, points) {
     figures[name].set(minute ? count(minute[name]) : "–", t(minute ? "per_minute" : "no_minute_yet"));
 }
 
-/** Whole minutes: the one that runs would look like a collapse. A server that has just begun knows few. */
-function lastHour(points) {
-  const last = Date.parse(points.at(-1)?.time ?? new Date()) - 60_000;
+/** Of the time before a server counted, the relays know what they delivered. */
+function lastHour(points, { times, routes }) {
   const known = new Map(points.map((point) => [Date.parse(point.time), point]));
-  return Array.from({ length: kHour }, (_, at) => {
-    const time = last - (kHour - 1 - at) * 60_000;
-    return known.get(time) ?? { time: new Date(time).toISOString() };
+  return times.map((time, at) => {
+    const point = known.get(Date.parse(time)) ?? { time };
+    const delivered = routes.reduce((sum, route) => sum + route.delivered[at], 0);
+    return delivered > 0 && !(Date.parse(time) > Date.parse(points[0]?.time)) ? { ...point, delivered } : point;
   });
 }
 
-const section = (name, ...children) => h("section", { "aria-label": t(name) }, h("h2", {}, t(name)), ...children);
+/** The charts, each looked at as often as it can change. `useMinutes(points)` is told what the last hour has. */
+function timeCharts(range, useMinutes) {
+  const byRoute = historyCharts(range);
+  const minutes = minuteChart();
+  const days = dayChart();
+  const noDays = h("p", { class: "faint", hidden: true }, t("no_days"));
+  const due = { minute: 0, day: 0 };
+  async function look(by, pause, signal, use) {
+    if (Date.now() < due[by]) return;
+    await use((await ask("timeline", { query: { by }, signal })).points);
+    due[by] = Date.now() + pause;
+  }
+  return {
+    elements: [
+      byRoute.element,
+      h("div", { class: "charts" }, section("last_hour", minutes.element), section("by_day", days.element, noDays)),
+    ],
+    async refresh(signal) {
+      await look("minute", kMinutes, signal, async (points) => {
+        useMinutes(points);
+        const history = await askHistory(signal);
+        minutes.set(lastHour(points, history));
+        await byRoute.refresh(history, signal);
+      });
+      await look("day", kDays, signal, (points) => {
+        days.element.hidden = points.length === 0;
+        noDays.hidden = !days.element.hidden;
+        days.set(points);
+      });
+    },
+    close: () => [byRoute, minutes, days].forEach((one) => one.close()),
+  };
+}
 
-export function nowView() {
+export function nowView({ range }, done) {
   const figures = {
-    backlog: figure("backlog"),
+    backlog: figure("backlog", "#/events?status=waiting"),
     oldest: figure("oldest"),
     accepted: figure("accepted"),
     delivered: figure("delivered"),
     dead: figure("dead_events", "#/dead"),
-    unroutable: figure("unroutable"),
+    unroutable: figure("unroutable", waitingFor("none")),
   };
-  const routes = routesTable();
+  const routes = routesTable(done);
   const places = accounts();
-  const minutes = minuteChart();
-  const days = dayChart();
-  const noDays = h("p", { class: "faint", hidden: true }, t("no_days"));
+  const charts = timeCharts(range, (points) => setRates(figures, points));
   const trend = new Trend();
   const element = h(
     "div",
@@ -166,23 +159,9 @@ export function nowView() {
       Object.values(figures).map((one) => one.element),
     ),
     section("routes", routes.element),
-    h("div", { class: "charts" }, section("last_hour", minutes.element), section("by_day", days.element, noDays)),
+    charts.elements,
     section("all_events", places.element),
   );
-  const due = { minute: 0, day: 0 };
-  const useDays = (points) => {
-    days.element.hidden = points.length === 0;
-    noDays.hidden = !days.element.hidden;
-    days.set(points);
-  };
-
-  async function look(by, pause, use, signal) {
-    if (Date.now() < due[by]) return;
-    const { points } = await ask("timeline", { query: { by }, signal });
-    due[by] = Date.now() + pause;
-    use(points);
-  }
-
   return {
     title: t("now"),
     titleKind: "heard", // the line above shows where one is
@@ -192,16 +171,8 @@ export function nowView() {
       setFigures(figures, stats, trend);
       routes.set(stats.routes);
       places.set(stats);
-      const useMinutes = (points) => {
-        minutes.set(lastHour(points));
-        setRates(figures, points);
-      };
-      await look("minute", kMinutes, useMinutes, signal);
-      await look("day", kDays, useDays, signal);
+      await charts.refresh(signal);
     },
-    close() {
-      minutes.close();
-      days.close();
-    },
+    close: charts.close,
   };
 }

@@ -14,6 +14,9 @@ const kMarks = {
   cancelled: "–",
   up: "✓",
   down: "✕",
+  paused: "‖",
+  running: "✓",
+  lost: "✕",
 };
 
 /** A dead event is a failed one that nobody tries again by itself. */

@@ -1,0 +1,179 @@
+// The filter of a list: as the address has it, as a form, and as the API takes it.
+
+import { ask } from "./api.js";
+import { h } from "./dom.js";
+import { kStatuses } from "./status.js";
+import { t } from "./texts.js";
+
+/** @typedef {Record<string, string>} Values */
+
+const kNames = ["event_type", "topic", "publish_channel", "event_no"];
+const kKeys = ["aggregate", "trace_id"]; // whole unless they have a wildcard: ORDER/4 does not mean ORDER/41
+const kFreeTexts = ["search", "reason"];
+const kSuggested = ["search", "event_type", "topic", "publish_channel", "aggregate", "reason"];
+const kStates = [...kStatuses, "waiting", "dead", "due", "expired"];
+const kAges = ["from_15m", "from_1h", "from_1d", "until_1h", "until_1d", "until_7d", "between"];
+const kOrders = ["newest", "oldest"];
+const kOfView = ["age", "from", "until", "after", "before", "order", "by"];
+
+/** @type {(values: Values, ...names: string[]) => Values} */
+export const without = (values, ...names) =>
+  Object.fromEntries(Object.entries(values).filter(([name, value]) => value && !names.includes(name)));
+
+/** @type {(page: string, values: Values) => string} */
+export const toAddress = (page, values) => `#/${page}?${new URLSearchParams(without(values))}`;
+
+/**
+ * A link to all events that share something.
+ * @type {(values: Values, text: string) => HTMLElement}
+ */
+export const alike = (values, text) => h("a", { href: toAddress("events", values) }, text);
+
+/** @type {(values: Values) => Values} */
+function createdIn({ age = "", from, until }) {
+  const time = (text = "") => new Date(text).toJSON() ?? text;
+  if (age === "between") return { created_from: time(from), created_until: time(until) };
+  const [side, length] = age.split("_");
+  return { [`created_${side}`]: length };
+}
+
+/**
+ * The API's filter of what the address says.
+ * @param {Values} values
+ */
+export function filterOf(values) {
+  const filter = without(values, ...kOfView);
+  // TYPE/ and /ID leave the other half open.
+  const half = /^([^/]*)\/$|^\/([^/]*)$/.exec(filter.aggregate ?? "");
+  if (half) Object.assign(filter, { aggregate: "", aggregate_type: half[1], aggregate_id: half[2] });
+  return without({ ...filter, ...createdIn(values) });
+}
+
+/**
+ * What a field shows, and which of the values that is.
+ * @type {(name: string, values: Values) => {text: string, of: string[]}}
+ */
+function shownIn(name, values) {
+  // An event's link names type and id apart, as either may hold a slash.
+  if (name === "aggregate" && values.aggregate_type && values.aggregate_id)
+    return { text: `${values.aggregate_type}/${values.aggregate_id}`, of: ["aggregate_type", "aggregate_id"] };
+  if (values[name]) return { text: kNames.includes(name) ? `"${values[name]}"` : values[name], of: [name] };
+  return { text: values[`${name}_like`] ?? "", of: [`${name}_like`] };
+}
+
+/** @type {(name: string, text: string) => Values} */
+function typedIn(name, text) {
+  if (name === "reason") return { reason_like: text };
+  if (!kNames.includes(name) && !kKeys.includes(name)) return { [name]: text };
+  const exact = /^"(.+)"$/.exec(text)?.[1] ?? (kKeys.includes(name) && !/[*?]/.test(text) && text);
+  return exact ? { [name]: exact } : { [`${name}_like`]: text };
+}
+
+/** @type {(name: string, input: HTMLElement) => HTMLElement} */
+function field(name, input) {
+  Object.assign(input, { id: `filter-${name}`, name });
+  return h("div", { class: `field ${name}` }, h("label", { for: input.id }, t(name)), input);
+}
+
+/** @type {(name: string, options: string[], value?: string) => HTMLElement} */
+function choice(name, options, value = "") {
+  const texts = options.map((one) =>
+    h("option", { value: one, selected: one === value }, t(one ? `${name}_${one}` : "any")),
+  );
+  const byHand = !options.includes(value) && h("option", { selected: true }, value);
+  return field(name, h("select", {}, texts, byHand));
+}
+
+/**
+ * Lists of the values that the newest events have; `fill` asks for them once.
+ * @param {string | undefined} status
+ */
+function suggestions(status) {
+  const lists = kSuggested.map((name) => h("datalist", { id: `suggested-${name}` }));
+  const load = async () => {
+    /** @type {Record<string, string[]>} */
+    const found = await ask("suggestions", { query: { status } });
+    found.search = [...found.reason, ...found.event_type, ...found.topic];
+    kSuggested.forEach((name, at) => lists[at].replaceChildren(...found[name].map((value) => h("option", { value }))));
+  };
+  /** @type {Promise<void> | undefined} */
+  let asked;
+  return { lists, fill: () => (asked ??= load().catch(() => (asked = undefined))) };
+}
+
+/**
+ * The conditions that have no field: none may narrow the list unseen.
+ * @type {(page: string, values: Values) => HTMLElement[]}
+ */
+function chips(page, values) {
+  const inFields = [...kNames, ...kKeys, ...kFreeTexts].flatMap((name) => shownIn(name, values).of);
+  return Object.entries(without(values, "status", ...kOfView, ...inFields)).map(([name, value]) => {
+    const text = `${["route", "group"].includes(name) ? t(name) : name}: ${value}`;
+    const href = toAddress(page, without(values, name));
+    return h("a", { class: "chip", href, "aria-label": t("remove", { name: text }) }, `${text} ✕`);
+  });
+}
+
+/** @type {(page: string, form: HTMLFormElement, values: Values) => void} */
+function submit(page, form, values) {
+  let next = values;
+  for (const [name, value] of new FormData(form)) {
+    const { text, of } = shownIn(name, values);
+    if (value !== text) next = { ...without(next, ...of), ...typedIn(name, String(value).trim()) };
+  }
+  location.hash = toAddress(page, next.order === kOrders[0] ? without(next, "order") : next);
+}
+
+/**
+ * `values`: of the first page. `status`: the one that the page stands for, if it does.
+ * @type {(page: string, values: Values, status?: string) => HTMLElement}
+ */
+export function filterForm(page, values, status) {
+  const suggested = suggestions(status ?? values.status);
+  const plain = { type: "search", spellcheck: "false", autocapitalize: "off", autocomplete: "off" };
+  const text = (/** @type {string} */ name) => {
+    const list = kSuggested.includes(name) && `suggested-${name}`;
+    const placeholder = name === "search" ? t("search_hint") : kNames.includes(name) && t("name_hint");
+    return field(name, h("input", { ...plain, list, placeholder, value: shownIn(name, values).text }));
+  };
+  const time = (/** @type {string} */ name) => field(name, h("input", { type: "datetime-local", value: values[name] }));
+  // Where groups stand above the list, the rarer fields wait until they are asked for.
+  const rare = ["event_no", ...kKeys];
+  const isShort = Boolean(status) && ![...rare, "age", "order"].some((name) => shownIn(name, values).text);
+  const second = h(
+    "div",
+    { class: "filter", hidden: isShort },
+    rare.map(text),
+    !status && choice("status", ["", ...kStates], values.status),
+    choice("age", ["", ...kAges], values.age),
+    values.age === "between" && [time("from"), time("until")],
+    choice("order", kOrders, values.order ?? kOrders[0]),
+  );
+  const unfold = () => {
+    second.hidden = false;
+    more.remove();
+    second.querySelector("input").focus();
+  };
+  const more = h("button", { type: "button", class: "quiet", onclick: unfold }, t("more_filters"));
+  const go = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    submit(page, form, values);
+  };
+  const common = ["search", "event_type", "topic", "publish_channel", "reason"].map(text);
+  const form = h(
+    "form",
+    { role: "search", onchange: go, onsubmit: go, onfocusin: suggested.fill },
+    h("div", { class: "filter" }, common, h("button", { type: "submit" }, t("find")), isShort && more),
+    second,
+    suggested.lists,
+  );
+  // A phone has other use for the space.
+  const open =
+    !matchMedia("(max-width: 760px)").matches || Object.keys(without(values, "route", "group", "by")).length > 0;
+  return h(
+    "div",
+    {},
+    h("details", { open, class: "filters" }, h("summary", {}, t("filter")), form),
+    chips(page, values),
+  );
+}
