@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { begin, close, end, event, inspect, kTokens, open, picture, put, run, server, waybill } from "./world.mjs";
+import { badMorning } from "./causes.mjs";
+import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
 
 const backlog = () => JSON.parse(waybill("stats", ["--json"])).backlog;
 const kPhone = { viewport: { width: 375, height: 750 }, hasTouch: true, isMobile: true };
@@ -24,9 +25,6 @@ before(async () => {
 });
 
 after(end);
-
-/** The cell's text, once it is there. */
-const see = (page, selector, text) => page.locator(selector).filter({ hasText: text }).first().waitFor();
 
 test("the files need no token, let nothing in from elsewhere, and are sent once", async () => {
   const page = await fetch(server.address);
@@ -96,6 +94,9 @@ test("events are found by number, aggregate, status and age, page by page", asyn
   assert.equal(await rows.count(), 50);
   await page.getByRole("link", { name: "Next page" }).click();
   await see(page, ".events tr", "REFUND");
+  await page.getByRole("link", { name: "Previous page" }).click();
+  await see(page, ".events tbody tr:first-child", "E200");
+  assert.equal(await rows.count(), 50);
   await page.getByRole("link", { name: "First page" }).click();
   await see(page, ".events tr", "E200");
   await page.getByLabel("Aggregate").fill("ORDER/3");
@@ -181,7 +182,7 @@ test("dead events are retried and cancelled, and the page says how many before",
   await page.getByRole("link", { name: "E1", exact: true }).waitFor({ state: "detached" });
   assert.match(waybill("show", ["E1"]), /pending/);
   await page.getByRole("button", { name: "Cancel all that fit" }).click();
-  await page.getByLabel("Reason").fill("nobody waits for it");
+  await page.getByLabel("Reason (optional)").fill("nobody waits for it");
   await page.getByRole("button", { name: "Cancel 2 events" }).click();
   await see(page, "main p", "No dead event fits.");
   assert.match(waybill("show", ["E3"]), /nobody waits for it/);
@@ -217,6 +218,8 @@ test("awkward numbers and aggregates open, and no mark turns text round", async 
   assert.deepEqual(await page.locator(".events tbody a").allTextContents(), ["\ufffdgnp.exe", ".."]);
   await close(page);
 });
+
+test("causes are found and cured", badMorning);
 
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {
   const page = await open("");

@@ -105,6 +105,9 @@ export async function close(page) {
   await page.context().close();
 }
 
+/** The cell's text, once it is there. */
+export const see = (page, selector, text) => page.locator(selector).filter({ hasText: text }).first().waitFor();
+
 /** Keeps a picture for people. Nothing may stand out to the right. */
 export async function picture(page, name) {
   await page.screenshot({ path: join(WAYBILL_SCREENSHOTS, `${name}.png`), fullPage: true });

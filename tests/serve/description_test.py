@@ -16,6 +16,12 @@ EXAMPLES = {
     ("get", "/api/v1/event"): [({"query": {"event_no": "E1"}}, 200), ({"query": {"event_no": ".."}}, 404), ({}, 400)],
     ("get", "/api/v1/stats"): [({}, 200)],
     ("get", "/api/v1/timeline"): [({"query": {"by": by}}, 200) for by in ("minute", "hour", "day")],
+    ("get", "/api/v1/groups"): [({}, 200), ({"query": {"by": "colour"}}, 400)],
+    ("get", "/api/v1/suggestions"): [({}, 200)],
+    ("get", "/api/v1/relays"): [({}, 200)],
+    ("get", "/api/v1/routes/history"): [({}, 200), ({"query": {"step": "hour", "count": 2}}, 200)],
+    **{("post", f"/api/v1/routes/{verb}"): [({"body": {"route": "*"}}, 200), ({"body": {"route": "no.such"}}, 400)]
+       for verb in ("pause", "resume", "try")},
     ("get", "/api/v1/session"): [({}, 200)],
     ("post", "/api/v1/retry"): [({"body": {"event_no": ["E1", "no-such"]}}, 200), ({"body": {}}, 400)],
     ("post", "/api/v1/cancel"): [({"body": {"filter": {"topic": "none"}, "reason": "why not"}}, 200),
@@ -23,7 +29,7 @@ EXAMPLES = {
     ("post", "/api/v1/archive"): [({"body": {"older_than": "7d"}}, 200), ({"body": {}}, 400)],
     ("get", "/api/v1/openapi.json"): [({}, 200)],
 }
-TYPES = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool}
+TYPES = {"object": dict, "array": list, "string": str, "integer": int, "number": float, "boolean": bool}
 
 
 class Description:
@@ -72,6 +78,8 @@ class DescriptionTest(unittest.TestCase):
         self.addCleanup(self.world.close)
         self.world.put([event(number, event_headers={"a": "b"}) for number in (1, 2)])
         self.world.waybill("relay", "--to", "exec:true", "--drain")
+        self.world.put([event(3, max_retry_count=1)])
+        self.world.waybill("relay", "--to", "exec:false", "--drain")
         self.world.waybill("rollup")
         self.world.serve(tokens=True)
         self.description = Description(self.world.ask("GET", "/api/v1/openapi.json").json)

@@ -7,6 +7,7 @@
 #include "filter.hpp"
 #include "routes.hpp"
 #include "text.hpp"
+#include "waybill/byte_budget.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -146,15 +147,16 @@ FoundIds find_ids(IEventQueries& store, const Search& search, const Page& page) 
 }
 
 FoundEvents find_events(IEventQueries& store, const Search& search, const Page& page) {
-  if (search.tests.empty()) {
-    FoundEvents found{store.query(search.filter, page)};
-    if (found.events.size() == page.limit) found.next = found.events.back().id;
-    return found;
-  }
-  FoundIds found = find_ids(store, search, page);
   EventFilter chosen = search.filter;
-  chosen.ids = std::move(found.ids);
-  return {store.query(chosen, page), found.next};
+  FoundEvents found;
+  if (!search.tests.empty()) {
+    FoundIds passed = find_ids(store, search, page);
+    chosen.ids = std::move(passed.ids);
+    found.next = passed.next;
+  }
+  found.events = store.query(chosen, page);
+  if (is_full(page, found.events)) found.next = found.events.back().id;
+  return found;
 }
 
 }  // namespace waybill::cli

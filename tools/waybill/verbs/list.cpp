@@ -28,7 +28,8 @@ Examples:
   waybill list --store sqlite:events.db --status pending --older-than 5m)";
 
 constexpr std::size_t kPageRows = 500;
-constexpr std::size_t kPayloadRows = 25;  ///< each may bring a megabyte
+constexpr std::size_t kPayloadRows = 25;  ///< a server sends them all, whatever their size
+constexpr std::size_t kListedBytes = 4U << 20;
 
 struct ListOptions {
   FilterOptions filter;
@@ -55,6 +56,7 @@ class Lister {
     Page page;
     page.payloads = session_.common.json && !options_.no_payload;
     page.newest_first = options_.newest;
+    page.max_bytes = kListedBytes;
     if (!options_.after.empty()) page.after_id = static_cast<std::int64_t>(std::stoull(options_.after));
     std::size_t left = options_.limit == 0 ? SIZE_MAX : options_.limit;
     bool more = true;
