@@ -36,13 +36,14 @@ if(WAYBILL_WITH_SQLITE)
   find_package(SQLite3 REQUIRED)
   target_sources(waybill_bench PRIVATE
     fixture.cpp
+    measure_brokers.cpp
     measure_claims.cpp
     measure_processes.cpp
     measure_relay.cpp
     measure_wear.cpp
     naive.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SQLITE=1)
-  target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3)
+  target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3 waybill::transports)
   if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_SERVE)
     target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SERVE=1)
     target_sources(waybill_bench PRIVATE measure_ingest.cpp)
@@ -50,6 +51,5 @@ if(WAYBILL_WITH_SQLITE)
   if(WAYBILL_WITH_ZMQ)
     target_sources(waybill_bench PRIVATE measure_zmq.cpp)
     target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_ZMQ=1)
-    target_link_libraries(waybill_bench PRIVATE waybill::transports)
   endif()
 endif()

@@ -28,7 +28,7 @@ namespace {
 struct Measure {
   MeasureInfo info;
   void (*run)(Context&);
-  enum class For { any, sqlite, mysql, mysql_by_name } store{For::any};
+  enum class For { any, sqlite, sqlite_by_name, mysql, mysql_by_name } store{For::any};
 };
 
 using For = Measure::For;
@@ -71,6 +71,12 @@ constexpr Measure kMeasures[] = {
      measure_mysql_deadlocks,
      For::mysql_by_name},
 #endif
+#ifdef WAYBILL_WITH_SQLITE
+    // The last one: the threads of its libraries stay, and others fork.
+    {{"brokers", "a relay to each --broker beside the bare client; only with that flag"},
+     measure_brokers,
+     For::sqlite_by_name},
+#endif
 };
 
 constexpr auto kInfos = [] {
@@ -93,8 +99,10 @@ const Measure& measure_named(const std::string& name) {
                     " The measures are " + list);
 }
 
+bool needs_sqlite(For wanted) { return wanted == For::sqlite || wanted == For::sqlite_by_name; }
+
 bool fits(For wanted, const OurStore& store) {
-  if (wanted == For::sqlite) return store.is_sqlite();
+  if (needs_sqlite(wanted)) return store.is_sqlite();
   return wanted == For::any || store.is_mysql();
 }
 
@@ -102,10 +110,11 @@ std::vector<const Measure*> chosen(const BenchOptions& options, const OurStore& 
   std::vector<const Measure*> list;
   for (const std::string& name : options.only)
     if (const For wanted = measure_named(name).store; !fits(wanted, store))
-      throw ConfigError("measure '" + name + "' needs a " + (wanted == For::sqlite ? "sqlite:" : "mysql:") + " store");
+      throw ConfigError("measure '" + name + "' needs a " + (needs_sqlite(wanted) ? "sqlite:" : "mysql:") + " store");
   for (const Measure& measure : kMeasures) {
     const bool named = std::find(options.only.begin(), options.only.end(), measure.info.name) != options.only.end();
-    const bool by_itself = measure.store != For::mysql_by_name && fits(measure.store, store);
+    const bool by_itself =
+        measure.store != For::mysql_by_name && measure.store != For::sqlite_by_name && fits(measure.store, store);
     if (options.only.empty() ? by_itself : named) list.push_back(&measure);
   }
   return list;

@@ -18,6 +18,7 @@ struct BenchOptions {
   bool json{false};                        ///< --json: one object instead of the table
   std::string command;                     ///< the program measured as `relay --drain`; empty: this one. No flag
   std::ostream* progress{nullptr};         ///< one rewritten line; pass std::cerr when it is a terminal, else nothing
+  std::vector<std::string> brokers{};      ///< --broker URL: where the measure `brokers` sends its events
 };
 
 struct MeasureInfo {

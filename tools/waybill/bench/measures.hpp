@@ -29,6 +29,7 @@ void measure_wakeup(Context& context);
 void measure_contention(Context& context);
 void measure_relay(Context& context);
 void measure_wear(Context& context);
+void measure_brokers(Context& context);
 void measure_ingest(Context& context);  // and HTTP
 
 // Those of ZeroMQ, from SQLite:

@@ -9,6 +9,7 @@ add_library(waybill_input STATIC
   event_reader.cpp
   input_file.cpp
   json_framing.cpp
+  message_reader.cpp
   source.cpp
   spelling.cpp
   table_framing.cpp
@@ -18,5 +19,5 @@ waybill_target(waybill_input)
 # Included as "input/event_reader.hpp".
 target_include_directories(waybill_input PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/..")
 target_include_directories(waybill_input SYSTEM PRIVATE "${WAYBILL_CSV_INCLUDE_DIR}")
-target_link_libraries(waybill_input PUBLIC waybill::core PRIVATE
+target_link_libraries(waybill_input PUBLIC waybill::core waybill::transports PRIVATE
   ZLIB::ZLIB Iconv::Iconv "${WAYBILL_CSV_LIBRARY}" nlohmann_json::nlohmann_json)

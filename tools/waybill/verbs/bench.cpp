@@ -34,6 +34,7 @@ std::string footer() {
 
 int run(bench::BenchOptions options, const Session& session) {
   options.store = session.store_url().to_string();
+  if (!options.brokers.empty()) options.only.emplace_back("brokers");
   options.json = session.common.json;
   if (::isatty(STDERR_FILENO) == 1 && !session.common.quiet) options.progress = &std::cerr;
   const int status = bench::run(options, std::cout);
@@ -52,6 +53,8 @@ Action define_bench(CLI::App& app, Session& session) {
   add_list(app, "--only", arguments->bench.only, "only these measures: NAME[,NAME…]")
       ->delimiter(',')
       ->type_name("NAMES");
+  add_list(app, "--broker", arguments->bench.brokers, "measure a relay to this topic, which gets many sample events")
+      ->type_name("URL");
   app.add_flag("--quick", arguments->bench.quick, "smaller counts, under a minute; says less");
   add_count(app, "--rounds", arguments->rounds, "rounds of each measure; 0: 7, with --quick 3", {0, 99});
   app.footer(footer());

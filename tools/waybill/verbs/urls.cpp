@@ -6,6 +6,7 @@
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/transports/broker.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -65,6 +66,19 @@ void print_json(const char* kind, const FactoryRegistry<Interface>& registry) {
   }
 }
 
+/// To be listed, not opened.
+TransportRegistry sources_of_consume() {
+  TransportRegistry sources{"source"};
+  for (const brokers::Broker* broker : brokers::builtin_brokers()) {
+    const std::string scheme{broker->scheme};
+    sources.add(scheme, {{},
+                         scheme + "://" + std::string{broker->consumer.usage},
+                         "messages from " + std::string{broker->name},
+                         brokers::options_of(*broker, brokers::Role::consumer)});
+  }
+  return sources;
+}
+
 }  // namespace
 
 Action define_urls(CLI::App& app, Session& session) {
@@ -78,6 +92,7 @@ Action define_urls(CLI::App& app, Session& session) {
     } else {
       print_text("Stores (--store URL)", session.stores);
       print_text("\nTransports (relay --to [PATTERN=]URL)", session.transports);
+      print_text("\nSources (consume URL)", sources_of_consume());
     }
     return static_cast<int>(kDone);
   };

@@ -16,8 +16,6 @@ namespace {
 
 /// Of bodies: each is held by the relay, its message and the client's library.
 constexpr std::size_t kMostBytesInFlight = std::size_t{4} << 20U;
-/// A connection that the broker closed while it was idle fails within a round trip.
-constexpr Duration kStaleWithin = std::chrono::seconds{1};
 
 /// One call of deliver().
 class Dispatch {
@@ -166,7 +164,7 @@ class Dispatch {
   Countdown budget_;
   Duration shortest_;  ///< with less of the budget left, nothing is sent
   Countdown silence_{timeout_};
-  Countdown fresh_{kStaleWithin};
+  Countdown fresh_{timeout_ / 4};  ///< a connection that the broker closed while it was idle fails before this is over
   bool may_be_stale_{connector_.client() != nullptr};
   bool confirmed_{false};
   std::unordered_map<std::size_t, Message> flying_;

@@ -219,9 +219,11 @@ class NatsConsumer final : public IConsumer {
     }
     jsFetchRequest request;
     api_.jsFetchRequest_Init(&request);
-    request.Batch = static_cast<int>(settings_.in_flight);
     request.MaxBytes = std::int64_t{kMostReceived} + api_.natsConnection_GetMaxPayload(connection_.get());
-    request.Expires = std::chrono::nanoseconds{std::max<Duration>(wait, std::chrono::milliseconds{20})}.count();
+    // A request is answered when it is full or has expired, so a quiet subject is asked for one message.
+    request.Batch = caught_up_ ? 1 : static_cast<int>(settings_.in_flight);
+    const Duration brief = std::chrono::milliseconds{100};
+    request.Expires = std::chrono::nanoseconds{caught_up_ ? std::max(wait, brief) : brief}.count();
     api_.natsMsgList_Destroy(&fetched_);
     const natsStatus status = api_.natsSubscription_FetchRequest(&fetched_, subscription_.get(), &request);
     if (status != NATS_TIMEOUT) require_nats(status);

@@ -1,0 +1,190 @@
+// What all brokers share, against one that answers as it pleases.
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <random>
+#include <set>
+
+#include "support/catch.hpp"
+#include "waybill/new_event.hpp"
+#include "waybill/redaction.hpp"
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::test {
+namespace whims {
+
+using brokers::Message;
+using brokers::Receipt;
+
+/// An event's type says what the broker does with it, its number is its place, its key its aggregate.
+struct Scene {
+  std::mt19937 chance{};
+  std::size_t collects_until_lost{SIZE_MAX};
+  bool silent{false};
+  std::size_t connections{0};
+  std::size_t widest{0};
+  bool two_of_an_aggregate{false};
+  std::map<std::string, std::vector<std::size_t>> taken{};
+};
+
+Scene& scene() {
+  static Scene one;
+  return one;
+}
+
+class WhimsicalProducer final : public brokers::IProducer {
+ public:
+  void send(std::size_t tag, const Message& message) override {
+    for (const auto& other : held_) scene().two_of_an_aggregate |= other.second->key == message.key;
+    held_.emplace_back(tag, &message);
+    scene().widest = std::max(scene().widest, held_.size());
+  }
+
+  void collect(Duration /*wait*/, std::vector<Receipt>& receipts) override {
+    if (scene().silent) return;
+    std::shuffle(held_.begin(), held_.end(), scene().chance);
+    const bool spoilt = std::any_of(held_.begin(), held_.end(), [](auto& one) { return one.second->type == "poison"; });
+    if (scene().collects_until_lost-- == 0) throw TransportError("lost");
+    for (std::size_t keep = spoilt ? 0 : scene().chance() % (held_.size() + 1); held_.size() > keep; held_.pop_back())
+      receipts.push_back({held_.back().first, spoilt ? Receipt::Kind::suspect : answer(*held_.back().second), "so"});
+    if (spoilt && scene().chance() % 2 == 0) throw TransportError("closed over it");
+  }
+
+  [[nodiscard]] std::string trouble() const override { return "it sulks"; }
+
+ private:
+  static Receipt::Kind answer(const Message& message) {
+    if (scene().chance() % 10 == 0) return Receipt::Kind::again;
+    if (message.type == "bad") return Receipt::Kind::rejected;
+    if (message.type == "homeless") return Receipt::Kind::no_topic;
+    scene().taken[message.key].push_back(std::stoul(message.id));
+    return Receipt::Kind::confirmed;
+  }
+
+  std::vector<std::pair<std::size_t, const Message*>> held_;
+};
+
+std::unique_ptr<ITransport> whimsical(const std::string& rest) {
+  static constexpr std::array<OptionSpec, 1> kOwn{{{"key", OptionType::text, "{aggregate_type}/{aggregate_id}", ""}}};
+  const auto connect = [](const brokers::Settings&) -> std::unique_ptr<brokers::IProducer> {
+    ++scene().connections;
+    return std::make_unique<WhimsicalProducer>();
+  };
+  static const brokers::Broker broker{
+      .name = "Whim", .scheme = "whim", .port = 1, .key_option = "key", .producer = {"", kOwn, connect}};
+  scene() = {};
+  TransportRegistry schemes{"transport"};
+  brokers::register_broker(schemes, broker);
+  return schemes.open("whim://localhost/" + rest + "&connect_timeout=1m");
+}
+
+Event destined(std::size_t place, std::size_t aggregate, const char* fate) {
+  Event one;
+  static_cast<EventContent&>(one) =
+      new_event(std::to_string(place), {std::to_string(aggregate % 2), std::to_string(aggregate / 2)}, fate, "{}");
+  return one;
+}
+
+constexpr Duration kAmple = std::chrono::hours{1};
+
+void check_fates(std::span<const Event> events, std::span<const Outcome> outcomes, bool connection_held) {
+  std::map<std::string, std::vector<std::size_t>> confirmed;
+  std::set<std::string> stopped;
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    const std::string key = events[at].aggregate_type + "/" + events[at].aggregate_id;
+    const std::string& fate = events[at].event_type;
+    const Outcome& outcome = outcomes[at];
+    if (stopped.contains(key))
+      REQUIRE(outcome.kind == Outcome::Kind::not_attempted);
+    else if (outcome.kind == Outcome::Kind::unavailable)
+      REQUIRE((outcome.endpoint.any() ? fate == "homeless" : !connection_held));
+    else if (fate == "homeless")
+      REQUIRE(outcome.kind == Outcome::Kind::not_attempted);
+    else
+      REQUIRE(outcome.kind == (fate == "fine" ? Outcome::Kind::delivered : Outcome::Kind::rejected));
+    if (outcome.kind == Outcome::Kind::delivered)
+      confirmed[key].push_back(at);
+    else
+      stopped.insert(key);
+  }
+  REQUIRE(confirmed == scene().taken);
+}
+
+TEST_CASE("whatever a broker answers, aggregates keep their order and only the guilty pay") {
+  for (unsigned seed = 0; seed < 300; ++seed) {
+    CAPTURE(seed);
+    const std::size_t width = 1 + seed % 7;
+    const auto transport = whimsical("{event_type}?timeout=1m&in_flight=" + std::to_string(width));
+    std::mt19937& chance = scene().chance;
+    chance.seed(seed);
+    const bool holds = seed % 3 != 0;
+    if (!holds) scene().collects_until_lost = chance() % 20;
+    std::vector<Event> events;
+    std::set<std::size_t> aggregates;
+    for (std::size_t at = 0; at < 30; ++at) {
+      const char* fate = std::array{"bad", "poison", "homeless", "fine"}[std::min<std::size_t>(chance() % 20, 3)];
+      events.push_back(destined(at, *aggregates.insert(chance() % (1 + seed % 11)).first, fate));
+    }
+    check_fates(events, transport->deliver(events, kAmple), holds);
+    REQUIRE_FALSE(scene().two_of_an_aggregate);
+    REQUIRE(scene().widest == std::min(width, aggregates.size()));
+  }
+}
+
+TEST_CASE("a silent broker costs no attempt, and its connection is not used again") {
+  const auto transport = whimsical("orders?timeout=10ms");
+  scene().silent = true;
+  const std::vector events{destined(0, 0, "fine")};
+  for (std::size_t round = 1; round <= 2; ++round) {
+    const Outcome outcome = transport->deliver(events, kAmple).front();
+    CHECK(outcome.kind == Outcome::Kind::unavailable);
+    CHECK(outcome.reason == "Whim at localhost:1: no confirmation within 10ms: it sulks");
+    CHECK(scene().connections == round);
+  }
+}
+
+TEST_CASE("a connection that the broker closed while it was idle is no outage") {
+  const auto transport = whimsical("orders?timeout=10m");
+  const std::vector events{destined(0, 0, "fine")};
+  CHECK(transport->deliver(events, kAmple).front().kind == Outcome::Kind::delivered);
+  scene().collects_until_lost = 0;
+  CHECK(transport->deliver(events, kAmple).front().kind == Outcome::Kind::delivered);
+  CHECK(scene().connections == 2);
+}
+
+TEST_CASE("the missing topic of one aggregate does not pause the others") {
+  const std::vector events{destined(0, 0, "homeless"), destined(1, 2, "fine")};
+  const auto outcomes = whimsical("{aggregate_id}?timeout=1m&in_flight=1")->deliver(events, kAmple);
+  CHECK(outcomes[0].kind == Outcome::Kind::retry);
+  CHECK(outcomes[1].kind == Outcome::Kind::delivered);
+}
+
+TEST_CASE("each broker's binding gives back the event that went in") {
+  Event sent = destined(0, 0, "100% \"paid\" 订单");
+  sent.topic = "orders";
+  sent.event_headers =
+      R"({"X-Request-Id":"r 1","count":5,"id":"x","ce-id":"y","Nats-Rollup":"all","Content-Type":"a/b"})";
+  for (const brokers::Broker* broker : brokers::builtin_brokers()) {
+    CAPTURE(broker->name);
+    const Url url = Url::parse(std::string{broker->scheme} + "://localhost/orders");
+    const Message message = brokers::messages_of(*broker, url, {&sent, 1}).front();
+    CHECK(content_difference(sent, brokers::binary_event(broker->binding, message).value()).empty());
+    const std::map<std::string, std::string> named(message.headers.begin(), message.headers.end());
+    CHECK(named.size() == message.headers.size());
+    CHECK(named.at("X-Request-Id") == "r 1");
+    CHECK_FALSE(named.contains("Nats-Rollup"));
+  }
+}
+
+TEST_CASE("only a broker's URL names several hosts, and only its secrets are hidden") {
+  for (const char* url : {"kafka://a:1,[::1]:2,c/{topic}?key={event_no}", "amqp://a,b:2/?routing_key={routing_key}"})
+    CHECK(Url::parse(url).redacted() == url);
+  CHECK(redact_url("kafka://u:hunter2@a:1,b:2/t") == "kafka://u:***@a:1,b:2/t");
+  CHECK(redact_url("amqp://u:12,hunter/2@a/") == "amqp://***@a/");
+  for (const char* url : {"http://a:1,b:2/", "kafka://a:1,/t", "kafka://,a/t", "kafka://a:1,b:x/t"})
+    CHECK_THROWS_AS(Url::parse(url), ConfigError);
+}
+
+}  // namespace whims
+}  // namespace waybill::test
