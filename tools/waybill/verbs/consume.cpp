@@ -9,6 +9,7 @@
 
 #include "arguments.hpp"
 #include "input/message_reader.hpp"
+#include "observer.hpp"
 #include "receiving_store.hpp"
 #include "session.hpp"
 #include "text.hpp"
