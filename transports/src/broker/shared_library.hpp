@@ -18,7 +18,7 @@ class SharedLibrary {
   SharedLibrary(std::string soname, const std::string& package)
       : soname_(std::move(soname)), handle_(::dlopen(soname_.c_str(), RTLD_NOW | RTLD_LOCAL)) {
     if (handle_ == nullptr)
-      throw ConfigError("this broker needs " + soname_ + "; install the package " + package + " (" + ::dlerror() + ")");
+      throw ConfigError("this URL needs " + soname_ + "; install the package " + package + " (" + ::dlerror() + ")");
   }
 
   /// Throws ConfigError.
