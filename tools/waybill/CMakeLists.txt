@@ -3,6 +3,7 @@ add_subdirectory(server)
 
 add_executable(waybill_command
   arguments.cpp
+  cause.cpp
   command_line.cpp
   config_file.cpp
   daemon/daemon.cpp
@@ -10,6 +11,7 @@ add_executable(waybill_command
   daemon/reload.cpp
   daily.cpp
   environment.cpp
+  failure_groups.cpp
   filter.cpp
   main.cpp
   manual_change.cpp
@@ -17,6 +19,7 @@ add_executable(waybill_command
   relay_job.cpp
   route_board.cpp
   routes.cpp
+  search.cpp
   session.cpp
   stat_after_2038.cpp
   store_counts.cpp
@@ -24,6 +27,7 @@ add_executable(waybill_command
   store_setup.cpp
   text.cpp
   verbs/check.cpp
+  verbs/consume.cpp
   verbs/doctor.cpp
   verbs/init.cpp
   verbs/list.cpp
@@ -55,6 +59,7 @@ if(WAYBILL_WITH_SERVE)
     api/parameters.cpp
     api/read.cpp
     api/service.cpp
+    api/survey.cpp
     relay_monitor.cpp
     verbs/serve.cpp)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SERVE=1)

@@ -26,6 +26,7 @@ namespace {
 constexpr auto kVerbs = std::to_array<Verb>({
     {"init", "creates the tables, or brings them up to date", define_init},
     {"put", "puts events in, one JSON object a line", define_put},
+    {"consume", "takes the messages of a broker into the store, each once", define_consume},
     {"relay", "delivers events to their destinations", define_relay},
     {"work", "runs a program for each message of biz_message_event", define_work},
     {"list", "lists events by status, topic, type, aggregate, age", define_list},
