@@ -1,5 +1,6 @@
 """tools/broker-server python brokers_test.py [Kafka[.test_...]]: the contract, and what only one broker has."""
 
+import ctypes
 import unittest
 
 import peers
@@ -13,9 +14,18 @@ class Kafka(Contract, Partitioned, unittest.TestCase):
     def check_native(self, message):
         self.assertEqual(message.native["key"], b"1")
 
-    def test_scram_and_compression(self):
-        self.put(range(20))
-        self.finish(self.relay(sasl="scram-sha-512", compression="gzip", **self.peer.secure()))
+    def test_scram_works_or_names_the_library_that_it_needs(self):
+        options = {"sasl": "scram-sha-512", **self.peer.secure()}
+        if ctypes.CDLL("librdkafka.so.1").rd_kafka_version() < 0x02060100:
+            self.is_refused("older than 2.6.1", **options)
+        else:
+            self.put(range(3))
+            self.finish(self.relay(**options))
+
+    def test_compression(self):
+        self.put([1], event_payload="x" * 100_000)
+        self.finish(self.relay(compression="gzip"))
+        self.assertLess(sum(log.stat().st_size for log in self.peer.folder.glob(f"data/{self.topic}-*/*.log")), 5000)
         self.audit()
 
     def test_tombstones_on_request(self):
@@ -66,6 +76,9 @@ class Nats(Contract, Bounded, unittest.TestCase):
     says_missing, says_wrong_password, says_forbidden = "no .*stream", "Auth", "Permissions Violation"
     says_full = "maximum messages"
     repeats = False
+
+    def tearDown(self):
+        self.peer.demand_tls(False)
 
     def check_native(self, message):
         self.assertRegex(message.headers["Nats-Msg-Id"], "^E1~.")

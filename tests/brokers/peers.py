@@ -192,6 +192,18 @@ class Nats(Peer):
     def attribute(self, message, name):
         return unquote(super().attribute(message, name))
 
+    def secure(self, *login):
+        self.demand_tls(True)
+        return super().secure(*login)
+
+    def demand_tls(self, wanted):
+        """The server has one port, and libnats 3.4 speaks TLS only where it is demanded."""
+        mark = self.folder / "tls_only"
+        if mark.exists() != wanted:
+            mark.touch() if wanted else mark.unlink()
+            self.stop()
+            self.start()
+
     def call(self, action):
         import nats
 

@@ -10,7 +10,8 @@
 namespace waybill::brokers {
 
 struct KafkaApi {
-  SharedLibrary library{"librdkafka.so.1", "librdkafka1"};
+  SharedLibrary library{"librdkafka.so.1", "librdkafka1"  WAYBILL_IMPORT(rd_kafka_version);
+};
   WAYBILL_IMPORT(rd_kafka_assign);
   WAYBILL_IMPORT(rd_kafka_clusterid);
   WAYBILL_IMPORT(rd_kafka_commit_queue);

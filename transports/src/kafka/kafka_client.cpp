@@ -10,6 +10,9 @@ namespace {
 
 using KafkaErrorText = std::array<char, 512>;
 
+/// Earlier versions repeat their nonce in the last step.
+constexpr int kFirstWithSoundScram = 0x02060100;
+
 std::string sasl_mechanism(std::string name) {
   for (char& c : name) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
   return name;
@@ -100,6 +103,8 @@ void KafkaClient::on_error(rd_kafka_t* /*handle*/, int code, const char* reason,
   // Without "(after 3ms in state CONNECT)" the same trouble has the same text.
   const std::string_view text{reason};
   self.trouble_ = text.substr(0, text.rfind(" (after "));
+  if (text.find("mechanism SCRAM") != std::string_view::npos && self.api_.rd_kafka_version() < kFirstWithSoundScram)
+    self.trouble_ += " (Kafka 4 also refuses the right password if librdkafka is older than 2.6.1, as this one is)";
 }
 
 }  // namespace waybill::brokers
