@@ -88,6 +88,9 @@ if(WAYBILL_WITH_ZMQ)
   target_include_directories(waybill_subscriber PRIVATE src)
   target_link_libraries(waybill_subscriber
     PUBLIC waybill::core PRIVATE PkgConfig::WAYBILL_ZMQ nlohmann_json::nlohmann_json simdjson::simdjson)
+  if(WAYBILL_ZMQ_ON_DEMAND)
+    target_sources(waybill_subscriber PRIVATE src/zmq/on_demand.cpp)
+  endif()
   target_sources(waybill_transports PRIVATE
     src/zmq/ack_server.cpp
     src/zmq/ack_transport.cpp
