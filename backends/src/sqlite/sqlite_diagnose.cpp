@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "common/backups.hpp"
 #include "common/books.hpp"
 #include "common/findings.hpp"
 #include "sqlite/sqlite_losses.hpp"
@@ -161,6 +162,7 @@ std::vector<Finding> findings_of(Store& store) {
       disk_finding(path, store.reserve().held()),
       size_finding(rows, store.connection().wal_bytes())};
   for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
+  add_restore_finding(rows, now, findings);
   const std::optional<std::string> quarantined = read_note(store, "quarantined");
   if (quarantined && is_beside(path, *quarantined))
     findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,

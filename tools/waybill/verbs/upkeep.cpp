@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <cstdint>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 #include <thread>
@@ -11,6 +12,7 @@
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/store_care.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -28,6 +30,7 @@ constexpr const char* kPurgeExamples =
 Unfinished and failed events are never removed. A removed number is free: putting it again delivers it again.
 
 Examples:
+  waybill purge --store sqlite:events.db --older-than 30d --dry-run
   waybill purge --store sqlite:events.db --older-than 30d
   waybill purge --store sqlite:events.db --before 2026-11-01T00:00:00Z)";
 
@@ -37,25 +40,39 @@ struct UpkeepOptions {
   std::size_t batch{1000};
   Duration pause{0};
   bool older_than_given{false};
+  bool dry_run{false};
 };
 
 struct Upkeep {
   const char* verb;
   const char* done;
+  Removal removal;
   std::size_t (IEventUpkeep::*work)(Timestamp before, std::size_t limit);
 };
 
-constexpr Upkeep kArchive{"archive", "archived", &IEventUpkeep::archive};
-constexpr Upkeep kPurge{"purge", "purged", &IEventUpkeep::purge};
+constexpr Upkeep kArchive{"archive", "archived", Removal::archive, &IEventUpkeep::archive};
+constexpr Upkeep kPurge{"purge", "purged", Removal::purge, &IEventUpkeep::purge};
+
+int tell_what_is_due(const Upkeep& upkeep, IStoreCare* care, Timestamp before, const Session& session) {
+  if (care == nullptr) throw ConfigError("--dry-run needs a SQLite or MySQL store");
+  const std::size_t count = care->count_due(upkeep.removal, before, SIZE_MAX);
+  if (session.common.json)
+    print_line(nlohmann::ordered_json{{upkeep.done, count}, {"before", format_time(before)}, {"dry_run", true}}.dump());
+  else
+    print_line(counted(count, "event") + " would be " + upkeep.done + ", finished before " + format_short(before) +
+               " UTC");
+  return kDone;
+}
 
 int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& session) {
   if (options.older_than_given == !options.before.empty())
     throw ConfigError(
         std::string{"from when on? Say either --older-than DURATION (such as --older-than 7d) or --before "
                     "TIME"});
-  const auto repository = session.open(OpenMode::read_write);
+  const auto repository = session.open(options.dry_run ? OpenMode::read_only : OpenMode::read_write);
   const std::string text = options.before.empty() ? format_duration(options.older_than) : options.before;
   const Timestamp before = resolve_time(text, repository->now());
+  if (options.dry_run) return tell_what_is_due(upkeep, repository->care(), before, session);
   const bool progress = ::isatty(STDERR_FILENO) == 1 && !session.common.quiet;
   std::size_t total = 0;
   while (const std::size_t count = ((*repository).*upkeep.work)(before, options.batch)) {
@@ -77,6 +94,7 @@ Action define(CLI::App& app, Session& session, const Upkeep& upkeep, const char*
   add_time(app, "--before", options->before, "last changed before this time");
   add_count(app, "--batch", options->batch, "events in one transaction", {1, 100000});
   add_duration(app, "--pause", options->pause, "rest between two transactions", {Duration{0}, std::chrono::hours{1}});
+  app.add_flag("--dry-run", options->dry_run, "only say how many it would be");
   app.footer(examples);
   return [options, older_than, &session, &upkeep] {
     options->older_than_given = older_than->count() > 0;

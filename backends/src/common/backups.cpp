@@ -1,0 +1,96 @@
+#include "common/backups.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <set>
+#include <system_error>
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::string_view kRestoreNote = "restored";
+
+}  // namespace
+
+void throw_file_error(const std::string& doing, const std::string& path) {
+  const int number = errno;
+  throw StorageError(number == ENOSPC ? ErrorCode::full : ErrorCode::unavailable,
+                     "can't " + doing + " '" + path + "': " + std::generic_category().message(number));
+}
+
+DraftFile::DraftFile(const BackupFile& target) : target_(target.path) {
+  std::error_code ignored;
+  if (std::filesystem::exists(target_, ignored)) {
+    if (!std::filesystem::is_regular_file(target_, ignored))
+      throw StorageError(ErrorCode::invalid, "'" + target_ + "' is no regular file; name one");
+    if (!target.replace) throw StorageError(ErrorCode::invalid, "'" + target_ + "' exists; --force replaces it");
+    target_ = std::filesystem::canonical(target_);  // a link stays one
+  }
+  path_ = target_ + ".partial-XXXXXX";
+  file_ = ::mkostemp(path_.data(), O_CLOEXEC);
+  if (file_ < 0) throw_file_error("create", target_);
+}
+
+DraftFile::~DraftFile() {
+  if (file_ < 0) return;
+  ::close(file_);
+  ::unlink(path_.c_str());
+}
+
+void DraftFile::write(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(file_, bytes.data(), bytes.size());
+    if (written < 0 && errno != EINTR) throw_file_error("write", target_);
+    if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
+  }
+}
+
+void DraftFile::publish() {
+  if (::fsync(file_) != 0 || std::rename(path_.c_str(), target_.c_str()) != 0) throw_file_error("write", target_);
+  ::close(std::exchange(file_, -1));
+  const int folder = ::open(std::filesystem::absolute(target_).parent_path().c_str(), O_RDONLY | O_CLOEXEC);
+  if (folder < 0) return;  // one may write where one may not read
+  ::fsync(folder);
+  ::close(folder);
+}
+
+std::string in_backticks(std::string_view name) {
+  std::string text = "`";
+  for (const char c : name) text.append(c == '`' ? 2 : 1, c);
+  return text + "`";
+}
+
+std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen) {
+  std::int64_t count = 0;
+  std::set<std::string_view> tables(kTablesOfEvents.begin(), kTablesOfEvents.end());
+  if (chosen) tables.insert(chosen->table);
+  for (const std::string_view table : tables)
+    if (has_table(statements, table))
+      count += first_integer(*statements.driver().prepare("SELECT COUNT(*) FROM " + in_backticks(table))).value_or(0);
+  return static_cast<std::uint64_t>(count);
+}
+
+std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more) {
+  std::string words = "restored from " + (taken.empty() ? "a copy" : "the backup of " + taken) + more;
+  const std::string note = format_time(now) + ": " + words;
+  statements.named("set_note").add(kRestoreNote, note).run();
+  return words;
+}
+
+// No warning: somebody has meant it, and could do nothing to make it go away.
+void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings) {
+  try {
+    const std::string note = first_text(statements.named("note").add(kRestoreNote)).value_or("");
+    const std::optional<Timestamp> time = parse_time(note.substr(0, note.find(": ")));
+    if (time && *time > now - std::chrono::days{30}) findings.push_back({Finding::Level::ok, "restored", note, {}});
+  } catch (const StorageError&) {
+    // Other findings say why the notes can't be read.
+  }
+}
+
+}  // namespace waybill::backends

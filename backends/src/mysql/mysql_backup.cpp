@@ -1,0 +1,184 @@
+// A backup of a server's store is SQL, a statement a line, which its own client can load as well.
+
+#include <algorithm>
+#include <fstream>
+#include <set>
+
+#include "common/backups.hpp"
+#include "mysql/mysql_connection.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+using backends::in_backticks;
+
+constexpr std::string_view kDumpTitle = "-- waybill backup of ";
+constexpr std::string_view kDumpEnd = "-- end, checksum ";
+constexpr std::string_view kDumpDelete = "DELETE FROM ";
+constexpr std::string_view kDumpInsert = "INSERT INTO ";
+constexpr std::size_t kDumpLineBytes = 256U << 10;  ///< a longer line is one row
+/// What our own sessions have; and to empty an adopted table must not cascade into the user's other ones.
+constexpr std::string_view kDumpSession =
+    "SET NAMES utf8mb4, time_zone = '+00:00', sql_safe_updates = 0, foreign_key_checks = 0, "
+    "sql_mode = 'STRICT_TRANS_TABLES,ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO';";
+
+/// FNV-1a, against accidents.
+class DumpSum {
+ public:
+  void add(std::string_view line) {
+    for (const char c : line) sum_ = (sum_ ^ static_cast<unsigned char>(c)) * 0x100000001B3;
+  }
+  [[nodiscard]] std::string last_line() const { return std::string(kDumpEnd) + std::to_string(sum_); }
+
+ private:
+  std::uint64_t sum_{0xCBF29CE484222325};
+};
+
+/// One statement may be about a whole table.
+MysqlOptions patient(MysqlOptions options, OpenMode mode) {
+  options.timeout = std::max<Duration>(options.timeout, std::chrono::hours{1});
+  options.mode = mode;
+  return options;
+}
+
+/// Those of waybill's that hold data, and the chosen one.
+std::set<std::string> dumped_tables(Statements& statements, const MysqlOptions& options) {
+  std::set<std::string> tables{"biz_event_inbox",          "biz_event_stat",  "biz_message_stat", "waybill_stat_day",
+                               "waybill_message_stat_day", "waybill_attempt", "waybill_counter",  "waybill_note"};
+  // `init` makes none beside somebody's own table of that name.
+  if (const std::string& messages = known_table("biz_message_event")->delivery_table; has_table(statements, messages))
+    tables.insert(messages);
+  for (const std::string_view table : backends::kTablesOfEvents) tables.emplace(table);
+  if (options.table) tables.insert({options.table->table, options.table->delivery_table});
+  return tables;
+}
+
+/// Without those that the server computes.
+std::string dumped_columns(Statements& statements, const std::string& table) {
+  std::string list;
+  Statement& columns = statements.get(
+      "SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ? "
+      "AND COALESCE(generation_expression, '') = '' ORDER BY ordinal_position");
+  for (const Query rows(columns.add(table)); rows->next();)
+    list += (list.empty() ? "" : ",") + in_backticks(rows->text(0));
+  return list;
+}
+
+std::string dumped_value(MYSQL* mysql, const MYSQL_FIELD& field, const char* value, unsigned long length) {
+  constexpr unsigned kBinaryCharset = 63;
+  if (value == nullptr) return "NULL";
+  const bool is_string = field.type >= MYSQL_TYPE_TINY_BLOB || field.type == MYSQL_TYPE_VARCHAR;
+  const bool is_bytes = field.type == MYSQL_TYPE_BIT || (is_string && field.charsetnr == kBinaryCharset);
+  std::string text(2 * length + 1, '\0');
+  text.resize(is_bytes ? mysql_hex_string(text.data(), value, length)
+                       : mysql_real_escape_string(mysql, text.data(), value, length));
+  return (is_bytes ? "X'" : "'") + text + "'";
+}
+
+/// Row by row as the server sends them: a table need not fit the memory.
+void dump_table(Connection& connection, const std::string& table, const std::function<void(std::string)>& write) {
+  const std::string columns = dumped_columns(connection.statements(), table);
+  MYSQL* mysql = connection.handle();
+  connection.execute("SELECT " + (columns.empty() ? "*" : columns) + " FROM " + in_backticks(table));  // * to hear why
+  const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> rows(mysql_use_result(mysql), &mysql_free_result);
+  if (!rows) throw_last_error(mysql, "read " + table);
+  write(std::string(kDumpDelete) + in_backticks(table) + ";");
+  const std::string insert = std::string(kDumpInsert) + in_backticks(table) + " (" + columns + ") VALUES ";
+  const std::span fields(mysql_fetch_fields(rows.get()), mysql_num_fields(rows.get()));
+  std::string line;
+  while (char** const row = mysql_fetch_row(rows.get())) {
+    const unsigned long* lengths = mysql_fetch_lengths(rows.get());
+    std::string values;
+    for (std::size_t at = 0; at < fields.size(); ++at)
+      values += (at == 0 ? "(" : ",") + dumped_value(mysql, fields[at], row[at], lengths[at]);
+    if (!line.empty() && line.size() + values.size() > kDumpLineBytes) write(std::exchange(line, {}) + ";");
+    line.append(line.empty() ? insert : ",").append(values).append(")");
+  }
+  if (mysql_errno(mysql) != 0) throw_last_error(mysql, "read " + table);
+  if (!line.empty()) write(line + ";");
+}
+
+/// Shows each line but the first and the last to `use`; returns when the backup was taken.
+std::string read_dump(const std::string& path, const std::function<void(const std::string&)>& use) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) backends::throw_file_error("read", path);
+  std::string line(kDumpTitle.size(), '\0');
+  std::string taken;
+  if (!file.read(line.data(), std::ssize(line)) || line != kDumpTitle || !std::getline(file, taken) ||
+      !parse_time(taken))
+    throw StorageError(ErrorCode::invalid, "'" + path + "' is not what `waybill backup` writes of a MySQL store");
+  DumpSum sum;
+  for (sum.add(line + taken); std::getline(file, line); sum.add(line)) {
+    if (line == sum.last_line()) return taken;
+    use(line);
+  }
+  throw StorageError(ErrorCode::corrupt, "'" + path + "' is cut off or damaged; nothing was restored");
+}
+
+/// `table` is quoted. A fresh store has notes, and counters once it was looked after.
+void require_empty(Statements& statements, const std::string& table) {
+  if (table == "`waybill_note`" || table == "`waybill_counter`") return;
+  if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1")))
+    throw StorageError(ErrorCode::invalid, table + " has rows; --force replaces them with the backup's");
+}
+
+void load_dump_line(Connection& connection, const std::string& line, bool replace) {
+  const bool deletes = line.starts_with(kDumpDelete);
+  if (deletes && !replace)
+    require_empty(connection.statements(), line.substr(kDumpDelete.size(), line.size() - kDumpDelete.size() - 1));
+  if (deletes || line.starts_with(kDumpInsert)) connection.execute(line);
+}
+
+}  // namespace
+}  // namespace waybill::mysql
+
+namespace waybill {
+
+BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
+  backends::DraftFile draft(file);
+  require_current(mysql::Connection(store).statements(), "'" + store.database + "'");  // within the URL's own timeout
+  mysql::Connection connection(mysql::patient(store, OpenMode::read_only));
+  connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+  connection.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
+  BackupFacts facts{format_time(connection.now()), count_stored_events(connection.statements(), store.table), {}};
+  mysql::DumpSum sum;
+  const auto write = [&](std::string line) {
+    sum.add(line);
+    draft.write(line += '\n');
+  };
+  write(std::string(mysql::kDumpTitle) + facts.taken);
+  write(std::string(mysql::kDumpSession));
+  write("BEGIN;");
+  for (const std::string& table : mysql::dumped_tables(connection.statements(), store))
+    mysql::dump_table(connection, table, write);
+  write("COMMIT;");
+  write(sum.last_line());
+  draft.publish();
+  return facts;
+}
+
+BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
+  const std::string taken = mysql::read_dump(file.path, [](const std::string&) {});  // no damaged line is run
+  if (schema_version(mysql::Connection(store).statements()) == 0) {
+    MysqlOptions fresh = store;
+    fresh.mode = OpenMode::create;
+    (void)open_mysql(fresh);
+  }
+  mysql::Connection connection(mysql::patient(store, OpenMode::read_write));
+  backends::Statements& statements = connection.statements();
+  require_current(statements, "'" + store.database + "'");
+  connection.execute(std::string(mysql::kDumpSession));
+  mysql::Transaction transaction(connection);
+  (void)mysql::read_dump(file.path,
+                         [&](const std::string& line) { mysql::load_dump_line(connection, line, file.replace); });
+  note_restore(statements, connection.now(), taken);
+  BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
+  try {
+    transaction.commit();
+  } catch (const mysql::LostCommit& lost) {
+    throw StorageError(lost.error);
+  }
+  return facts;
+}
+
+}  // namespace waybill

@@ -1,0 +1,142 @@
+#include "waybill/janitor.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "waybill/wait.hpp"
+
+namespace waybill {
+namespace {
+
+// Events or pages of a step. Fewer than the least save nothing: then it is the commit or the search that takes long.
+constexpr std::size_t kLeastOfAStep = 32;
+constexpr std::size_t kMostOfAStep = 200;
+constexpr Duration kWantedStep = std::chrono::milliseconds{5};
+/// Longer than SQLite's own busy handler sleeps when it has waited for a step.
+constexpr Duration kLeastRestOfAStep = std::chrono::milliseconds{12};
+constexpr Duration kMostRestOfAStep = std::chrono::seconds{1};
+constexpr Duration kLongestTurn = std::chrono::minutes{20};
+
+std::string turn_note_of(const Retention& retention) {
+  std::string name = "upkeep";
+  for (const auto& age : {retention.archive_after, retention.purge_after})
+    name += " " + (age ? format_duration(*age) : "-");
+  return name;
+}
+
+/// A turn is written `END OWNER`.
+Timestamp end_of_turn(const std::string& turn) {
+  return parse_time(turn.substr(0, turn.find(' '))).value_or(Timestamp{});
+}
+
+Duration time_taken_by(const std::function<void()>& work) {
+  const auto begun = std::chrono::steady_clock::now();
+  work();
+  return std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now() - begun);
+}
+
+}  // namespace
+
+Janitor::Janitor(IEventRepository& store, JanitorOptions options, Rest rest)
+    : store_(store),
+      care_(store.care()),
+      options_(std::move(options)),
+      rest_(std::move(rest)),
+      note_(turn_note_of(options_.retention)) {
+  if (care_ != nullptr) care_->work_in_background();
+}
+
+JanitorReport Janitor::pass() {
+  JanitorReport report;
+  ended_ = false;
+  const auto attempt = [&](const auto& work) {
+    try {
+      if (!ended_) work();
+    } catch (const StorageError& error) {
+      report.errors.push_back(error);
+    }
+  };
+  attempt([&] { ended_ = is_anothers(store_.note(note_).value_or("")); });
+  if (!report.errors.empty()) return report;
+  // Purge first: what is old enough for it need not be moved, and a full disk gets room.
+  attempt([&] { remove(Removal::purge, options_.retention.purge_after, report.purged); });
+  attempt([&] { remove(Removal::archive, options_.retention.archive_after, report.archived); });
+  attempt([&] { count_days(report.days); });
+  if (care_ != nullptr)
+    attempt([&] { in_steps(report.pages, [&](std::size_t most) { return care_->return_space(most); }); });
+  return report;
+}
+
+void Janitor::resign() {
+  if (!turn_.empty()) (void)store_.replace_note(note_, std::exchange(turn_, {}), "");
+}
+
+// One that ends later than any turn can was written by another clock.
+bool Janitor::is_anothers(const std::string& turn) {
+  const Timestamp now = store_.now();
+  return turn != turn_ && end_of_turn(turn) > now && !is_ahead(end_of_turn(turn), now + kLongestTurn);
+}
+
+bool Janitor::hold_turn() {
+  const Duration length = std::min(2 * options_.every + kClockTolerance, kLongestTurn);
+  const Timestamp end = store_.now() + length;
+  if (!turn_.empty() && std::chrono::abs(end - end_of_turn(turn_)) < length / 4) return true;
+  const std::string seen = store_.note(note_).value_or("");
+  std::string next = format_time(end) + " " + options_.owner;
+  try {
+    if (is_anothers(seen) || !store_.replace_note(note_, seen, next)) return false;
+    turn_ = std::move(next);
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::full) throw;  // a purge is what makes room
+  }
+  return true;
+}
+
+// A quarter of the time at most: beyond a third, all of waybill's writers on a SQLite file rest for other programs.
+bool Janitor::go_on_after(Duration took) {
+  ended_ = !rest_(std::clamp(3 * took, kLeastRestOfAStep, kMostRestOfAStep)) || !hold_turn();
+  return !ended_;
+}
+
+void Janitor::in_steps(std::size_t& total, const std::function<std::size_t(std::size_t)>& step) {
+  for (std::size_t most = kLeastOfAStep;;) {
+    std::size_t done = 0;
+    const Duration took = time_taken_by([&] { done = step(most); });
+    total += done;
+    if (done == 0 || !go_on_after(took)) return;
+    most = std::clamp(took < kWantedStep ? most + most / 4 : most - most / 4, kLeastOfAStep, kMostOfAStep);
+  }
+}
+
+void Janitor::remove(Removal removal, std::optional<Duration> age, std::size_t& total) {
+  if (!age) return;
+  const Timestamp before = store_.now() - *age;
+  if (care_ != nullptr) {
+    if (!care_->has_undated() && care_->count_due(removal, before, 1) == 0) return;
+    ended_ = !hold_turn();
+    if (ended_) return;
+  }
+  in_steps(total, [&](std::size_t most) {
+    const Timestamp still_before = std::min(before, store_.now() - *age);  // the clock may be set back meanwhile
+    return removal == Removal::purge ? store_.purge(still_before, most) : store_.archive(still_before, most);
+  });
+}
+
+void Janitor::count_days(std::size_t& total) {
+  constexpr std::size_t kDaysAtOnce = 4;
+  constexpr int kMostSteps = 100;  // days may change as fast as they are counted
+  try {
+    for (int step = 0; has_days_ && step < kMostSteps; ++step) {
+      RollupResult result;
+      const Duration took = time_taken_by([&] { result = store_.rollup(kDaysAtOnce); });
+      total += result.days;
+      const bool worked = result.days != 0 || result.more;
+      if (!worked || !go_on_after(took) || !result.more) return;
+    }
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::invalid) throw;
+    has_days_ = false;  // a table of the user's
+  }
+}
+
+}  // namespace waybill

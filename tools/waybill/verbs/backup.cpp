@@ -1,0 +1,95 @@
+#include "verbs/backup.hpp"
+
+#include <CLI/CLI.hpp>
+#include <csignal>
+#include <nlohmann/json.hpp>
+
+#include "session.hpp"
+#include "text.hpp"
+#include "waybill/backends/backup.hpp"
+
+#ifdef WAYBILL_WITH_MYSQL
+#include "waybill/backends/mysql.hpp"
+#endif
+#ifdef WAYBILL_WITH_SQLITE
+#include "waybill/backends/sqlite.hpp"
+#endif
+
+namespace waybill::cli {
+namespace {
+
+constexpr const char* kBackupExamples =
+    R"(Writes the store as of one moment, while producers and relays go on. Of SQLite that is a copy of the whole
+database, your own tables too; of MySQL, waybill's tables as SQL. FILE appears when it is complete.
+
+Examples:
+  waybill backup --store sqlite:events.db monday.db
+  waybill backup --store mysql://app@db.example/shop --force outbox.sql)";
+
+constexpr const char* kRestoreExamples =
+    R"(Stop relays and producers first. Events written since the backup are gone, and those delivered since are
+delivered again. A SQLite file is replaced as a whole, your own tables too; the old one is kept beside it.
+
+Examples:
+  waybill restore --store sqlite:events.db --force monday.db
+  waybill restore --store mysql://app@db.example/shop outbox.sql)";
+
+/// `work` with the options of the store's kind.
+template <class Work>
+BackupFacts on_stored_data(const Session& session, const BackupFile& file, OpenMode mode, [[maybe_unused]] Work work) {
+  if (file.path.empty() || file.path == "-") throw ConfigError("which file? Name one, such as monday.db");
+  std::signal(SIGXFSZ, SIG_IGN);  // an error instead, behind which half a file is removed
+  const Url url = session.store_url();
+  OpenContext context;
+  context.mode = mode;
+  context.table = session.common.table;
+  context.log = session.log();
+#ifdef WAYBILL_WITH_SQLITE
+  if (url.scheme == "sqlite") return work(sqlite_options(url, context), file);
+#endif
+#ifdef WAYBILL_WITH_MYSQL
+  if (url.scheme == "mysql" || url.scheme == "mariadb") return work(mysql_options(url, context), file);
+#endif
+  throw ConfigError("the store " + url.redacted() + " has no backups: that takes SQLite or MySQL");
+}
+
+int tell_of_backup(const BackupFacts& facts, const char* done, const BackupFile& file, const Session& session) {
+  if (session.common.json) {
+    nlohmann::ordered_json object{{"file", file.path}, {"events", facts.events}};
+    if (!facts.taken.empty()) object["taken"] = facts.taken;
+    if (!facts.set_aside.empty()) object["replaced"] = facts.set_aside;
+    print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    return kDone;
+  }
+  print_line(safe_text(counted(static_cast<std::size_t>(facts.events), "event") + done + file.path +
+                       (facts.taken.empty() ? "" : ", as of " + facts.taken)));
+  if (!facts.set_aside.empty()) session.tell("the file that was there is kept as " + facts.set_aside);
+  return kDone;
+}
+
+}  // namespace
+
+Action define_backup(CLI::App& app, Session& session) {
+  const auto file = std::make_shared<BackupFile>();
+  app.add_option("FILE", file->path, "where to write it")->type_name("");
+  app.add_flag("--force", file->replace, "replace FILE if it exists");
+  app.footer(kBackupExamples);
+  return [file, &session] {
+    const auto work = [](const auto& store, const BackupFile& to) { return back_up(store, to); };
+    return tell_of_backup(on_stored_data(session, *file, OpenMode::read_only, work), " backed up to ", *file, session);
+  };
+}
+
+Action define_restore(CLI::App& app, Session& session) {
+  const auto file = std::make_shared<BackupFile>();
+  app.add_option("FILE", file->path, "what `waybill backup` has written")->type_name("");
+  app.add_flag("--force", file->replace, "replace a SQLite file that exists, or the rows in MySQL's tables");
+  app.footer(kRestoreExamples);
+  return [file, &session] {
+    const auto work = [](const auto& store, const BackupFile& from) { return restore(store, from); };
+    return tell_of_backup(on_stored_data(session, *file, OpenMode::read_write, work), " restored from ", *file,
+                          session);
+  };
+}
+
+}  // namespace waybill::cli
