@@ -83,6 +83,7 @@ void adopt_a_table(const StatementTrace& trace) {
   (void)store->diagnose();
   (void)store->find("A1");
   (void)store->purge(file.clock->now() + 1h, 1);
+  finish_under_a_wrong_clock(*store, *file.clock);
 }
 
 /// Those that the store's own connection has.

@@ -92,6 +92,7 @@ class Tour : protected OnPrivateServers {
     (void)store->diagnose();
     (void)store->find("A1");
     (void)store->purge(clock->now() + 1h, 1);
+    finish_under_a_wrong_clock(*store, *clock);
   }
 
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();

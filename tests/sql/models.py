@@ -13,6 +13,8 @@ TESTED_ELSEWHERE = {"old_transactions": "tests/mysql/doctor_test.cpp"}
 ASIDE = ("without publish_status = 4", "without deleted <> 0")
 MAKES_NO_DIFFERENCE = {
     "old_archived": ("without update_time < moment", "bound of update_time < moment"),
+    "count_finished": ("without update_time < moment", "bound of update_time < moment"),
+    "last_published": ("without next_retry_time", "without retry_count"),
     "adopted_stale": "bound of d.next_retry_time > 0", "count_all": ASIDE, "list_cancelled": ASIDE,
     "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time",
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
@@ -390,3 +392,34 @@ case("store_birth", lambda w: [1], sqlite=[])
 case("last_event_id", lambda w: [max((e.id for e in w.event), default=0)], sqlite=["biz_outbox_event"])
 FRAMES["schema_parts"] = "SELECT name FROM (%s) WHERE tbl_name IN ('sample', 'sqlite_sequence')"
 case("schema_parts", lambda w: ["sample", "partial"], sqlite=[])
+case("inbox_find", rows(lambda r: (r.consumer, r.event_no) == ("a", f"E{NOW}"), lambda r: r.event_no, "inbox"),
+     ["a", f"E{NOW}"])
+
+
+# --- positions and ages
+
+def latest(keep, show):
+    return lambda w: [max(filter(None, rows(keep, show)(w)), default=None)]
+
+
+def is_final(e):
+    return e.publish_status in (DONE, CANCELLED)
+
+
+case("last_published", latest(lambda e: is_in(e, DONE) and e.id != ONE, lambda e: e.last_publish_time), sqlite=[],
+     after=f"UPDATE biz_outbox_event SET last_publish_time = 253402300800000000 WHERE id = {ONE}")
+case("last_published", latest(lambda e: e.publish_status == DONE, lambda e: e.last_publish_time), mysql=[])
+for name in ("set_claim_time", "redate_rows"):
+    case(name, rows(lambda e: e.id in SOME), sqlite=[FAR, SOME_JSON], mysql=[FAR])
+case("latest_change", latest(lambda e: e.id <= ONE, lambda e: e.update_time), sqlite=[ONE])
+case("latest_change", latest(lambda e: e.id <= ONE, lambda e: e.update_time - 14 * DAY // 24), mysql=[ONE])
+case("count_finished", counts(lambda e: is_final(e) and e.update_time < NOW), [NOW, 99])
+case("count_finished", counts(lambda e: is_final(e) and e.update_time < NOW), mysql=[NOW, 99],
+     after="UPDATE biz_outbox_event SET published_time = update_time, update_time = update_time - INTERVAL 8 HOUR")
+case("finished_between", rows(lambda e: e.id > ONE and is_final(e) and PAST <= e.update_time < LATER, limit=LIMIT),
+     [ONE, PAST, LATER, LIMIT])
+case("adopted_count_finished", counts(lambda t: live(t) and t.update_time < NOW, of="archive"), mysql=[NOW, 99])
+case("adopted_count_finished", counts(lambda t: live(t) and t.update_time < NOW and t.id != 7, of="archive"),
+     sqlite=[NOW, 99], names={"key": "nullif(t.id, 7)"})
+case("adopted_redate", rows(lambda t: live(t) and PAST <= t.update_time < LATER, of="archive"), [FAR, PAST, LATER, 99],
+     names={"redated": "update_time = ?"})

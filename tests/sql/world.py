@@ -46,7 +46,8 @@ def draw(seed):
     return {
         "biz_outbox_event": events(),
         "biz_outbox_event_archive": events(archive_time=EARLY),
-        "biz_event_inbox": [Row(consumer="a", event_no=f"E{time}", consume_time=time) for time in some(TIMES, 0.7)],
+        "biz_event_inbox": [Row(consumer="ab"[seed % 2], event_no=f"E{time}", consume_time=time)
+                            for time in some(TIMES, 0.7)],
         "biz_event_stat": [Row(stat_date=day, event_type=kind, publish_status=status, event_count=mostly(1, 0),
                                update_time=EARLY) for day, kind, status in some(counted, pick([0, 0.05, 0.3]))],
         "waybill_stat_day": [Row(stat_date=day) for day in some(days, 0.7)],

@@ -1,7 +1,9 @@
 #include "support/store_tour.hpp"
 
 #include "support/store_calls.hpp"
+#include "waybill/consuming_store.hpp"
 #include "waybill/origin.hpp"
+#include "waybill/store_care.hpp"
 
 namespace waybill::test {
 namespace {
@@ -20,6 +22,7 @@ void append_one(IEventRepository& store, const NewEvent& event) { (void)store.ap
 void keep_notes(IEventRepository& store) {
   store.set_note("routes", "all");
   (void)store.note("routes");
+  if (auto* consuming = dynamic_cast<IConsumingStore*>(&store)) (void)consuming->is_consumed("tour", "none");
   if (auto* shared = dynamic_cast<IOriginStore*>(&store)) {
     shared->add_note("routes", "none");
     (void)shared->find_all(std::vector<std::string>{"F1"});
@@ -140,6 +143,18 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)store.archive(clock.now(), 3);
   append_one(store, make_event("after"));  // looks into the archive
   (void)store.purge(clock.now(), 10'000);
+  finish_under_a_wrong_clock(store, clock);
+}
+
+void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock) {
+  for (const Duration step : {0h, -48h}) {
+    clock.advance(step);
+    append_one(store, make_event("at " + std::to_string(step.count())));
+    for (const Event& event : store.claim(claim_request()).events) (void)succeed(store, event);
+  }
+  clock.advance(49h);
+  (void)store.care()->count_due(Removal::purge, clock.now(), 1);
+  (void)store.purge(clock.now(), 10);
 }
 
 }  // namespace waybill::test

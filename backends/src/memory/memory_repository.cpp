@@ -9,6 +9,7 @@
 #include "memory_filter.hpp"
 #include "memory_selection.hpp"
 #include "memory_waits.hpp"
+#include "waybill/byte_budget.hpp"
 
 namespace waybill {
 namespace {
@@ -285,9 +286,9 @@ std::vector<Event> MemoryRepository::query(const EventFilter& filter, const Page
   const auto& rows = db_->table.rows();
   std::vector<Event> events;
   const auto collect = [&](auto row, auto end) {
-    for (; row != end && events.size() < page.limit; ++row)
+    for (ByteBudget budget(page.max_bytes); row != end && events.size() < page.limit && !budget.spent(); ++row)
       if (matches(filter, row->second, at))
-        events.push_back(page.payloads ? row->second : without_payload(row->second));
+        budget.take(events.emplace_back(page.payloads ? row->second : without_payload(row->second)));
   };
   if (page.newest_first)
     collect(page.after_id ? std::make_reverse_iterator(rows.lower_bound(*page.after_id)) : rows.rbegin(), rows.rend());
@@ -360,10 +361,12 @@ PublishedPage MemoryRepository::published(const PublishedRequest& request) {
       backends::note_held(request, event.publish_channel, event.topic, position, page);
   }
   if (!succeeded.empty()) page.oldest = succeeded.begin()->first;
+  ByteBudget budget(request.max_bytes);
   std::size_t looked = 0;
   for (auto next = succeeded.upper_bound(request.after); next != succeeded.end(); ++next, ++looked) {
-    page.more = looked == request.limit;
+    page.more = looked == request.limit || budget.spent();
     if (page.more) break;
+    budget.take(*next->second);
     backends::add_published(request, *next->second, page);
   }
   page.complete = db_->last_gone <= request.after;

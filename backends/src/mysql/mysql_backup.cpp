@@ -1,6 +1,7 @@
 // A backup of a server's store is SQL, a statement a line, which its own client can load as well.
 
 #include <algorithm>
+#include <cstdlib>
 #include <fstream>
 #include <set>
 
@@ -16,6 +17,8 @@ constexpr std::string_view kDumpTitle = "-- waybill backup of ";
 constexpr std::string_view kDumpEnd = "-- end, checksum ";
 constexpr std::string_view kDumpDelete = "DELETE FROM ";
 constexpr std::string_view kDumpInsert = "INSERT INTO ";
+constexpr std::string_view kDumpAlter = "ALTER TABLE ";
+constexpr std::string_view kDumpNextId = " AUTO_INCREMENT=";
 constexpr std::size_t kDumpLineBytes = 256U << 10;  ///< a longer line is one row
 /// What our own sessions have; and to empty an adopted table must not cascade into the user's other ones.
 constexpr std::string_view kDumpSession =
@@ -98,6 +101,24 @@ void dump_table(Connection& connection, const std::string& table, const std::fun
   if (!line.empty()) write(line + ";");
 }
 
+std::uint64_t next_id_in(const std::string& text) {
+  const std::size_t at = text.rfind(kDumpNextId);
+  return at == std::string::npos ? 0 : std::strtoull(text.c_str() + at + kDumpNextId.size(), nullptr, 10);
+}
+
+/// `table` is quoted. MySQL's information_schema may say yesterday's.
+std::uint64_t next_id_of(Connection& connection, const std::string& table) {
+  const auto show = connection.statements().driver().prepare("SHOW CREATE TABLE " + table);
+  const Query row(*show);
+  return row->next() ? next_id_in(std::string(row->text(1))) : 0;
+}
+
+/// Else a new database would give the ids of archived and purged events again. It ends a transaction.
+void raise_next_id(Connection& connection, const std::string& line) {
+  const std::string table = line.substr(kDumpAlter.size(), line.rfind(kDumpNextId) - kDumpAlter.size());
+  if (next_id_of(connection, table) < next_id_in(line)) connection.execute(line);
+}
+
 /// Shows each line but the first and the last to `use`; returns when the backup was taken.
 std::string read_dump(const std::string& path, const std::function<void(const std::string&)>& use) {
   std::ifstream file(path, std::ios::binary);
@@ -115,18 +136,12 @@ std::string read_dump(const std::string& path, const std::function<void(const st
   throw StorageError(ErrorCode::corrupt, "'" + path + "' is cut off or damaged; nothing was restored");
 }
 
-/// `table` is quoted. A fresh store has notes, and counters once it was looked after.
-void require_empty(Statements& statements, const std::string& table) {
+/// Of the table that the line would empty. A fresh store has notes, and counters once it was looked after.
+void require_empty(Statements& statements, const std::string& line) {
+  const std::string table = line.substr(kDumpDelete.size(), line.size() - kDumpDelete.size() - 1);
   if (table == "`waybill_note`" || table == "`waybill_counter`") return;
   if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1")))
     throw StorageError(ErrorCode::invalid, table + " has rows; --force replaces them with the backup's");
-}
-
-void load_dump_line(Connection& connection, const std::string& line, bool replace) {
-  const bool deletes = line.starts_with(kDumpDelete);
-  if (deletes && !replace)
-    require_empty(connection.statements(), line.substr(kDumpDelete.size(), line.size() - kDumpDelete.size() - 1));
-  if (deletes || line.starts_with(kDumpInsert)) connection.execute(line);
 }
 
 }  // namespace
@@ -149,16 +164,26 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   write(std::string(mysql::kDumpTitle) + facts.taken);
   write(std::string(mysql::kDumpSession));
   write("BEGIN;");
-  for (const std::string& table : mysql::dumped_tables(connection.statements(), store))
-    mysql::dump_table(connection, table, write);
+  const std::set<std::string> tables = mysql::dumped_tables(connection.statements(), store);
+  for (const std::string& table : tables) mysql::dump_table(connection, table, write);
   write("COMMIT;");
+  for (const std::string& table : tables)
+    if (const std::uint64_t next = mysql::next_id_of(connection, backends::in_backticks(table)); next > 1)
+      write(std::string(mysql::kDumpAlter) + backends::in_backticks(table) + std::string(mysql::kDumpNextId) +
+            std::to_string(next) + ";");
   write(sum.last_line());
   draft.publish();
   return facts;
 }
 
 BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
-  const std::string taken = mysql::read_dump(file.path, [](const std::string&) {});  // no damaged line is run
+  std::vector<std::string> deletes;
+  std::vector<std::string> alters;
+  // To its end first, so that no line of a damaged file is run.
+  const std::string taken = mysql::read_dump(file.path, [&](const std::string& line) {
+    if (line.starts_with(mysql::kDumpDelete)) deletes.push_back(line);
+    if (line.starts_with(mysql::kDumpAlter)) alters.push_back(line);
+  });
   if (schema_version(mysql::Connection(store).statements()) == 0) {
     MysqlOptions fresh = store;
     fresh.mode = OpenMode::create;
@@ -168,9 +193,13 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   backends::Statements& statements = connection.statements();
   require_current(statements, "'" + store.database + "'");
   connection.execute(std::string(mysql::kDumpSession));
+  for (const std::string& line : deletes)
+    if (!file.replace) mysql::require_empty(statements, line);
+  for (const std::string& line : alters) mysql::raise_next_id(connection, line);
   mysql::Transaction transaction(connection);
-  (void)mysql::read_dump(file.path,
-                         [&](const std::string& line) { mysql::load_dump_line(connection, line, file.replace); });
+  (void)mysql::read_dump(file.path, [&](const std::string& line) {
+    if (line.starts_with(mysql::kDumpDelete) || line.starts_with(mysql::kDumpInsert)) connection.execute(line);
+  });
   note_restore(statements, connection.now(), taken);
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
   try {

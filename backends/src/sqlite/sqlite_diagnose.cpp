@@ -105,7 +105,7 @@ Finding integrity_finding(Statements& statements, const std::string& path) {
     return {Level::ok, "integrity", "not checked: the file is large", {}};
   const std::string result = first_text(statements.get("PRAGMA quick_check(1)")).value_or("");
   if (result == "ok") return {Level::ok, "integrity", "quick_check: ok", {}};
-  return {Level::error, "integrity", result, "restore a copy, or run `waybill init` with recover=quarantine"};
+  return {Level::error, "integrity", result, "restore a copy, or open the file with recover=verify"};
 }
 
 Finding disk_finding(const std::string& path, std::int64_t reserved) {

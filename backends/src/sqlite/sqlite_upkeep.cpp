@@ -18,7 +18,7 @@ using backends::EventTable;
 using backends::Manner;
 
 // Bounds that keep a transaction short.
-constexpr std::int64_t kPagesReturned = 2000;
+constexpr std::int64_t kBytesReturned = 8 << 20;
 constexpr std::size_t kPartEvents = 1000;
 constexpr std::size_t kPartBytes = 4U << 20;
 constexpr std::size_t kBackgroundBytes = 256U << 10;
@@ -109,7 +109,8 @@ Ids still_finished(Statements& statements, EventTable table, Timestamp before, c
   return integers(statements.get(texts::still_finished, name, {{"table", name}}).add(before).add_list(ids));
 }
 
-void vacuum_some(Store& store, std::int64_t most) {
+void vacuum_some(Store& store, std::int64_t most = INT64_MAX) {
+  most = std::min(most, kBytesReturned / store.rows().integer("PRAGMA page_size"));
   const std::int64_t pages = std::clamp<std::int64_t>(store.reserve().spare_pages(), 1, most);
   store.rows().driver().execute("PRAGMA incremental_vacuum(" + std::to_string(pages) + ")", "return space");
 }
@@ -119,11 +120,11 @@ void end_purge(Store& store, bool is_last, Timestamp before, Manner manner) {
   std::int64_t attempts = store.reserve().spare_pages();
   if (manner == Manner::background) attempts = std::min<std::int64_t>(attempts, kPartEvents);
   if (is_last) store.rows().get(texts::forget_attempts).add(before, store.table().traits().name, attempts).run();
-  if (manner == Manner::asked) vacuum_some(store, kPagesReturned);
+  if (manner == Manner::asked) vacuum_some(store);
 }
 
 /// Gives some unused pages back to the disk; how many.
-std::size_t shrink(Store& store, std::int64_t pages = kPagesReturned) {
+std::size_t shrink(Store& store, std::int64_t pages = INT64_MAX) {
   const auto unused = [&] { return store.rows().integer("PRAGMA freelist_count"); };
   const auto work = [&] {
     const std::int64_t before = unused();

@@ -57,7 +57,7 @@ std::string require_retained(IEventRepository& store, std::size_t a_day) {
   const Stats stats = store.stats({});
   const std::vector<DailyCount> days = store.daily_stats({});
   std::uint64_t counted = 0;
-  for (const DailyCount& day : days) counted += day.events;
+  for (const DailyCount& day : days) counted += day.count;
   std::string seen = std::to_string(stats.of(Status::succeeded)) + " in the outbox, " + std::to_string(stats.archived) +
                      " archived, " + std::to_string(stats.purged) + " purged, " + std::to_string(counted) +
                      " in the daily counts";

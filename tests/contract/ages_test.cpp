@@ -1,0 +1,91 @@
+// Order and age, whatever the clock says.
+
+#include <array>
+#include <random>
+
+#include "contract/contract_fixture.hpp"
+#include "support/seed.hpp"
+#include "waybill/store_care.hpp"
+
+namespace waybill::test {
+namespace {
+
+constexpr Timestamp kUnsetClock{24h};
+constexpr Duration kThirtyDays = 30 * 24h;
+
+class Replayed : public Contract {
+ protected:
+  Replayed() : Contract(outbox_kinds()) { (void)store->published({}); }
+};
+
+TEST_CASE_METHOD(Replayed, "positions rise through any steps of the clock, restarts and purges", "[clock]") {
+  const auto seed = test_seed();
+  CAPTURE(seed);
+  std::mt19937_64 random(seed);
+  const std::array<Timestamp, 4> eras{now(), kUnsetClock, now() - 400 * 24h, now() + 400 * 24h};
+  Position last;
+  for (int round = 0; round < 16; ++round) {
+    clock().set(eras.at(static_cast<std::size_t>(random() % eras.size())) + round * 1s);
+    if (random() % 2 == 0) reopen();
+    const std::string number = "E" + std::to_string(round);
+    append(make_event(number));
+    const Event event = claim_one(number);
+    CHECK(store->waits_ahead() == 0);
+    REQUIRE(succeed(event) == SettleStatus::applied);
+    const PublishedPage page = store->published({.after = last, .owner = {}});
+    REQUIRE(numbers_of(page.events) == Numbers{number});
+    CHECK(page.complete);
+    CHECK(page.seen == position_of(event));
+    last = page.seen;
+    if (random() % 4 == 0) (void)store->purge(eras.back() + 1h, 100);
+  }
+}
+
+TEST_CASE_METHOD(Replayed, "a wait keeps its length while positions are ahead of the clock", "[clock]") {
+  (void)add_in(Status::succeeded, "first");
+  clock().advance(-10min);
+  (void)add_in(Status::failed, "failed");
+  REQUIRE(release(add_in(Status::in_progress, "paused"), now() + 5min) == SettleStatus::applied);
+  CHECK(store->expired(10).empty());
+  CHECK(get("failed").next_retry_time == now() + 1h);
+  CHECK(get("paused").next_retry_time == now() + 5min);
+}
+
+TEST_CASE_METHOD(Contract, "what was finished under a clock that was behind ages from when that is over", "[clock]") {
+  (void)add_in(Status::succeeded, "old");
+  clock().advance(kThirtyDays + 1h);
+  (void)add_in(Status::succeeded, "before");
+  const Timestamp right = now() + 1h;
+  clock().set(GENERATE(true, false) ? kUnsetClock : now() - 400 * 24h);
+  reopen();
+  (void)add_in(Status::cancelled, "cancelled");
+  clock().advance(50h);
+  reopen();
+  (void)add_in(Status::succeeded, "delivered");
+  clock().set(right);
+  reopen();
+  if (IStoreCare* care = store->care()) CHECK(care->count_due(Removal::purge, now() - kThirtyDays, 10) == 1);
+  CHECK(store->purge(now() - kThirtyDays, 10) == 1);
+  CHECK_FALSE(store->find("old"));
+  clock().advance(kThirtyDays - 1min);
+  CHECK(store->purge(now() - kThirtyDays, 10) == 1);
+  clock().advance(2min);
+  CHECK(store->purge(now() - kThirtyDays, 10) == 2);
+}
+
+TEST_CASE_METHOD(Contract, "an event from the future hides no old one, and does not stop retention", "[clock]") {
+  const Timestamp right = now();
+  clock().advance(3000 * 24h);
+  append({"future"});
+  clock().set(right);
+  append({"old"});
+  clock().advance(48h);
+  CHECK(store->backlog().oldest == right);
+  CHECK(store->stats({}).oldest_pending == right);
+  for (const Event& event : claim()) REQUIRE(succeed(event) == SettleStatus::applied);
+  clock().advance(1h);
+  CHECK(store->purge(now() - 1min, 10) == 2);
+}
+
+}  // namespace
+}  // namespace waybill::test
