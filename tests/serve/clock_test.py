@@ -5,10 +5,13 @@ import json
 import os
 import sqlite3
 import subprocess
+import time
 import unittest
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
+from running import has
+from server import stop
 from world import World, event, eventually
 
 LIBRARY = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
@@ -134,6 +137,33 @@ class WrongClock(unittest.TestCase):
         (self.folder / "hold").unlink()
         eventually(lambda: self.row("E2")["published_time"])
         self.assertEqual(self.taken(), ["E1", "E2"])
+
+    def test_after_a_boot_in_1970_positions_rise_and_nothing_is_old(self):
+        if not has("zmq+pub"):
+            self.skipTest("built without ZeroMQ")
+        url = f"zmq+pub+ipc://{self.folder}/pub"
+
+        def received(count, *words):
+            lines = self.world.waybill("subscribe", url, "--from", "start", "--count", str(count), *words).stdout
+            return [json.loads(line)["id"] for line in lines.splitlines()]
+
+        for number, offset in enumerate((0, 86400 - int(time.time()))):
+            self.set_clock(offset)
+            self.world.waybill("put", stdin=json.dumps(event(number)), **self.faked)
+            relay = self.relay(to=f"{url}?replay={self.folder}/replay")
+            self.assertEqual(received(1, "--state", "state"), [f"E{number}"])
+            self.assertEqual(received(number + 1), ["E0", "E1"][:number + 1])
+            self.assertEqual(stop(relay), 0)
+        for verb in ("doctor", "check"):
+            self.assertIn("clock is not set", self.world.waybill(verb, status=1, **self.faked).stdout)
+        self.assertIn("0 events purged", self.said("purge", "--older-than", "30d"))
+
+    def test_an_event_from_the_future_hides_no_old_one(self):
+        self.world.waybill("put", stdin=json.dumps(event(1)), **self.faked)
+        self.assertIn("from the future", self.said("check", status=1))
+        self.set_clock(-2 * 86400)
+        self.world.waybill("put", stdin=json.dumps(event(2)), **self.faked)
+        self.assertIn("oldest 2d", self.said("check", status=2))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@
 #include "common/backups.hpp"
 #include "common/books.hpp"
 #include "common/findings.hpp"
+#include "sqlite/sqlite_backup.hpp"
 #include "sqlite/sqlite_losses.hpp"
 #include "sqlite/sqlite_quarantine.hpp"
 #include "sqlite/sqlite_queries.hpp"
@@ -52,7 +53,7 @@ Finding journal_finding(Statements& statements, const Connection& connection) {
             "not known: the folder is read-only, so the store can be read but not written",
             "to put or relay, make the folder writable: SQLite keeps its WAL there"};
   const std::string mode = first_text(statements.get("PRAGMA journal_mode")).value_or("");
-  if (mode == "wal") return {Level::ok, "journal-mode", mode, {}};
+  if (mode == "wal" || backup_time(statements)) return {Level::ok, "journal-mode", mode, {}};
   return {Level::error, "journal-mode", mode + " instead of wal",
           "open the file once with `waybill init` while nobody else has it open"};
 }
