@@ -69,6 +69,10 @@ void create_missing_tables(const Session& session) {
     (void)session.open(OpenMode::read_write);
   } catch (const StorageError& error) {
     if (!lacks_tables(error)) throw;
+    const std::string path = store_file(session.store_url()).path;
+    if (!path.empty() && is_absent(path) && ::access((path + "-mark").c_str(), F_OK) == 0)
+      session.log()(LogLevel::error, "the store that was at '" + path +
+                                         "' is gone, with its events; `waybill restore` brings a backup back");
     (void)create_store(session, session.store_url());
     session.log()(LogLevel::info, "created the tables of " + session.store_name());
   }

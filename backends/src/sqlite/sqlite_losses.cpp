@@ -3,6 +3,7 @@
 #include <fstream>
 
 #include "common/books.hpp"
+#include "sqlite/sqlite_backup.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -24,7 +25,8 @@ std::string missing_ids(std::int64_t first, std::int64_t last) {
 std::string losses(Store& store) {
   const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
   const std::int64_t known = store.session().mark.value();
-  if (known > last) return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
+  if (known > last && !backup_time(store.rows()))
+    return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
   if (!store.session().cut_off ||
       read_note(store, kBootNote).value_or(store.options().boot_id) == store.options().boot_id)
     return {};
@@ -70,12 +72,15 @@ void report_losses(Store& store, std::int64_t replaced) {
       write_note(store, kLossNote, format_time(store.now()) + ": " + found);
       store.session().mark.set(last_event_id(store.rows()));
     }
+    take_backup_into_use(store);
     remember_boot(store);
   } catch (const StorageError&) {
   }
 }
 
 Finding loss_finding(Store& store) {
+  if (const auto taken = backup_time(store.rows()))
+    return {Finding::Level::ok, "losses", "this file is the backup of " + *taken + ", and lacks what came later", {}};
   std::string found = losses(store);
   if (found.empty()) {
     const std::string noted = read_note(store, kLossNote).value_or("");
