@@ -113,12 +113,10 @@ void BackgroundUpkeep::pass() noexcept {
       janitor_.emplace(*store_, options_, [this](Duration time) { return rest(time); });
     }
     const JanitorReport report = janitor_->pass();
-    const bool removed = report.archived + report.purged != 0;
-    if (removed || report.days + report.pages != 0)
-      session_.log()(removed ? LogLevel::info : LogLevel::debug,
-                     "upkeep: " + counted(report.archived, "event") + " archived, " + std::to_string(report.purged) +
-                         " purged, " + counted(report.days, "day") + " counted, " + counted(report.pages, "page") +
-                         " given back");
+    if (report.archived + report.purged != 0)
+      session_.log()(LogLevel::info, "upkeep: " + counted(report.archived, "event") + " archived, " +
+                                         std::to_string(report.purged) + " purged, " + counted(report.days, "day") +
+                                         " counted, " + counted(report.pages, "page") + " given back");
     std::string complaint;
     for (const StorageError& error : report.errors)
       complaint += (complaint.empty() ? "" : "; ") + std::string{error.what()};
@@ -131,7 +129,7 @@ void BackgroundUpkeep::pass() noexcept {
 // A database user who may only deliver has done nothing wrong.
 void BackgroundUpkeep::complain(const std::string& complaint) {
   if (!complaint.empty() && complaint != complaint_)
-    session_.log()(asked_ ? LogLevel::warning : LogLevel::debug,
+    session_.log()(asked_ ? LogLevel::warning : LogLevel::info,
                    "upkeep: " + complaint + "; it is tried again every " + format_duration(options_.every));
   complaint_ = complaint;
 }
