@@ -7,6 +7,7 @@ waybill_library(backends SOURCES
   src/common/adopted_table.cpp
   src/common/adopted_values.cpp
   src/common/ages.cpp
+  src/common/backups.cpp
   src/common/books.cpp
   src/common/clock_watch.cpp
   src/common/consuming.cpp
@@ -28,6 +29,7 @@ if(WAYBILL_WITH_SQLITE)
     find_package(SQLiteCpp REQUIRED)
   endif()
   target_sources(waybill_backends PRIVATE
+    src/sqlite/sqlite_backup.cpp
     src/sqlite/sqlite_buffer.cpp
     src/sqlite/sqlite_claim.cpp
     src/sqlite/sqlite_clock.cpp
@@ -63,6 +65,7 @@ if(WAYBILL_WITH_MYSQL)
   find_package(PkgConfig REQUIRED)
   pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET mysqlclient libmariadb)
   target_sources(waybill_backends PRIVATE
+    src/mysql/mysql_backup.cpp
     src/mysql/mysql_claim.cpp
     src/mysql/mysql_clock.cpp
     src/mysql/mysql_connection.cpp

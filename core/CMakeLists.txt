@@ -11,6 +11,7 @@ waybill_library(core SOURCES
   src/event.cpp
   src/event_repository.cpp
   src/gate.cpp
+  src/janitor.cpp
   src/json.cpp
   src/json_grammar.cpp
   src/json_object.cpp

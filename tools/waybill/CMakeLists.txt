@@ -3,6 +3,7 @@ add_subdirectory(server)
 
 add_executable(waybill_command
   arguments.cpp
+  background_upkeep.cpp
   cause.cpp
   command_line.cpp
   config_file.cpp
@@ -26,6 +27,7 @@ add_executable(waybill_command
   store_file.cpp
   store_setup.cpp
   text.cpp
+  verbs/backup.cpp
   verbs/check.cpp
   verbs/consume.cpp
   verbs/doctor.cpp

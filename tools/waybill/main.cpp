@@ -17,6 +17,7 @@
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "verbs/backup.hpp"
 #include "warnings.hpp"
 #include "waybill/options.hpp"
 
@@ -37,6 +38,8 @@ constexpr auto kVerbs = std::to_array<Verb>({
     {"archive", "moves old finished events to the archive table", define_archive},
     {"purge", "removes old finished events", define_purge},
     {"rollup", "brings the daily counts up to date", define_rollup},
+    {"backup", "writes the store to a file, while it is in use", define_backup},
+    {"restore", "brings a backup back", define_restore},
 #ifdef WAYBILL_WITH_SERVE
     {"serve", "answers questions about a store, and takes events, over HTTP", define_serve},
 #endif
