@@ -70,6 +70,8 @@ if(WAYBILL_BUILD_COMMAND)
     PUBLIC waybill::backends waybill::transports PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus)
   waybill_fuzzer(config LIBS waybill_config_text)
   waybill_fuzzer(framing LIBS waybill::input)
+  waybill_fuzzer(reason SOURCES "${PROJECT_SOURCE_DIR}/tools/waybill/cause.cpp")
+  target_include_directories(waybill_fuzz_reason PRIVATE "${PROJECT_SOURCE_DIR}/tools/waybill")
 endif()
 
 if(WAYBILL_WITH_SQLITE)

@@ -10,8 +10,7 @@
 namespace waybill::brokers {
 
 struct KafkaApi {
-  SharedLibrary library{"librdkafka.so.1", "librdkafka1"  WAYBILL_IMPORT(rd_kafka_version);
-};
+  SharedLibrary library{"librdkafka.so.1", "librdkafka1"};
   WAYBILL_IMPORT(rd_kafka_assign);
   WAYBILL_IMPORT(rd_kafka_clusterid);
   WAYBILL_IMPORT(rd_kafka_commit_queue);
@@ -60,6 +59,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_topic_partition_list_add);
   WAYBILL_IMPORT(rd_kafka_topic_partition_list_destroy);
   WAYBILL_IMPORT(rd_kafka_topic_partition_list_new);
+  WAYBILL_IMPORT(rd_kafka_version);
 };
 
 /// Throws ConfigError.
