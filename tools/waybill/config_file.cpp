@@ -128,7 +128,7 @@ std::vector<std::string> ConfigFile::values(const toml::node& node) const {
 void ConfigFile::give(const toml::table* table, CLI::App& app) const {
   if (table == nullptr) return;
   for (const auto& [key, node] : *table) {
-    if (node.is_table()) continue;
+    if (node.is_table() || (table == &root_ && key.str() == kRouteSection)) continue;
     CLI::Option* option = app.get_option_no_throw("--" + std::string{key.str()});
     if (option == nullptr || option->count() > 0) continue;
     try {
