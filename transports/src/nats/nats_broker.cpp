@@ -245,27 +245,38 @@ class NatsConsumer final : public IConsumer {
   [[nodiscard]] bool ready() const override { return caught_up_; }
 
  private:
-  /// An existing consumer is taken as it is; the library refuses one that differs from what is asked for.
+  [[nodiscard]] std::string find_stream() const {
+    std::string question = R"({"subject":")";
+    for (const char c : settings_.path) question.append(c == '"' || c == '\\' ? "\\" : "") += c;
+    question += R"("})";
+    const auto reply =
+        make_nats("no JetStream", api_.natsMsg_Destroy, api_.natsConnection_RequestString, connection_.get(),
+                  "$JS.API.STREAM.NAMES", question.c_str(), whole_milliseconds(settings_.connect_timeout));
+    const std::string_view list = nats_member(nats_body(reply.get()), "streams");
+    const auto names = split_array(list.starts_with('[') ? list : "[]", SIZE_MAX);
+    if (names.size() == 1 && names[0].starts_with('"')) return json_unquote(names[0]);
+    throw TransportError("subject '" + settings_.path +
+                         "': " + (names.empty() ? "no stream has it" : "several streams have it"));
+  }
+
   void subscribe() {
+    stream_ = find_stream();
     jsSubOptions wishes;
     api_.jsSubOptions_Init(&wishes);
-    wishes.Config.AckWait = std::chrono::nanoseconds{std::chrono::seconds{3}}.count();
-    const auto with = [&](jsSubOptions* options) {
-      subscription_ = make_nats("subject '" + settings_.path + "'", api_.natsSubscription_Destroy,
-                                api_.js_PullSubscribe, context_.get(), settings_.path.c_str(),
-                                settings_.options.text("group").c_str(), nullptr, options, nullptr);
-    };
-    try {
-      with(&wishes);
-    } catch (const TransportError& error) {
-      if (std::string_view{error.what()}.find("ack wait") == std::string_view::npos) throw;
-      with(nullptr);
-    }
+    wishes.Stream = stream_.c_str();
+    // An existing consumer is taken as it is; the library refuses one that differs from what is asked for.
+    jsConsumerInfo* existing = nullptr;
+    if (api_.js_GetConsumerInfo(&existing, context_.get(), stream_.c_str(), group_.c_str(), nullptr, nullptr) ==
+        NATS_NOT_FOUND)
+      wishes.Config.AckWait = std::chrono::nanoseconds{std::chrono::seconds{3}}.count();
+    api_.jsConsumerInfo_Destroy(existing);
+    subscription_ = make_nats("group '" + group_ + "'", api_.natsSubscription_Destroy, api_.js_PullSubscribe,
+                              context_.get(), settings_.path.c_str(), group_.c_str(), nullptr, &wishes, nullptr);
   }
 
   [[nodiscard]] NatsOwned<jsConsumerInfo> ask() const {
-    return make_nats("the durable consumer", api_.jsConsumerInfo_Destroy, api_.natsSubscription_GetConsumerInfo,
-                     subscription_.get(), nullptr, nullptr);
+    return make_nats("group '" + group_ + "'", api_.jsConsumerInfo_Destroy, api_.js_GetConsumerInfo, context_.get(),
+                     stream_.c_str(), group_.c_str(), nullptr, nullptr);
   }
   [[nodiscard]] std::span<natsMsg*> fetched() const {
     return {fetched_.Msgs, static_cast<std::size_t>(fetched_.Count)};
@@ -273,6 +284,8 @@ class NatsConsumer final : public IConsumer {
 
   const NatsApi& api_{libnats()};
   const Settings& settings_;
+  std::string group_{settings_.options.text("group")};
+  std::string stream_;
   NatsOwned<natsConnection> connection_;
   NatsOwned<jsCtx> context_{nullptr, nullptr};
   NatsOwned<natsSubscription> subscription_{nullptr, nullptr};

@@ -21,6 +21,7 @@ struct NatsApi {
   WAYBILL_IMPORT(jsMsgMetaData_Destroy);
   WAYBILL_IMPORT(jsOptions_Init);
   WAYBILL_IMPORT(jsSubOptions_Init);
+  WAYBILL_IMPORT(js_GetConsumerInfo);
   WAYBILL_IMPORT(js_PullSubscribe);
   WAYBILL_IMPORT(natsConnection_Close);
   WAYBILL_IMPORT(natsConnection_Connect);
@@ -31,6 +32,7 @@ struct NatsApi {
   WAYBILL_IMPORT(natsConnection_IsClosed);
   WAYBILL_IMPORT(natsConnection_JetStream);
   WAYBILL_IMPORT(natsConnection_PublishMsg);
+  WAYBILL_IMPORT(natsConnection_RequestString);
   WAYBILL_IMPORT(natsConnection_Subscribe);
   WAYBILL_IMPORT(natsInbox_Create);
   WAYBILL_IMPORT(natsInbox_Destroy);
@@ -64,7 +66,6 @@ struct NatsApi {
   WAYBILL_IMPORT(natsStatus_GetText);
   WAYBILL_IMPORT(natsSubscription_Destroy);
   WAYBILL_IMPORT(natsSubscription_FetchRequest);
-  WAYBILL_IMPORT(natsSubscription_GetConsumerInfo);
   WAYBILL_IMPORT(natsSubscription_SetOnCompleteCB);
   WAYBILL_IMPORT(nats_GetLastError);
   WAYBILL_IMPORT(nats_Open);
