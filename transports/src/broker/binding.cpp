@@ -111,6 +111,8 @@ void MessageWriter::put_attributes(Message& message) const {
     if (binding_.percent_encoded && !std::all_of(value.begin(), value.end(), is_plain))
       percent_encode(std::exchange(value, {}), transports::kInHeader, value);
   }
+  // RocketMQ's has the prefix, too, and so the name of an extension `contenttype`.
+  std::erase_if(message.headers, [&](const Attribute& one) { return one.first == binding_.content_type; });
   put_content_type(std::move(type), message);
 }
 
