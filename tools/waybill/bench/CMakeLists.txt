@@ -40,6 +40,7 @@ if(WAYBILL_WITH_SQLITE)
     measure_claims.cpp
     measure_processes.cpp
     measure_relay.cpp
+    measure_retention.cpp
     measure_wear.cpp
     naive.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SQLITE=1)

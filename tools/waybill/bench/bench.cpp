@@ -52,6 +52,7 @@ constexpr Measure kMeasures[] = {
     {{"history", "the cycle at 100 beside 1,000,000 finished rows"}, measure_history, For::sqlite},
     {{"claim", "one claim beside 2,200,000 rows"}, measure_claim, For::sqlite},
     {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, For::sqlite},
+    {{"retention", "30 days of 100,000 events with upkeep; only when named"}, measure_retention, For::sqlite_by_name},
     {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_wear, For::sqlite},
 #endif
 #ifdef WAYBILL_WITH_SERVE

@@ -28,6 +28,7 @@ void measure_ordered(Context& context);
 void measure_wakeup(Context& context);
 void measure_contention(Context& context);
 void measure_relay(Context& context);
+void measure_retention(Context& context);
 void measure_wear(Context& context);
 void measure_brokers(Context& context);
 void measure_ingest(Context& context);  // and HTTP
