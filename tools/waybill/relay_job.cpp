@@ -1,20 +1,23 @@
 #include "relay_job.hpp"
 
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
-#include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <numeric>
 
 #include "command_line.hpp"
 #include "daemon/daemon.hpp"
 #include "daemon/listen_check.hpp"
-#include "relay_monitor.hpp"
+#include "observer.hpp"
+#include "relay_output.hpp"
 #include "route_board.hpp"
+#include "server/repeater.hpp"
 #include "server/service_manager.hpp"
+#include "store_file.hpp"
 #include "store_setup.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -22,6 +25,10 @@
 #include "waybill/owner.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/trial.hpp"
+
+#ifdef WAYBILL_WITH_SERVE
+#include "relay_monitor.hpp"
+#endif
 
 namespace waybill::cli {
 namespace {
@@ -82,13 +89,31 @@ std::string advice_for(const RouteArgument& route, const Session& session) {
          ("--retry spreads attempts over a longer time; " + revival_advice(session));
 }
 
+/// The rows of an adopted table are also looked for by time.
+bool tells_of_all_work(const Session& session) {
+  const Url url = session.store_url();
+  const std::string* table = url.option("table");
+  return url.scheme == "sqlite" && !session.common.table &&
+         (table == nullptr || *table == "biz_outbox_event" || *table == "biz_message_event");
+}
+
+bool spares_flash(const Url& store) {
+  const std::string* profile = store.option("profile");
+  return profile != nullptr && *profile == "device";
+}
+
 class RelayJob {
  public:
   RelayJob(const RelayArguments& arguments, const Session& session)
       : arguments_(arguments),
         session_(session),
         routes_(chosen_routes(arguments.to, session)),
-        retry_(RetryPolicy::parse(arguments.retry)) {
+        retry_(RetryPolicy::parse(arguments.retry)),
+        observer_(session.observer()) {
+#ifndef WAYBILL_WITH_SERVE
+    if (!arguments.listen.empty())
+      throw ConfigError("--listen: this build has no HTTP server; build with -DWAYBILL_WITH_SERVE=ON");
+#endif
     if (routes_.empty()) throw ConfigError("where to? Say --to URL, such as --to stdout:");
     for (const RouteArgument& route : routes_) {
       warn_of_url(session.log(), route.url);
@@ -106,6 +131,12 @@ class RelayJob {
   [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const TransportRegistry& transports,
                                                OpenContext context) const;
   [[nodiscard]] RunnerOptions runner_options() const;
+  [[nodiscard]] ListedRelay listed(const RunnerOptions& options) const;
+  [[nodiscard]] bool is_watched() const { return !arguments_.listen.empty() || observer_->wants_metrics(); }
+  [[nodiscard]] bool shows_progress() const;
+  [[nodiscard]] LogSink log() const;
+  [[nodiscard]] RunSummary attend(Daemon& daemon, RelayRunner& runner, const server::Metrics& metrics,
+                                  const std::function<void()>& opened) const;
   [[nodiscard]] int report(const RunSummary& summary, IEventRepository& store) const;
   void print_json(const RunSummary& summary, std::optional<std::uint64_t> left) const;
 
@@ -114,12 +145,14 @@ class RelayJob {
   std::vector<RouteArgument> routes_;
   std::vector<std::shared_ptr<Gate>> gates_;  ///< by route, one for all its workers
   RetryPolicy retry_;
+  std::unique_ptr<Observer> observer_;
 };
 
 RelayRunner::OpenRoutes RelayJob::route_opener(const TransportRegistry& transports,
                                                RelayRunner::OpenRepository open_store) const {
   OpenContext context;
-  context.log = session_.log();
+  context.log = log();
+  context.debug = session_.debug_log();
   context.open_store = std::move(open_store);
   return [this, &transports, context](std::size_t only) { return open_routes(only, transports, context); };
 }
@@ -133,7 +166,9 @@ std::vector<Route> RelayJob::open_routes(std::size_t only, const TransportRegist
     Route route;
     route.pattern = argument.pattern;
     route.name = name_of(argument);
-    if (routes.size() == only) route.transport = transports.open(argument.url, context);
+    if (routes.size() == only)
+      route.transport = observer_->trace_route(
+          route.name, with_debug_log(transports.open(argument.url, context), route.name, context.debug));
     route.retry = argument.retry.value_or(retry_);
     route.gate = gates_[routes.size()];
     route.budget = argument.deadline;
@@ -157,6 +192,29 @@ RunnerOptions RelayJob::runner_options() const {
                       " at most. One route can take many topics (order.*), and an "
                       "http: address can name them ({topic})");
   return options;
+}
+
+ListedRelay RelayJob::listed(const RunnerOptions& options) const {
+  ListedRelay relay{options.relay.claim.owner, arguments_.lease};
+  for (std::size_t at = 0; at < routes_.size(); ++at)
+    relay.routes.push_back({name_of(routes_[at]), routes_[at].pattern.to_string(), options.workers[at]});
+  return relay;
+}
+
+// Not between lines that scroll by.
+bool RelayJob::shows_progress() const {
+  const auto prints = [](const RouteArgument& route) { return route.url.starts_with("stdout:"); };
+  return arguments_.drain && ::isatty(STDERR_FILENO) == 1 && !session_.common.quiet && !session_.common.json &&
+         session_.common.log_format != "json" && !session_.debug_log() &&
+         (::isatty(STDOUT_FILENO) != 1 || std::none_of(routes_.begin(), routes_.end(), prints));
+}
+
+LogSink RelayJob::log() const {
+  if (!shows_progress()) return session_.log();
+  return [sink = session_.log()](LogLevel level, std::string_view line) {
+    DrainProgress::clear();
+    sink(level, line);
+  };
 }
 
 void RelayJob::print_json(const RunSummary& summary, std::optional<std::uint64_t> left) const {
@@ -241,32 +299,59 @@ int RelayJob::run() const {
 }
 
 int RelayJob::deliver(Daemon& daemon, IEventRepository& store) const {
+  RunnerOptions options = runner_options();
+  allow_open_files(options.workers, routes_);
+  const Url url = session_.store_url();
+  const std::vector<RouteState> routes = states_of(routes_);
   server::Metrics metrics;
   NoTelemetry none;
-  const RunnerOptions options = runner_options();
-  allow_open_files(options.workers, routes_);
+  RouteTally tally{routes, is_watched() ? static_cast<ITelemetry&>(metrics) : none};
+  Steering steering{routes, gates_, log()};
+  RosterEntry entry{listed(options), store_file(url).path};
+  RouteBoard board{{routes, gates_, steering, tally, entry, spares_flash(url), arguments_.drain}, log()};
+  std::optional<DrainProgress> progress;
+  if (shows_progress()) progress.emplace();
+  std::optional<RelayRunner> runner;
+  options.trust_wakeups = tells_of_all_work(session_);
+  options.steer = [&](IEventRepository& own) { return steering.follow(own); };
+  options.chores = [&](IEventRepository& own, bool stirred) {
+    std::optional<Duration> wait = board.look(own, stirred);
+    if (progress) wait = sooner(wait, progress->show(runner->total(), own));
+    return wait;
+  };
   const auto open_store = [this] { return session_.open(OpenMode::read_write); };
-  RelayRunner runner{open_store, route_opener(session_.transports, open_store), options,
-                     arguments_.listen.empty() ? static_cast<ITelemetry&>(none) : metrics, session_.log()};
-  std::optional<RelayMonitor> monitor;
-  if (!arguments_.listen.empty()) monitor.emplace(session_, arguments_.listen, routes_, gates_, metrics, runner);
-  RunSummary summary;
-  {
-    runner.open();  // a relay that can't begin leaves no note
-    RouteBoard board{session_, routes_, gates_};
-    const std::unique_ptr<server::Repeater> watchdog = feed_watchdog(runner, arguments_);
-    const auto stop = [&] {
-      ask_for_time_to_stop(arguments_.shutdown_deadline);
-      runner.stop();
-    };
-    daemon.attend([&] { summary = runner.run(); }, stop);
-    board.close();
-  }
+  runner.emplace([this, open_store] { return observer_->trace_store(open_store()); },
+                 route_opener(session_.transports, open_store), options, tally, log());
+  // A relay that can't begin leaves no note.
+  const RunSummary summary = attend(daemon, *runner, metrics, [&] { board.open(store); });
+  board.close(store);
+  if (progress) DrainProgress::clear();
   const int status = report(summary, store);
-  if (!summary.stuck) return status;
-  // The runner's destructor would wait for the delivery that does not end.
-  daemon.go_on();
-  std::quick_exit(status);
+  if (summary.stuck) daemon.abandon(status);
+  return status;
+}
+
+RunSummary RelayJob::attend(Daemon& daemon, RelayRunner& runner, const server::Metrics& metrics,
+                            const std::function<void()>& opened) const {
+  Observer::WriteMetrics write_metrics;
+#ifdef WAYBILL_WITH_SERVE
+  std::optional<RelayMonitor> monitor;
+  if (is_watched()) monitor.emplace(session_, arguments_.listen, routes_, gates_, metrics, runner);
+  write_metrics = [&](server::MetricsPage& page) { monitor->write(page); };
+#else
+  write_metrics = [&](server::MetricsPage& page) { metrics.write(page); };
+#endif
+  runner.open();
+  opened();
+  const auto exporting = observer_->start(write_metrics);
+  const std::unique_ptr<server::Repeater> watchdog = feed_watchdog(runner, arguments_);
+  const auto stop = [&] {
+    ask_for_time_to_stop(arguments_.shutdown_deadline);
+    runner.stop();
+  };
+  RunSummary summary;
+  daemon.attend([&] { summary = runner.run(); }, stop, [&] { runner.stop_now(); });
+  return summary;
 }
 
 }  // namespace

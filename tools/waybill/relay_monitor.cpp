@@ -21,7 +21,7 @@ server::HttpServerOptions server_options(const std::string& listen) {
 
 /// On loopback, a page of another site must not read the metrics through a name that it points here (DNS rebinding).
 std::optional<server::Access> access_to_metrics(const std::string& listen) {
-  if (!server::is_this_machine(server::ListenAddress::parse(listen).host)) return std::nullopt;
+  if (listen.empty() || !server::is_this_machine(server::ListenAddress::parse(listen).host)) return std::nullopt;
   return server::Access{};
 }
 
@@ -37,14 +37,15 @@ RelayMonitor::RelayMonitor(const Session& session, const std::string& listen, co
       figures_([&session] { return session.open(OpenMode::read_only); }, store_file(session.store_url()),
                session.log()),
       pages_({[this](MetricsPage& page) { write(page); }, [this] { return runner_.problem(); }},
-             access_to_metrics(listen)),
-      server_(
-          server_options(listen),
-          [this](const HttpRequest& request) {
-            return pages_.answer(request).value_or(HttpResponse{404, "there are /metrics, /livez and /readyz\n"});
-          },
-          session.log()) {
-  session.log()(LogLevel::info, "metrics and health on port " + std::to_string(server_.port()));
+             access_to_metrics(listen)) {
+  if (listen.empty()) return;
+  server_.emplace(
+      server_options(listen),
+      [this](const HttpRequest& request) {
+        return pages_.answer(request).value_or(HttpResponse{404, "there are /metrics, /livez and /readyz\n"});
+      },
+      session.log());
+  session.log()(LogLevel::info, "metrics and health on port " + std::to_string(server_->port()));
 }
 
 void RelayMonitor::write(MetricsPage& page) const {
@@ -61,6 +62,9 @@ void RelayMonitor::write_routes(MetricsPage& page) const {
   page.metric("waybill_destination_up", Type::gauge, "0 while a route's breaker is open.");
   for (std::size_t at = 0; at < gates_.size(); ++at)
     page.sample(gates_[at]->state().down_since ? 0 : 1, {{"route", routes_[at].name}});
+  page.metric("waybill_destination_paused", Type::gauge, "1 while an operator has paused a route.");
+  for (std::size_t at = 0; at < gates_.size(); ++at)
+    page.sample(gates_[at]->is_paused() ? 1 : 0, {{"route", routes_[at].name}});
   page.metric("waybill_endpoints_paused", Type::gauge, "Addresses of a route that take nothing now.");
   for (std::size_t at = 0; at < gates_.size(); ++at)
     page.sample(static_cast<double>(gates_[at]->state().endpoints_paused), {{"route", routes_[at].name}});

@@ -2,6 +2,7 @@
 // `relay --listen`: what a running relay tells to Prometheus, and to whoever asks whether it works.
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,14 +17,16 @@
 namespace waybill::cli {
 
 /// Answers /metrics, /livez (the process runs) and /readyz (503 while the relay does not do its work) while it lives.
+/// With an empty `listen` it only writes metrics when asked.
 class RelayMonitor {
  public:
   /// The gates are those of the routes, in their order; metrics and runner must outlive it. Throws ConfigError.
   RelayMonitor(const Session& session, const std::string& listen, const std::vector<RouteArgument>& routes,
                std::vector<std::shared_ptr<Gate>> gates, const server::Metrics& metrics, const RelayRunner& runner);
 
- private:
   void write(server::MetricsPage& page) const;
+
+ private:
   void write_routes(server::MetricsPage& page) const;
 
   std::vector<RouteState> routes_;
@@ -32,7 +35,7 @@ class RelayMonitor {
   const RelayRunner& runner_;
   server::StoreFigures figures_;
   server::WatchPages pages_;
-  server::HttpServer server_;  ///< ends first
+  std::optional<server::HttpServer> server_;  ///< ends first
 };
 
 }  // namespace waybill::cli

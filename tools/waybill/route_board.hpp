@@ -1,40 +1,67 @@
 #pragma once
-// What a running relay tells about its routes: to `stats` by a note in the store, to its log about those it lacks.
+// What a running relay tells: by notes in the store about itself, its routes and their history, and to its log about
+// routes that it lacks.
 
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
+#include "chore.hpp"
+#include "roster.hpp"
+#include "route_control.hpp"
+#include "route_history.hpp"
 #include "routes.hpp"
-#include "server/repeater.hpp"
 #include "waybill/gate.hpp"
 
 namespace waybill::cli {
 
-/// Keeps the store's note about the routes up to date and looks for events that none of them takes, on a thread and
-/// connections of its own. What can't be read or written is logged.
+/// Writes only what has changed; what can't be read or written is logged. Thread-compatible.
 class RouteBoard {
  public:
-  /// The gates are those of the routes, in their order.
-  RouteBoard(const Session& session, const std::vector<RouteArgument>& routes,
-             std::vector<std::shared_ptr<Gate>> gates);
-  RouteBoard(const RouteBoard&) = delete;
-  RouteBoard& operator=(const RouteBoard&) = delete;
-  /// A last look, when the relay has ended well.
-  void close();
+  struct Sources {
+    std::vector<RouteState> routes;
+    std::vector<std::shared_ptr<Gate>> gates;  ///< by route
+    const Steering& steering;
+    RouteTally& tally;
+    RosterEntry& entry;
+    bool spares_flash{false};  ///< no roster and no history
+    bool drains{false};
+  };
+  RouteBoard(Sources sources, LogSink log);
+
+  /// Before the first claim: `stats` and `show` need the routes from the first event on.
+  void open(IEventRepository& store) noexcept;
+  /// As RunnerOptions::chores.
+  [[nodiscard]] std::optional<Duration> look(IEventRepository& store, bool stirred) noexcept;
+  /// A last look, when the relay has ended.
+  void close(IEventRepository& store) noexcept;
 
  private:
-  void look() noexcept;
-  void attempt(const std::function<void()>& task) const noexcept;
-  void note_states();
-  void warn_unroutable();
+  void attempt(Chore& chore, const std::function<void()>& task) noexcept;
+  void sign(IEventRepository& store) noexcept;
+  void note_states(IEventRepository& store) noexcept;
+  [[nodiscard]] bool is_news(const RouteState& route, const DestinationState& noted) const;
+  void note_history(IEventRepository& store) noexcept;
+  void warn_unroutable(IEventRepository& store) noexcept;
 
-  const Session& session_;
-  std::vector<std::shared_ptr<Gate>> gates_;
-  std::vector<RouteState> states_;  ///< as last noted
-  bool noted_{false};
-  int looks_{0};
-  std::unique_ptr<server::Repeater> repeater_;  ///< ends first
+  static constexpr Duration kHistoryEvery = std::chrono::seconds{15};
+  static constexpr int kRestPerCount = 100;
+
+  const Sources sources_;
+  const LogSink log_;
+  bool closing_{false};
+  std::vector<RouteState> noted_;       ///< empty: they have to be
+  std::vector<std::uint64_t> backlog_;  ///< by route, as last counted
+  RouteSamples unwritten_;
+  std::string last_warning_;
+  Chore signing_{RosterEntry::kRenewEvery};
+  Chore states_{Duration{0}};
+  Chore counting_{std::chrono::seconds{5}, kRestPerCount};
+  Chore history_{kHistoryEvery};
+  Chore unroutable_{std::chrono::minutes{1}, kRestPerCount};
 };
 
 }  // namespace waybill::cli

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "json_note.hpp"
+#include "route_control.hpp"
+
 namespace waybill::cli {
 namespace {
 
@@ -17,19 +20,32 @@ bool is_bare_url(std::string_view text, const TransportRegistry& transports) {
   return text.substr(colon).starts_with("://") && text.find('=') > colon;
 }
 
-std::string text_of(const Json& object, const char* key) {
-  const auto found = object.is_object() ? object.find(key) : object.end();
-  return found != object.end() && found->is_string() ? found->get<std::string>() : std::string{};
+RouteState route_in(const Json& entry) {
+  DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
+                         time_at(entry, "error_time"), static_cast<std::size_t>(count_at(entry, "endpoints_paused"))};
+  for (const Json& one : member_at(entry, "endpoints"))
+    state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
+                               time_at(one, "next_try").value_or(Timestamp{}), text_at(one, "last_error")});
+  return {RoutePattern::parse(text_at(entry, "pattern")), text_at(entry, "name"), std::move(state),
+          duration_at(entry, "longest_pause")};
 }
 
-void read_endpoints(const Json& route, DestinationState& state) {
-  const auto count = route.find("endpoints_paused");
-  if (count == route.end() || !count->is_number_unsigned()) return;
-  state.endpoints_paused = count->get<std::size_t>();
-  for (const Json& one : route.value("endpoints", Json::array())) {
-    const auto time = [&](const char* key) { return parse_time(text_of(one, key)).value_or(Timestamp{}); };
-    state.endpoints.push_back({text_of(one, "endpoint"), time("since"), time("next_try"), text_of(one, "last_error")});
+Json route_entry(const RouteState& route, std::uint64_t relay, const Json& before) {
+  DestinationState state = route.destination;
+  for (const Json& old : before) {
+    if (state.last_error_time || text_at(old, "name") != route.name) continue;
+    state.last_error = text_at(old, "error");  // a restart does not make it undone
+    state.last_error_time = time_at(old, "error_time");
   }
+  Json entry{{"pattern", route.pattern.to_string()}, {"name", route.name}, {"error", state.last_error}};
+  if (relay != 0) entry["relay"] = relay;
+  if (state.last_error_time) entry["error_time"] = format_time(*state.last_error_time);
+  if (state.down_since) entry["down_since"] = format_time(*state.down_since);
+  if (state.next_try) entry["next_try"] = format_time(*state.next_try);
+  if (state.down_since || state.endpoints_paused > 0) entry["longest_pause"] = format_duration(route.longest_pause);
+  entry["endpoints_paused"] = state.endpoints_paused;
+  entry["endpoints"] = endpoints_json(state);
+  return entry;
 }
 
 void refuse_idle(const std::vector<RouteArgument>& routes) {
@@ -74,7 +90,8 @@ RouteFilter filter_of(const std::vector<RouteState>& routes) {
 
 std::vector<RouteState> states_of(const std::vector<RouteArgument>& routes) {
   std::vector<RouteState> states;
-  for (const RouteArgument& route : routes) states.push_back({route.pattern, name_of(route)});
+  for (const RouteArgument& route : routes)
+    states.push_back({route.pattern, name_of(route), {}, route.breaker.max_pause});
   return states;
 }
 
@@ -88,36 +105,49 @@ nlohmann::json endpoints_json(const DestinationState& state) {
   return list;
 }
 
-void save_routes(IEventQueries& store, const std::vector<RouteState>& routes) {
-  Json list = Json::array();
-  for (const RouteState& route : routes) {
-    const DestinationState& state = route.destination;
-    Json object{{"pattern", route.pattern.to_string()}, {"name", route.name}, {"error", state.last_error}};
-    if (state.last_error_time) object["error_time"] = format_time(*state.last_error_time);
-    if (state.down_since) object["down_since"] = format_time(*state.down_since);
-    if (state.next_try) object["next_try"] = format_time(*state.next_try);
-    object["endpoints_paused"] = state.endpoints_paused;
-    object["endpoints"] = endpoints_json(state);
-    list.push_back(std::move(object));
-  }
-  store.set_note(kRoutesNote, list.dump(-1, ' ', false, Json::error_handler_t::replace));
+void estimate_next_tries(RouteState& route, Timestamp now) {
+  const Duration longest = route.longest_pause;
+  if (longest <= Duration{0}) return;
+  const auto move_on = [&](Timestamp failed, Timestamp& next) {
+    for (Duration pause = 2 * (next - failed); next < now && pause > Duration{0} && pause < longest; pause *= 2)
+      next += pause;
+    if (next < now) next += ((now - next) / longest + 1) * longest;
+  };
+  DestinationState& state = route.destination;
+  if (state.next_try && state.last_error_time) move_on(*state.last_error_time, *state.next_try);
+  for (PausedEndpoint& one : state.endpoints) move_on(one.since, one.next_try);
+}
+
+void add_route(RouteState route, std::vector<RouteState>& routes) {
+  // Before one that would take all its events, as a relay that had both would have them.
+  const auto wider = std::find_if(routes.begin(), routes.end(), [&](const RouteState& one) {
+    return one.pattern == route.pattern || one.pattern.covers(route.pattern);
+  });
+  if (wider == routes.end() || wider->pattern != route.pattern) routes.insert(wider, std::move(route));
+}
+
+void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer) {
+  edit_json_note(store, kRoutesNote, [&](Json& entries) {
+    const std::vector<std::uint64_t> others = writer.others();  // only now: whoever is in `entries` has joined before
+    Json list = Json::array();
+    const auto add_own = [&] {
+      for (const RouteState& route : routes) list.push_back(route_entry(route, writer.id, entries));
+    };
+    if (!writer.leaves) add_own();
+    for (const Json& entry : entries)
+      if (std::find(others.begin(), others.end(), count_at(entry, "relay")) != others.end()) list.push_back(entry);
+    if (writer.leaves) add_own();
+    entries = std::move(list);
+  });
 }
 
 std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
-  const auto note = store.note(kRoutesNote);
-  if (!note) return std::nullopt;
-  const Json list = Json::parse(*note, nullptr, false);
-  if (!list.is_array()) return std::nullopt;
+  const Json entries = read_json_note(store, kRoutesNote);
+  if (!entries.is_array()) return std::nullopt;
   std::vector<RouteState> routes;
-  for (const Json& one : list) {
-    const std::string pattern = text_of(one, "pattern");
-    if (pattern.empty()) continue;
-    routes.push_back({RoutePattern::parse(pattern),
-                      text_of(one, "name"),
-                      {parse_time(text_of(one, "down_since")), parse_time(text_of(one, "next_try")),
-                       text_of(one, "error"), parse_time(text_of(one, "error_time"))}});
-    read_endpoints(one, routes.back().destination);
-  }
+  for (const Json& entry : entries)
+    if (!text_at(entry, "pattern").empty()) add_route(route_in(entry), routes);
+  add_pauses(store, routes);
   return routes;
 }
 

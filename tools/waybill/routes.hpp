@@ -1,6 +1,8 @@
 #pragma once
 // Where events go, as `--to [PATTERN=]URL` or [[route]] says, and what a relay leaves in the store about its routes.
 
+#include <cstdint>
+#include <functional>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
@@ -24,20 +26,41 @@ namespace waybill::cli {
 [[nodiscard]] std::string name_of(const RouteArgument& route);
 [[nodiscard]] RouteFilter filter_of(const std::vector<RouteArgument>& routes);
 
-/// A route as the relay that ran last left it.
+/// An operator's.
+struct RoutePause {
+  Timestamp since{};
+  std::string by;
+  std::string reason;
+  bool operator==(const RoutePause&) const = default;
+};
+
+/// A route as a relay has noted it.
 struct RouteState {
   RoutePattern pattern;
   std::string name;
   DestinationState destination{};
+  Duration longest_pause{0};  ///< of its breaker; 0: the relay has ended
+  std::optional<RoutePause> paused{};
   bool operator==(const RouteState&) const = default;
 };
 
 /// The paused endpoints that a state names, as the note and `stats --json` have them.
 [[nodiscard]] nlohmann::json endpoints_json(const DestinationState& state);
 
+/// Relays don't note probes that change nothing: moves times of next tries that have passed on, as a breaker does.
+void estimate_next_tries(RouteState& route, Timestamp now);
+/// Unless one of that pattern is there.
+void add_route(RouteState route, std::vector<RouteState>& routes);
+
+struct RoutesWriter {
+  std::uint64_t id{0};                                 ///< in the roster; 0: not listed
+  std::function<std::vector<std::uint64_t>()> others;  ///< the relays whose routes stay
+  bool leaves{false};                                  ///< what they know goes first
+};
 /// The note "routes" of the store.
-void save_routes(IEventQueries& store, const std::vector<RouteState>& routes);
-/// nullopt when no relay has run on this store.
+void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer);
+/// Those of the relay that wrote last, and of all that ran beside it; of each pattern the latest news. nullopt when no
+/// relay has run on this store.
 [[nodiscard]] std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store);
 [[nodiscard]] std::vector<RouteState> states_of(const std::vector<RouteArgument>& routes);
 [[nodiscard]] RouteFilter filter_of(const std::vector<RouteState>& routes);

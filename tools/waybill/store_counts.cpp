@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "route_control.hpp"
+#include "route_findings.hpp"
 #include "text.hpp"
 
 namespace waybill::cli {
@@ -13,6 +15,10 @@ StoreCounts count_store(const Stats& stats, Timestamp now, const std::vector<Rou
   counts.backlog = stats.of(Status::pending) + stats.of(Status::in_progress) + stats.of(Status::failed) - stats.dead;
   if (stats.oldest_pending) counts.oldest_pending = age_of(*stats.oldest_pending, now);
   counts.routes = routes;
+  for (RouteState& route : counts.routes) {
+    estimate_next_tries(route, now);
+    if (route.paused) route.destination.next_try.reset();
+  }
   if (!routes.empty()) counts.by_route = count_by_route(by_channel, filter_of(routes));
   return counts;
 }
@@ -47,7 +53,10 @@ nlohmann::ordered_json to_json(const StoreCounts& counts) {
          {"since", time(state.down_since)},
          {"next_try", time(state.next_try)},
          {"last_error", state.last_error_time ? ordered_json(state.last_error) : ordered_json(nullptr)},
-         {"last_error_time", time(state.last_error_time)}});
+         {"last_error_time", time(state.last_error_time)},
+         {"pattern", route.pattern.to_string()},
+         {"paused", pause_json(route)},
+         {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json(nullptr)}});
     if (state.endpoints_paused == 0) continue;
     object["routes"].back()["endpoints_paused"] = state.endpoints_paused;
     object["routes"].back()["endpoints"] = endpoints_json(state);

@@ -67,8 +67,8 @@ struct FoundEndpoint {
 
 FoundEndpoint find_endpoint(const HttpRequest& request) {
   std::string methods;
-  for (const auto endpoints :
-       {read_endpoints(), survey_endpoints(), operate_endpoints(), ingest_endpoints(), page_endpoints()})
+  for (const auto endpoints : {read_endpoints(), survey_endpoints(), operate_endpoints(), control_endpoints(),
+                               ingest_endpoints(), page_endpoints()})
     for (const Endpoint& endpoint : endpoints) {
       auto arguments = match(endpoint.path, request.path);
       if (!arguments) continue;

@@ -2,9 +2,13 @@
 
 #include <pthread.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <atomic>
+#include <cstdlib>
 #include <exception>
+#include <filesystem>
+#include <fstream>
 #include <thread>
 #include <utility>
 
@@ -12,6 +16,30 @@
 #include "server/service_manager.hpp"
 
 namespace waybill::cli {
+namespace {
+
+/// Wrappers such as timeout(1) send one signal twice: to the process, and to its group.
+constexpr std::chrono::milliseconds kSameSignal{50};
+
+/// Safe in a signal handler. Nothing is lost by it: what a store that hangs did not take back has a lease that runs
+/// out.
+void end_process_soon() {
+  std::signal(SIGALRM, [](int) { ::_exit(0); });
+  std::signal(SIGINT, SIG_IGN);  // a third one must not put the end off
+  ::alarm(2);
+}
+
+/// Those of exec: have process groups of their own, which the terminal's Ctrl-C does not reach.
+void end_programs() {
+  std::error_code none;
+  for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task", none)) {
+    std::ifstream children(thread.path() / "children");
+    for (pid_t child = 0; children >> child;)
+      if (child > 1) ::kill(-child, SIGTERM);
+  }
+}
+
+}  // namespace
 
 Daemon::Daemon(LogSink log) : log_(std::move(log)) {
   std::signal(SIGCHLD, SIG_DFL);  // left ignored by whoever started us, it would hide how each child has ended
@@ -25,9 +53,11 @@ Daemon::~Daemon() { drop_check(); }
 void Daemon::attend() {
   announce();
   while (next_ == Next::run) await_signal();
+  leave_signals();
 }
 
-void Daemon::attend(const std::function<void()>& work, const std::function<void()>& stop) {
+void Daemon::attend(const std::function<void()>& work, const std::function<void()>& stop,
+                    const std::function<void()>& stop_now) {
   std::atomic<bool> done{false};
   std::exception_ptr error;
   announce();
@@ -42,9 +72,27 @@ void Daemon::attend(const std::function<void()>& work, const std::function<void(
   }};
   while (!done && next_ == Next::run) await_signal();
   if (!done) stop();
-  while (!done) await_signal();
+  while (!done && !hurried_) await_signal();
+  if (!done) stop_now();
   worker.join();
+  leave_signals();
   if (error) std::rethrow_exception(error);
+}
+
+// Nobody waits for signals any more, but requests or the store may still take long.
+void Daemon::leave_signals() const {
+  if (next_ != Next::end || hurried_) return;
+  std::signal(SIGINT, [](int) { end_process_soon(); });
+  sigset_t interrupt;
+  sigemptyset(&interrupt);
+  sigaddset(&interrupt, SIGINT);
+  pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
+}
+
+void Daemon::abandon(int status) const {
+  go_on();
+  if (hurried_) end_programs();
+  std::quick_exit(status);
 }
 
 void Daemon::go_on() const {
@@ -62,7 +110,12 @@ void Daemon::await_signal() {
   if (::sigwait(&signals_, &signal) != 0) return;
   if (signal == SIGCHLD) {
     reap_children();
+  } else if (signal == SIGINT && next_ == Next::end) {
+    hurried_ = std::chrono::steady_clock::now() - told_to_end_ > kSameSignal;
+    if (hurried_) end_process_soon();
   } else if (signal != SIGHUP) {
+    if (signal == SIGINT && ::isatty(STDERR_FILENO) == 1) log_(LogLevel::info, "stopping; another Ctrl-C ends at once");
+    told_to_end_ = std::chrono::steady_clock::now();
     next_ = Next::end;
     drop_check();
     forget_way_back();

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "arguments.hpp"
+#include "route_findings.hpp"
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -14,7 +15,8 @@ namespace {
 
 constexpr const char* kCheckExamples =
     R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
-Zabbix and whatever else runs monitoring plug-ins.
+Zabbix and whatever else runs monitoring plug-ins. A destination that is down or paused is always named; one that is
+down changes the state by --down-warn and --down-crit.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
 
@@ -38,6 +40,7 @@ struct CheckOptions {
   Thresholds<Duration> age{std::chrono::minutes{5}, std::chrono::minutes{30}};
   Thresholds<std::size_t> dead{1, 100};
   Thresholds<std::size_t> ahead{1, 0};
+  Thresholds<Duration> down{};
 };
 
 std::uint64_t plain(std::size_t value) { return value; }
@@ -74,17 +77,41 @@ Measure measure(std::string name, std::string text, std::string unit, Value valu
   return result;
 }
 
-std::vector<Measure> ask(const CheckOptions& options, const Session& session) {
-  const auto repository = session.open(OpenMode::read_only);
-  const Backlog backlog = repository->backlog();
-  const Stats stats = repository->stats({});
-  const Duration age = backlog.oldest ? age_of(*backlog.oldest, repository->now()) : Duration{0};
+/// A monitoring user may have been granted the events alone.
+std::vector<RouteTrouble> troubles_if_allowed(IEventRepository& store, const Session& session) {
+  try {
+    return route_troubles(store, session);
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied) throw;
+    return {};
+  }
+}
+
+/// Of the route that has been down, or paused, for longest: a plug-in's line is short.
+void measure_troubles(std::vector<RouteTrouble> troubles, bool paused, const Thresholds<Duration>& limits,
+                      std::vector<Measure>& measures) {
+  std::erase_if(troubles, [&](const RouteTrouble& one) { return one.paused != paused; });
+  if (troubles.empty()) return;
+  const RouteTrouble& worst = *std::max_element(
+      troubles.begin(), troubles.end(), [](const RouteTrouble& a, const RouteTrouble& b) { return a.lasts < b.lasts; });
+  const std::string name = paused ? "paused" : "down";
+  std::string text = worst.detail + " -> " + worst.advice;
+  for (const RouteTrouble& one : troubles)
+    if (&one != &worst) text += "; also " + name + ": " + one.route;
+  std::replace(text.begin(), text.end(), '|', '/');  // it would begin the performance data
+  measures.push_back(measure(name, safe_text(text), "s", worst.lasts, limits));
+}
+
+std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store) {
+  const Backlog backlog = store.backlog();
+  const Stats stats = store.stats({});
+  const Duration age = backlog.oldest ? age_of(*backlog.oldest, store.now()) : Duration{0};
   const auto depth = static_cast<std::size_t>(backlog.depth());
   const auto dead = static_cast<std::size_t>(stats.dead);
   std::vector<Measure> measures{measure("backlog", "backlog " + std::to_string(depth), "", depth, options.backlog),
                                 measure("oldest", "oldest " + format_age(age), "s", age, options.age),
                                 measure("dead", "dead " + std::to_string(dead), "", dead, options.dead)};
-  if (const std::size_t ahead = repository->waits_ahead(); ahead > 0)
+  if (const std::size_t ahead = store.waits_ahead(); ahead > 0)
     measures.push_back(measure("ahead",
                                "clock set back: " + counted(ahead, "event") + " leased or put off in the future", "",
                                ahead, options.ahead));
@@ -102,19 +129,26 @@ void print_plugin_line(const std::vector<Measure>& measures, State state) {
   print_line("WAYBILL " + std::string{kStateNames[static_cast<int>(state)]} + " - " + text + " | " + perfdata);
 }
 
-void print_json(const std::vector<Measure>& measures, State state) {
+void print_json(const std::vector<Measure>& measures, const std::vector<RouteTrouble>& troubles, State state) {
   nlohmann::ordered_json object{{"state", kStateNames[static_cast<int>(state)]}};
   for (const Measure& m : measures)
     object[m.name] = {
         {"value", m.value}, {"warn", m.warn}, {"crit", m.crit}, {"state", kStateNames[static_cast<int>(m.state)]}};
-  print_line(object.dump());
+  for (const RouteTrouble& one : troubles)
+    object[one.paused ? "paused" : "down"]["routes"].push_back(
+        {{"route", one.route}, {"detail", one.detail}, {"advice", one.advice}});
+  print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 int run(const CheckOptions& options, const Session& session) {
-  const auto measures = ask(options, session);
+  const auto store = session.open(OpenMode::read_only);
+  std::vector<Measure> measures = ask(options, *store);
+  const std::vector<RouteTrouble> troubles = troubles_if_allowed(*store, session);
+  measure_troubles(troubles, false, options.down, measures);
+  measure_troubles(troubles, true, {}, measures);
   State state = State::ok;
   for (const Measure& m : measures) state = std::max(state, m.state);
-  session.common.json ? print_json(measures, state) : print_plugin_line(measures, state);
+  session.common.json ? print_json(measures, troubles, state) : print_plugin_line(measures, state);
   return static_cast<int>(state);
 }
 
@@ -130,6 +164,8 @@ Action define_check(CLI::App& app, Session& session) {
   add_count(app, "--dead-crit", options->dead.crit, "critical from here on");
   add_count(app, "--ahead-warn", options->ahead.warn,
             "leases and retry times that began in the future: warning from here on");
+  add_duration(app, "--down-warn", options->down.warn, "how long a destination has been down: warning from here on");
+  add_duration(app, "--down-crit", options->down.crit, "critical from here on");
   app.footer(kCheckExamples);
   return [options, &session] { return run(*options, session); };
 }

@@ -5,8 +5,11 @@
 #include <nlohmann/json.hpp>
 
 #include "command_line.hpp"
+#include "roster.hpp"
+#include "route_findings.hpp"
 #include "routes.hpp"
 #include "session.hpp"
+#include "store_file.hpp"
 #include "text.hpp"
 #include "verb.hpp"
 
@@ -21,6 +24,7 @@ constexpr int kUnknown = 3;  ///< an exit status; the others are the levels
 
 constexpr const char* kDoctorExamples =
     R"(Exit status, as that of check: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage).
+It speaks of the store: warnings of a destination that is down or paused, or of a lost relay, count only with --strict.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -119,6 +123,33 @@ std::vector<Finding> examine(IEventRepository& store, const Session& session) {
   return findings;
 }
 
+Finding relays_finding(IEventRepository& store, const Session& session) {
+  std::size_t running = 0;
+  std::string lost;
+  for (const ListedRelay& relay : listed_relays(store, store_file(session.store_url()).path)) {
+    if (relay.running)
+      ++running;
+    else
+      lost += (lost.empty() ? "" : ", ") + relay.owner;
+  }
+  const std::string seen = counted(running, "relay") + " listed as running";
+  if (lost.empty()) return {Level::ok, "relays", seen, {}};
+  return {Level::warning, "relays", seen + "; gone without signing off: " + lost, "see its log, and start it again"};
+}
+
+std::vector<Finding> examine_delivery(IEventRepository& store, const Session& session) {
+  std::vector<Finding> findings;
+  try {
+    for (const RouteTrouble& trouble : route_troubles(store, session))
+      findings.push_back({Level::warning, "destination", trouble.detail, trouble.advice});
+    if (findings.empty()) findings.push_back({Level::ok, "destination", "none is noted as down or paused", {}});
+    findings.push_back(relays_finding(store, session));
+  } catch (const StorageError& error) {
+    findings.push_back(failure("destination", error, session));
+  }
+  return findings;
+}
+
 void print_json(const std::vector<Finding>& findings) {
   for (const Finding& finding : findings)
     print_json_line(nlohmann::ordered_json{{"level", level_name(finding.level)},
@@ -141,7 +172,7 @@ void print_findings(const std::vector<Finding>& findings, const Session& session
   session.common.json ? print_json(findings) : print_table(findings);
 }
 
-int run(const Session& session) {
+int run_doctor(const Session& session, bool strict) {
   std::unique_ptr<IEventRepository> store;
   try {
     store = session.open(OpenMode::read_only);
@@ -149,18 +180,24 @@ int run(const Session& session) {
     print_findings({failure("open", error, session)}, session);
     return kUnknown;
   }
-  const std::vector<Finding> findings = examine(*store, session);
-  print_findings(findings, session);
+  std::vector<Finding> findings = examine(*store, session);
   Level worst = Level::ok;
   for (const Finding& finding : findings) worst = std::max(worst, finding.level);
+  for (Finding& finding : examine_delivery(*store, session)) {
+    if (strict) worst = std::max(worst, finding.level);
+    findings.push_back(std::move(finding));
+  }
+  print_findings(findings, session);
   return static_cast<int>(worst);
 }
 
 }  // namespace
 
 Action define_doctor(CLI::App& app, Session& session) {
+  const auto strict = std::make_shared<bool>(false);
+  app.add_flag("--strict", *strict, "destinations and relays count for the exit status too");
   app.footer(kDoctorExamples);
-  return [&session] { return run(session); };
+  return [strict, &session] { return run_doctor(session, *strict); };
 }
 
 }  // namespace waybill::cli

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "completion.hpp"
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -12,11 +13,13 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kManualExamples =
-    R"(The man page is in the language of troff; the completion is for bash, and for zsh after `bashcompinit`.
+    R"(The man page is in the language of troff.
 
 Examples:
   waybill manual > waybill.1 && man ./waybill.1
-  source <(waybill manual --completion))";
+  source <(waybill manual --completion)
+  waybill manual --completion zsh > "${fpath[1]}/_waybill"
+  waybill manual --completion fish > ~/.config/fish/completions/waybill.fish)";
 
 constexpr const char* kIntroduction =
     R"(Waybill keeps events in the same database as the data they tell of, written in the same transaction, and delivers
@@ -99,58 +102,48 @@ std::string values_of(const CLI::Option& option) {
   return values;
 }
 
-constexpr const char* kCompletionBegins = R"(# Completion for waybill, as `waybill manual --completion` prints it.
-_waybill() {
-  local verb=${COMP_WORDS[1]} word=${COMP_WORDS[COMP_CWORD]} flag=${COMP_WORDS[COMP_CWORD - 1]} words=
-  if [ "$word" = = ]; then word=; elif [ "$flag" = = ]; then flag=${COMP_WORDS[COMP_CWORD - 2]}; fi
-  if [ "$COMP_CWORD" -eq 1 ]; then verb= flag=; fi
-  case "$verb $flag" in
-)";
-constexpr const char* kCompletionEnds = R"(  esac
-  COMPREPLY=($(compgen -W "$words" -- "$word"))
-}
-complete -o default -F _waybill waybill
-)";
-
-/// After a flag that takes a value only its values, if it has a list of them: else names of files. `verb` is the
-/// beginning of the shell's pattern, with its quote.
-void complete_values(std::ostream& out, const std::string& verb, const std::vector<const CLI::Option*>& options) {
-  for (const CLI::Option* option : options)
-    if (!option->get_positional() && takes_value(*option))
-      out << "    " << verb << " --" << option->get_lnames().front() << "') words='" << values_of(*option) << "' ;;\n";
-}
-
-std::string flags_of(const std::vector<const CLI::Option*>& options) {
-  std::string flags;
-  for (const CLI::Option* option : options)
-    if (!option->get_positional()) flags += "--" + option->get_lnames().front() + " ";
+std::vector<CompletedFlag> flags_of(const CLI::App& app, bool common) {
+  std::vector<CompletedFlag> flags;
+  for (const CLI::Option* option : options_of(app, common)) {
+    if (option->get_positional()) continue;
+    const std::string type = takes_value(*option) ? option->get_type_name() : "";
+    flags.push_back(
+        {option->get_lnames().front(), option->get_description(), type.substr(0, type.find(':')), values_of(*option),
+         option->get_items_expected_max() > 1 || option->get_multi_option_policy() == CLI::MultiOptionPolicy::TakeAll});
+  }
   return flags;
 }
 
-void write_completion(std::ostream& out, const std::vector<VerbApp>& verbs) {
-  const auto common = options_of(*verbs.front().app, true);
-  std::string names = "help";
-  out << kCompletionBegins;
-  complete_values(out, "*'", common);
-  for (const VerbApp& one : verbs) {
-    const std::string name{one.verb->name};
-    const auto own = options_of(*one.app, false);
-    names += " " + name;
-    complete_values(out, "'" + name, own);
-    out << "    '" << name << " '*) words='" << flags_of(own) << flags_of(common) << "' ;;\n";
-  }
-  out << "    ' ' | 'help '*) words='" << names << "' ;;\n" << kCompletionEnds;
+void write_completion(std::ostream& out, const std::string& shell, const std::vector<VerbApp>& verbs) {
+  Completions all{{}, flags_of(*verbs.front().app, true)};
+  for (const VerbApp& one : verbs)
+    all.verbs.push_back({std::string{one.verb->name}, std::string{one.verb->summary}, flags_of(*one.app, false),
+                         one.app->get_option_no_throw("FILE") != nullptr});
+  if (shell == "zsh")
+    write_zsh_completion(out, all);
+  else if (shell == "fish")
+    write_fish_completion(out, all);
+  else
+    write_bash_completion(out, all);
 }
 
 }  // namespace
 
 Action define_manual(CLI::App& app, Session&) {
-  const auto completion = std::make_shared<bool>(false);
-  app.add_flag("--completion", *completion, "what the shell completes flags and their values with");
+  const auto shell = std::make_shared<std::string>();
+  const CLI::Option* completion =
+      app.add_option("--completion", *shell, "what that shell completes verbs, flags and values with")
+          ->type_name("SHELL")
+          ->expected(0, 1)
+          ->default_str("bash")
+          ->check(CLI::IsMember({"bash", "zsh", "fish"}));
   app.footer(kManualExamples);
-  return [completion] {
+  return [shell, completion] {
     std::ostringstream out;
-    (*completion ? write_completion : write_man_page)(out, all_verbs());
+    if (completion->count() > 0)
+      write_completion(out, *shell, all_verbs());
+    else
+      write_man_page(out, all_verbs());
     print(out.str());
     return kDone;
   };

@@ -23,7 +23,8 @@ deadline, breaker and on_dead. Every route has workers of its own: one that is d
 
 Signals: SIGINT and SIGTERM stop claiming, let deliveries end within --shutdown-deadline and give back the rest; no
 attempt is counted. SIGHUP does the same when the file of --config has changed, and then goes on as it says; with a
-file that fails --check, or does not start, all goes on as before.
+file that fails --check, or does not start, all goes on as before. A second Ctrl-C gives back what is under way
+at once; it will be delivered again.
 With --json the summary is one JSON object on standard error: standard output may carry events.
 
 Exit status: 0 stopped by a signal, or drained; 1 a destination or one of its endpoints was down at the end of a
@@ -105,7 +106,8 @@ void add_timing_options(CLI::App& app, RelayArguments& arguments) {
   constexpr std::chrono::hours kHour{1};
   add_duration(app, "--lease", arguments.lease, "how long a claim holds; a crashed relay's events move again after it",
                {10 * kMillisecond, 24 * kHour});
-  add_duration(app, "--poll", arguments.poll, "longest wait between two looks", {kMillisecond, kHour});
+  add_duration(app, "--poll", arguments.poll, "wait between two looks; five times as long on idle SQLite",
+               {kMillisecond, kHour});
   add_duration(app, "--recovery", arguments.recovery, "how often leases of crashed relays are looked for",
                {Duration{0}, kHour});
   add_duration(app, "--shutdown-deadline", arguments.shutdown_deadline, "for deliveries under way when told to stop",
@@ -124,6 +126,7 @@ Action define_relay(CLI::App& app, Session& session) {
   add_list(app, "--to", arguments->to, "where events go; repeat for more routes")->type_name("[PATTERN=]URL");
   add_delivery_options(app, *arguments);
   add_timing_options(app, *arguments);
+  session.add_otlp_option(app);
   app.footer(kRelayExamples);
   return [arguments, &session] { return run_relay(*arguments, session); };
 }
@@ -145,6 +148,7 @@ Action define_work(CLI::App& app, Session& session) {
       ->type_name("NAMES");
   add_delivery_options(app, arguments->relay);
   add_timing_options(app, arguments->relay);
+  session.add_otlp_option(app);
   app.footer(kWorkExamples);
   return [arguments, &session] {
     arguments->relay.verb = "work";

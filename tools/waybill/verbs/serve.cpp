@@ -8,6 +8,7 @@
 #include "daemon/listen_check.hpp"
 #include "daemon/reload.hpp"
 #include "receiving_store.hpp"
+#include "route_history.hpp"
 #include "server/traffic.hpp"
 #include "server/watch_pages.hpp"
 #include "session.hpp"
@@ -125,7 +126,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   Appender appender{observer->trace_store(open()), {.limits = session.store_limits()}};
   server::StorePool stores{open};
   const Url url = session.store_url();
-  server::StoreFigures figures{open, store_file(url), session.log(), server::StoreFigures::Memory::store};
+  server::StoreFigures figures{open, store_file(url), session.log(), server::StoreFigures::Memory::store, note_backlog};
   const auto write = [&](server::MetricsPage& page) {
     traffic.write(page);
     figures.write(page);

@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "command_line.hpp"
+#include "route_control.hpp"
 #include "routes.hpp"
 #include "session.hpp"
 #include "text.hpp"
@@ -95,7 +96,8 @@ std::string destination(const Event& event, IEventQueries& store, const Transpor
   const std::string url = route.name.substr(route.pattern.to_string().size() + 1);
   const auto transport = transports.entries().find(url.substr(0, url.find(':')));
   return "; such events go to " + url +
-         (transport == transports.entries().end() ? "" : " (" + transport->second.help + ")");
+         (transport == transports.entries().end() ? "" : " (" + transport->second.help + ")") +
+         (route.paused ? "; the route is " + pause_text(*route.paused) : "");
 }
 
 std::string attempt_line(const Attempt& attempt) {

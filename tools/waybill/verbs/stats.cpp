@@ -6,6 +6,7 @@
 
 #include "arguments.hpp"
 #include "daily.hpp"
+#include "route_control.hpp"
 #include "routes.hpp"
 #include "session.hpp"
 #include "store_counts.hpp"
@@ -20,7 +21,7 @@ constexpr const char* kStatsExamples =
 that nobody tries again by itself. Unroutable are unfinished events no route takes: the routes are those of --to, else
 those of [[route]] in --config, else those of the relay that ran last on this store. Archived, purged, dropped,
 unroutable and the routes are of the whole store, whatever the filter. A route's destination and its last error are as
-that relay noted them last: within a second while it runs.
+that relay noted them last: within a second of a change. While a destination stays down its next try is an estimate.
 
 With --daily: events by the day they were created (UTC), as of the last `waybill rollup`, archived and purged ones
 included; --since and --until stand for whole days, the last one excluded unless it has begun.
@@ -50,6 +51,7 @@ std::vector<RouteState> routes_to_count(const StatsOptions& options, const Sessi
         std::find_if(saved.begin(), saved.end(), [&](const RouteState& s) { return s.name == route.name; });
     if (known != saved.end()) route = *known;
   }
+  add_pauses(store, chosen);
   return chosen;
 }
 
@@ -72,13 +74,13 @@ void print_routes(const StoreCounts& answer) {
   if (answer.routes.empty()) return;
   print_line("");
   const auto time = [](const std::optional<Timestamp>& at) { return at ? format_short(*at) : std::string{}; };
-  Table table{{{"ROUTE"}, {"BACKLOG", 0, true}, {"DESTINATION", 0}, {"NEXT TRY", 0}, {"LAST ERROR", 0}, {"", 80}}};
+  Table table{{{"ROUTE"}, {"BACKLOG", 0, true}, {"DESTINATION", 80}, {"NEXT TRY", 0}, {"LAST ERROR", 0}, {"", 80}}};
   for (std::size_t at = 0; at < answer.routes.size(); ++at) {
     const RouteState& route = answer.routes[at];
     const DestinationState& state = route.destination;
-    table.add({route.name, std::to_string(answer.by_route[at]),
-               state.down_since ? "down since " + time(state.down_since) : "up", time(state.next_try),
-               time(state.last_error_time), state.last_error});
+    const std::string health = state.down_since ? "down since " + time(state.down_since) : "up";
+    table.add({route.name, std::to_string(answer.by_route[at]), route.paused ? pause_text(*route.paused) : health,
+               time(state.next_try), time(state.last_error_time), state.last_error});
     for (const PausedEndpoint& one : state.endpoints)
       table.add({"  " + one.name, "", "paused since " + time(one.since), time(one.next_try), "", one.error});
     if (state.endpoints_paused > state.endpoints.size())

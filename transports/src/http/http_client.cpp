@@ -1,9 +1,11 @@
 #include "http/http_client.hpp"
 
 #include <curl/curl.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <fstream>
 #include <stdexcept>
@@ -72,6 +74,23 @@ constexpr std::array<CurlError, 19> kErrors{{
     {CURLE_HTTP2_STREAM, Ended::Kind::silent, "the stream was reset"},
 }};
 
+/// Any other header may hold a secret: the route's, a producer's, or the receiver's.
+bool is_harmless_header(const std::string& name) {
+  constexpr auto kHarmless = std::to_array<const char*>(
+      {"ce-specversion",   "ce-id",          "ce-source",        "ce-type",           "ce-subject", "ce-time",
+       "ce-aggregatetype", "ce-aggregateid", "ce-eventversion",  "ce-eventsource",    "ce-topic",   "ce-routingkey",
+       "ce-traceid",       "ce-traceparent", "traceparent",      "idempotency-key",   "webhook-id", "webhook-timestamp",
+       "content-type",     "content-length", "content-encoding", "transfer-encoding", "connection", "date",
+       "server",           "allow",          "retry-after",      "x-request-id"});
+  return std::any_of(kHarmless.begin(), kHarmless.end(),
+                     [&](const char* one) { return ::strcasecmp(one, name.c_str()) == 0; });
+}
+
+std::string shown_header(const std::string& line) {
+  const std::string name = line.substr(0, line.find_first_of(":;"));
+  return " | " + (is_harmless_header(name) ? line : name + ": ***");
+}
+
 }  // namespace
 
 class HttpClient::Transfer {
@@ -91,6 +110,7 @@ class HttpClient::Transfer {
     head_.clear();
     received_ = 0;
     request_ = std::move(request);
+    if (options_.debug) show_request();
     request_.headers.emplace_back("Expect:");  // a whole round trip for nothing
     link_headers();
     set(CURLOPT_URL, request_.url.c_str());
@@ -131,13 +151,43 @@ class HttpClient::Transfer {
       return ended;
     }
     const bool matters = ended.status < 200 || ended.status > 299;
-    if (matters) ended.reason = repeats_ours() ? "(the answer repeats what was sent)" : printable(head_);
+    if (matters) ended.reason = shown_body();
     ended.retry_after = header("Retry-After");
     if (matters) ended.location = location();
     return ended;
   }
 
+  void show_answer(const Ended& ended) const {
+    if (!options_.debug) return;
+    const auto took = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begun_);
+    std::string line = "response " + std::to_string(number_) + " after " + format_duration(took) + ": ";
+    if (ended.kind != Ended::Kind::answered) return options_.debug(line + "none: " + ended.reason);
+    line += "HTTP " + std::to_string(ended.status);
+    for (curl_header* one = nullptr; (one = curl_easy_nextheader(easy_, CURLH_HEADER, -1, one)) != nullptr;)
+      line += shown_header(std::string{one->name} + ": " + printable(one->value));
+    line += " | " + std::to_string(received_) + " bytes";
+    if (!head_.empty()) line += ": " + shown_body();
+    options_.debug(line);
+  }
+
  private:
+  void show_request() {
+    static std::atomic<unsigned> requests{0};  // of all workers: their lines come mixed
+    number_ = ++requests;
+    const std::string target = options_.target.redacted();
+    const std::string& url = target.find("***") == std::string::npos ? request_.url : target;
+    std::string line =
+        "request " + std::to_string(number_) + ": " + options_.method + " " + url.substr(0, url.find('?'));
+    if (!options_.query.empty()) line += "?***";
+    for (const std::string& one : request_.headers) line += shown_header(one);
+    if (!options_.target.user.empty()) line += shown_header("Authorization");
+    options_.debug(line + " | " + std::to_string(request_.body.size()) + " bytes");
+  }
+
+  [[nodiscard]] std::string shown_body() const {
+    return repeats_ours() ? "(the answer repeats what was sent)" : printable(head_);
+  }
+
   template <class Value>
   void set(CURLoption option, Value value) {
     if (const CURLcode code = curl_easy_setopt(easy_, option, value); code != CURLE_OK)
@@ -193,7 +243,13 @@ class HttpClient::Transfer {
   /// Neither payload nor secret may get into a reason, not even by way of the destination.
   [[nodiscard]] bool repeats_ours() const {
     const auto answer_has = [&](const std::string& sent) { return repeats(head_, sent); };
-    return answer_has(request_.body) || answer_has(options_.token) ||
+    // libcurl encodes the login, so only its scheme tells of it.
+    const bool has_login = !options_.target.user.empty() && head_.find("Basic ") != std::string::npos;
+    const bool has_signature =
+        std::any_of(request_.headers.begin(), request_.headers.end(), [&](const std::string& line) {
+          return line.starts_with("webhook-signature:") && answer_has(line.substr(line.find(':') + 1));
+        });
+    return has_login || has_signature || answer_has(request_.body) || answer_has(options_.token) ||
            answer_has(options_.target.password.value_or("")) || repeats_address(head_) ||
            std::any_of(options_.headers.begin(), options_.headers.end(),
                        [&](const std::string& header) { return answer_has(header.substr(header.find(':') + 1)); });
@@ -265,6 +321,7 @@ class HttpClient::Transfer {
   const HttpOptions& options_;
   CURL* easy_;
   std::size_t tag_{0};
+  unsigned number_{0};  ///< in the debug log
   Request request_;
   std::vector<curl_slist> headers_;
   std::chrono::milliseconds timeout_{0};
@@ -326,6 +383,7 @@ Ended HttpClient::next() {
       curl_multi_remove_handle(multi_->handle, transfer.easy());
       if (transfer.prepare_again(code) && curl_multi_add_handle(multi_->handle, transfer.easy()) == CURLM_OK) continue;
       free_.push_back(&transfer);
+      transfer.show_answer(ended);
       return ended;
     }
     if (waited)

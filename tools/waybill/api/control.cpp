@@ -1,0 +1,110 @@
+// Relays and their routes: who is at work, what has happened over time, and pause, resume and try now.
+
+#include <algorithm>
+#include <array>
+#include <nlohmann/json.hpp>
+
+#include "../roster.hpp"
+#include "../route_control.hpp"
+#include "../route_history.hpp"
+#include "api.hpp"
+#include "parameters.hpp"
+#include "waybill/error.hpp"
+
+namespace waybill::cli::api {
+namespace {
+
+std::string control_text(const nlohmann::ordered_json& object) {
+  return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+HttpResponse order_route(const Context& context, const Call& call, RouteOrder::Kind kind,
+                         std::initializer_list<std::string_view> known) {
+  const Fields body = read_body(call.request.body, known);
+  RouteOrder order{kind, {}, read_flag(body, "all"), call.caller.name, read_text(body, "reason").value_or("")};
+  if (const auto route = read_text(body, "route")) order.routes = {*route};
+  const std::vector<OrderedRoute> routes = context.stores.use([&](IEventRepository& store) {
+    return give_order(store, saved_routes(store).value_or(std::vector<RouteState>{}), order);
+  });
+  nlohmann::ordered_json told;  // not as the request had it: a URL may hold a secret
+  for (const OrderedRoute& one : routes) told["routes"].push_back(one.route.name);
+  if (!order.reason.empty()) told["reason"] = order.reason;
+  const nlohmann::ordered_json answer = to_json(routes);
+  context.audit.tell({call.caller.name, verb_of(kind), control_text(told), answer["changed"].get<std::size_t>()});
+  return json_response(control_text(answer));
+}
+
+HttpResponse pause_route(const Context& context, const Call& call) {
+  return order_route(context, call, RouteOrder::Kind::pause, {"route", "all", "reason"});
+}
+
+HttpResponse resume_route(const Context& context, const Call& call) {
+  return order_route(context, call, RouteOrder::Kind::resume, {"route", "all"});
+}
+
+HttpResponse try_route(const Context& context, const Call& call) {
+  return order_route(context, call, RouteOrder::Kind::try_now, {"route", "all"});
+}
+
+HttpResponse list_relays(const Context& context, const Call& call) {
+  check_names(call.request.query, {});
+  return json_response(control_text(to_json(
+      context.stores.use([&](IEventRepository& store) { return read_roster(store, context.figures.file().path); }))));
+}
+
+nlohmann::ordered_json series_of_route(const RouteState& route, std::vector<RouteSamples>& steps) {
+  using nlohmann::ordered_json;
+  const std::string pattern = route.pattern.to_string();
+  ordered_json series{{"route", route.name}, {"pattern", pattern}};
+  for (RouteSamples& step : steps) {
+    const RouteSample& sample = step[pattern];
+    const auto latency = [&](unsigned percentile) {
+      const std::optional<double> value = sample.latency(percentile);
+      return value ? ordered_json(*value) : ordered_json();
+    };
+    series["backlog"].push_back(sample.backlog ? ordered_json(sample.peak) : ordered_json());
+    series["delivered"].push_back(sample.delivered());
+    series["failed"].push_back(sample.failed);
+    series["latency_p50_s"].push_back(latency(50));
+    series["latency_p99_s"].push_back(latency(99));
+    series["latency_max_s"].push_back(latency(100));
+  }
+  return series;
+}
+
+nlohmann::ordered_json history_json(IEventRepository& store, const HistoryScale& scale, std::size_t count) {
+  const Timestamp now = store.now();
+  std::vector<RouteSamples> steps = read_history(store, now, scale, count);
+  auto times = nlohmann::ordered_json::array();
+  for (auto ago = static_cast<std::int64_t>(count); ago-- > 0;)
+    times.push_back(format_time(Timestamp{(now.time_since_epoch() / scale.step - ago) * scale.step}));
+  auto routes = nlohmann::ordered_json::array();
+  for (const RouteState& route : saved_routes(store).value_or(std::vector<RouteState>{}))
+    routes.push_back(series_of_route(route, steps));
+  return {{"step_s", scale.step / std::chrono::seconds{1}}, {"times", std::move(times)}, {"routes", std::move(routes)}};
+}
+
+HttpResponse route_history(const Context& context, const Call& call) {
+  const Fields& query = call.request.query;
+  check_names(query, {"step", "count"});
+  const std::string step = read_text(query, "step").value_or("minute");
+  const HistoryScale& scale = step == kByHour.name ? kByHour : kByMinute;
+  if (step != scale.name) throw ConfigError("parameter step: say minute or hour");
+  const std::size_t count = read_number(query, "count", {1, scale.steps, std::min<std::size_t>(60, scale.steps)});
+  return json_response(
+      control_text(context.stores.use([&](IEventRepository& store) { return history_json(store, scale, count); })));
+}
+
+constexpr auto kControlEndpoints = std::to_array<Endpoint>({
+    {"GET", "/api/v1/relays", Role::read, list_relays},
+    {"GET", "/api/v1/routes/history", Role::read, route_history},
+    {"POST", "/api/v1/routes/pause", Role::operate, pause_route},
+    {"POST", "/api/v1/routes/resume", Role::operate, resume_route},
+    {"POST", "/api/v1/routes/try", Role::operate, try_route},
+});
+
+}  // namespace
+
+std::span<const Endpoint> control_endpoints() { return kControlEndpoints; }
+
+}  // namespace waybill::cli::api
