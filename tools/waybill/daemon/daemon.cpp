@@ -114,8 +114,8 @@ void Daemon::await_signal() {
     hurried_ = std::chrono::steady_clock::now() - told_to_end_ > kSameSignal;
     if (hurried_) end_process_soon();
   } else if (signal != SIGHUP) {
-    if (signal == SIGINT && ::isatty(STDERR_FILENO) == 1) log_(LogLevel::info, "stopping; another Ctrl-C ends at once");
     told_to_end_ = std::chrono::steady_clock::now();
+    if (signal == SIGINT && ::isatty(STDERR_FILENO) == 1) log_(LogLevel::info, "stopping; another Ctrl-C ends at once");
     next_ = Next::end;
     drop_check();
     forget_way_back();

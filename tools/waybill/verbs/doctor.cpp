@@ -56,7 +56,7 @@ Finding dead_finding(IEventRepository& store) {
   const std::uint64_t dead = store.stats({}).dead;
   if (dead == 0) return {Level::ok, "dead", "no dead events", {}};
   return {Level::warning, "dead", counted(dead, "event") + " will not be tried again",
-          "waybill list --status dead says why; then waybill retry, or waybill cancel"};
+          "waybill list --status dead --group-by reason,destination says why; then waybill retry, or waybill cancel"};
 }
 
 Finding progress_finding(IEventRepository& store) {

@@ -245,11 +245,13 @@ class HttpClient::Transfer {
     const auto answer_has = [&](const std::string& sent) { return repeats(head_, sent); };
     // libcurl encodes the login, so only its scheme tells of it.
     const bool has_login = !options_.target.user.empty() && head_.find("Basic ") != std::string::npos;
-    const bool has_signature =
-        std::any_of(request_.headers.begin(), request_.headers.end(), [&](const std::string& line) {
-          return line.starts_with("webhook-signature:") && answer_has(line.substr(line.find(':') + 1));
-        });
-    return has_login || has_signature || answer_has(request_.body) || answer_has(options_.token) ||
+    const auto is_told = [&](const std::string& line) {
+      const std::size_t colon = line.find(':');
+      return colon != std::string::npos && !is_harmless_header(line.substr(0, colon)) && answer_has(line.substr(colon + 1));
+    };
+    // A reason may name a producer's header, as the store has both; the log is read by others.
+    const bool has_hidden = options_.debug && std::any_of(request_.headers.begin(), request_.headers.end(), is_told);
+    return has_login || has_hidden || answer_has(request_.body) || answer_has(options_.token) ||
            answer_has(options_.target.password.value_or("")) || repeats_address(head_) ||
            std::any_of(options_.headers.begin(), options_.headers.end(),
                        [&](const std::string& header) { return answer_has(header.substr(header.find(':') + 1)); });

@@ -1,0 +1,131 @@
+// A runner that is steered, does chores, and lets its idle workers sleep.
+
+#include <atomic>
+#include <future>
+
+#include "engine/runner_fixture.hpp"
+#include "support/manual_clock.hpp"
+#include "waybill/forwarding_repository.hpp"
+
+namespace waybill::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Three workers behind one gate, which follows `paused`.
+class Steered : public Running {
+ protected:
+  class Counted final : public ForwardingRepository {
+   public:
+    explicit Counted(Steered& test) : ForwardingRepository(make_memory_repository(test.database)), test_(test) {}
+    ClaimResult claim(const ClaimRequest& request) override {
+      ++test_.claims;
+      return inner_->claim(request);
+    }
+
+   private:
+    Steered& test_;
+  };
+
+  Steered() {
+    options.workers = {3};
+    options.poll = options.relay.recovery_interval = 1ms;
+    options.trust_wakeups = true;
+    options.steer = [this](IEventRepository&) {
+      const std::lock_guard lock(steering);
+      ++looks;
+      if (gate->is_paused() == paused) return false;
+      gate->set_paused(paused);
+      return true;
+    };
+    options.chores = [this](IEventRepository&, bool) {
+      ++chores;
+      return std::optional<Duration>{};
+    };
+  }
+  ~Steered() {
+    sink.open();
+    if (runner) runner->stop();
+  }
+
+  void start() {
+    const auto routes = [this](std::size_t) {
+      std::vector<Route> one;
+      one.push_back(Route{RoutePattern{}, "sink", std::make_unique<SinkTransport>(sink), {}, gate});
+      return one;
+    };
+    runner.emplace([this] { return std::make_unique<Counted>(*this); }, routes, options, telemetry);
+    summary = std::async(std::launch::async, [this] { return runner->run(); });
+  }
+  /// Whether there are many looks without a claim or a chore.
+  [[nodiscard]] bool falls_asleep() {
+    return eventually([&] {
+      const int before = claims + chores;
+      const int enough = looks + 20;
+      return eventually([&] { return looks >= enough; }) && claims + chores == before;
+    });
+  }
+
+  std::shared_ptr<Gate> gate = std::make_shared<Gate>();
+  std::mutex steering;
+  std::atomic<bool> paused{false};
+  std::atomic<int> looks{0};
+  std::atomic<int> claims{0};
+  std::atomic<int> chores{0};
+  std::optional<RelayRunner> runner;
+  std::future<RunSummary> summary;
+};
+
+TEST_CASE_METHOD(Steered, "workers that sleep miss neither an event nor the end of a pause") {
+  start();
+  for (std::size_t round = 0; round < 6; ++round) {
+    paused = round % 2 == 1;
+    REQUIRE(falls_asleep());
+    append(1);
+    if (paused) {
+      REQUIRE(falls_asleep());
+      CHECK(sink.size() == round);
+      paused = false;
+    }
+    REQUIRE(eventually([&] { return sink.size() == round + 1; }));
+  }
+  CHECK(runner->problem().empty());
+  CHECK(eventually([&] { return chores >= 2; }));
+}
+
+TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") {
+  append(1);
+  ClaimRequest request;
+  request.owner = "crashed";
+  request.lease = 200ms;
+  REQUIRE(make_memory_repository(database)->claim(request).events.size() == 1);
+  start();
+  CHECK(eventually([&] { return sink.size() == 1; }));
+}
+
+TEST_CASE_METHOD(Steered, "stop_now cuts the shutdown deadline short, and gives back what hangs") {
+  options.shutdown_deadline = 1h;
+  append(3);
+  sink.close();
+  start();
+  REQUIRE(eventually([&] { return sink.somebody_waits(); }));
+  runner->stop();
+  runner->stop_now();
+  CHECK(summary.get().stuck);
+  CHECK(stats().of(Status::pending) == 3);
+}
+
+TEST_CASE("try now lets one probe through, whatever the destination has wished") {
+  Gate gate;
+  Gate::Pass first = gate.admit(5, kNow);
+  (void)gate.report(first, std::vector{Outcome::unavailable("busy", 1h)}, kNow);
+  CHECK(gate.admit(5, kNow + 1min).events() == 0);
+  gate.try_now(kNow + 1min);
+  gate.set_paused(true);
+  CHECK(gate.admit(5, kNow + 1min).events() == 0);
+  gate.set_paused(false);
+  CHECK(gate.admit(5, kNow + 1min).events() == 1);
+}
+
+}  // namespace
+}  // namespace waybill::test
