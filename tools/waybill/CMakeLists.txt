@@ -6,6 +6,7 @@ add_executable(waybill_command
   background_upkeep.cpp
   cause.cpp
   command_line.cpp
+  completion.cpp
   config_file.cpp
   daemon/daemon.cpp
   daemon/listen_check.cpp
@@ -14,11 +15,17 @@ add_executable(waybill_command
   environment.cpp
   failure_groups.cpp
   filter.cpp
+  json_note.cpp
   main.cpp
   manual_change.cpp
   process_memory.cpp
   relay_job.cpp
+  relay_output.cpp
+  roster.cpp
   route_board.cpp
+  route_control.cpp
+  route_findings.cpp
+  route_history.cpp
   routes.cpp
   search.cpp
   session.cpp
@@ -30,6 +37,7 @@ add_executable(waybill_command
   verbs/backup.cpp
   verbs/check.cpp
   verbs/consume.cpp
+  verbs/control.cpp
   verbs/doctor.cpp
   verbs/init.cpp
   verbs/list.cpp
@@ -55,6 +63,7 @@ if(WAYBILL_WITH_SERVE)
   target_sources(waybill_command PRIVATE
     api/audit.cpp
     api/content_coding.cpp
+    api/control.cpp
     api/ingest.cpp
     api/operate.cpp
     api/pages.cpp
@@ -96,11 +105,14 @@ if(NOT CMAKE_CROSSCOMPILING)
   # The program tells its own options.
   set(manual "${PROJECT_BINARY_DIR}/manual")
   file(MAKE_DIRECTORY "${manual}")
-  add_custom_command(OUTPUT "${manual}/waybill.1" "${manual}/waybill.bash"
+  set(manual_files "${manual}/waybill.1" "${manual}/waybill.bash" "${manual}/_waybill" "${manual}/waybill.fish")
+  add_custom_command(OUTPUT ${manual_files}
     COMMAND waybill_command manual > "${manual}/waybill.1"
     COMMAND waybill_command manual --completion > "${manual}/waybill.bash"
+    COMMAND waybill_command manual --completion zsh > "${manual}/_waybill"
+    COMMAND waybill_command manual --completion fish > "${manual}/waybill.fish"
     DEPENDS waybill_command)
-  add_custom_target(waybill_manual ALL DEPENDS "${manual}/waybill.1" "${manual}/waybill.bash")
+  add_custom_target(waybill_manual ALL DEPENDS ${manual_files})
 endif()
 target_link_libraries(waybill_command PRIVATE
   waybill::core waybill::backends waybill::transports waybill::input waybill::server

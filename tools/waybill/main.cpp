@@ -18,6 +18,7 @@
 #include "text.hpp"
 #include "verb.hpp"
 #include "verbs/backup.hpp"
+#include "verbs/control.hpp"
 #include "warnings.hpp"
 #include "waybill/options.hpp"
 
@@ -35,6 +36,10 @@ constexpr auto kVerbs = std::to_array<Verb>({
     {"stats", "counts events by status, or by day", define_stats, "relay"},
     {"retry", "gives failed events a fresh start", define_retry},
     {"cancel", "gives events up for good", define_cancel},
+    {"pause", "holds a route's events back, in all relays", define_pause, "relay"},
+    {"resume", "lets a paused route deliver again", define_resume, "relay"},
+    {"try", "tries a destination that is down now", define_try, "relay"},
+    {"who", "lists the relays at work, and who holds leases", define_who},
     {"archive", "moves old finished events to the archive table", define_archive},
     {"purge", "removes old finished events", define_purge},
     {"rollup", "brings the daily counts up to date", define_rollup},

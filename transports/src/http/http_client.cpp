@@ -247,7 +247,8 @@ class HttpClient::Transfer {
     const bool has_login = !options_.target.user.empty() && head_.find("Basic ") != std::string::npos;
     const auto is_told = [&](const std::string& line) {
       const std::size_t colon = line.find(':');
-      return colon != std::string::npos && !is_harmless_header(line.substr(0, colon)) && answer_has(line.substr(colon + 1));
+      return colon != std::string::npos && !is_harmless_header(line.substr(0, colon)) &&
+             answer_has(line.substr(colon + 1));
     };
     // A reason may name a producer's header, as the store has both; the log is read by others.
     const bool has_hidden = options_.debug && std::any_of(request_.headers.begin(), request_.headers.end(), is_told);
@@ -360,7 +361,6 @@ HttpClient::HttpClient(const HttpOptions& options) {
 
 HttpClient::~HttpClient() { abandon(); }
 
-bool HttpClient::has_room() const noexcept { return !free_.empty(); }
 bool HttpClient::idle() const noexcept { return free_.size() == transfers_.size(); }
 
 void HttpClient::start(std::size_t tag, Request request, std::chrono::milliseconds timeout) {

@@ -21,8 +21,6 @@ class HttpClient {
   HttpClient(const HttpClient&) = delete;
   HttpClient& operator=(const HttpClient&) = delete;
 
-  /// True when one more may be started.
-  [[nodiscard]] bool has_room() const noexcept;
   [[nodiscard]] bool idle() const noexcept;
   void start(std::size_t tag, Request request, std::chrono::milliseconds timeout);
   /// Waits until a request has ended; not when idle.

@@ -15,7 +15,12 @@ namespace fs = std::filesystem;
 class FreshHttpTransport final : public ITransport {
  public:
   FreshHttpTransport(Url url, const OpenContext& context)
-      : url_(std::move(url)), log_(context.log), origin_(origin_of_store(context)), stamps_(stamps()), inner_(open()) {}
+      : url_(std::move(url)),
+        log_(context.log),
+        debug_(context.debug),
+        origin_(origin_of_store(context)),
+        stamps_(stamps()),
+        inner_(open()) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     if (Stamps now = stamps(); now != stamps_) {
@@ -46,6 +51,7 @@ class FreshHttpTransport final : public ITransport {
   [[nodiscard]] std::unique_ptr<ITransport> open() const {
     HttpOptions options = http_options(url_);
     options.origin = origin_;
+    options.debug = debug_;
     return make_http_transport(std::move(options));
   }
 
@@ -61,6 +67,7 @@ class FreshHttpTransport final : public ITransport {
 
   Url url_;
   LogSink log_;
+  std::function<void(std::string_view)> debug_;
   std::function<std::string()> origin_;
   Stamps stamps_;
   std::unique_ptr<ITransport> inner_;
