@@ -112,6 +112,7 @@ export async function badMorning(context) {
       topic: at % 3 ? "github.pull_request" : "github.issues",
       max_retry_count: 1,
     });
+  waybill("cancel", ["--status", "dead"]);
   put(Array.from({ length: 420 }, made));
   const page = await open("#/dead");
   const hook = await deliverTo();

@@ -88,7 +88,7 @@ class SearchTest(unittest.TestCase):
         self.sql("CREATE TABLE mine (k TEXT PRIMARY KEY, what TEXT, body TEXT, state TEXT);"
                  "INSERT INTO mine VALUES ('a', 'PAID', '1', 'N'), ('b', 'SENT', '1', 'N'), ('c', 'PACKED', '1', 'N')")
         (self.world.folder / "mine.toml").write_text(
-            '[table]\nname = "mine"\nkey = "k"\n[table.columns]\nevent_type = "what"\nevent_payload = "body"\n'
+            '[table]\nname = "mine"\n[table.columns]\nevent_type = "what"\nevent_payload = "body"\n'
             'publish_status = "state"\n[table.status]\npending = "N"\nsucceeded = "Y"\n'
             '[[route]]\nto = "exec:false"\n')
         mine = ("--config", "mine.toml")
