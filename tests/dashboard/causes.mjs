@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { close, event, folder, inspect, kTokens, open, put, see, waybill } from "./world.mjs";
+import { close, event, folder, inspect, kTokens, open, picture, put, see, waybill } from "./world.mjs";
 
 /** A relay and its webhook, which refuses all events until `answer` is another one. */
 async function deliverTo() {
@@ -44,12 +44,13 @@ const onScreen = (page, selector) =>
     );
 
 async function oneLookTwoClicks(page, hook) {
+  await page.getByRole("link", { name: /Dead events\s*420/ }).click();
   await see(page, "h2", "420 events in 2 groups");
   const [pulls, issues] = await onScreen(page, ".groups tbody tr");
   assert.match(pulls, /^HTTP 500: request \* failed at \*: the database is read-only\s+280\s.*github\.pull\*=http/s);
   assert.match(issues, /^HTTP 422: issue \* has no title\s+140\s/);
   assert.ok((await onScreen(page, ".events tbody tr")).length >= 20);
-  await inspect(page, "causes");
+  await picture(page, "causes");
   hook.answer = () => [204];
   await page.getByRole("button", { name: "Retry 280…" }).click();
   await page.getByRole("button", { name: "Retry 280 events" }).click();
@@ -81,6 +82,7 @@ async function steerRoute(page, hook) {
   const press = (name) => page.getByRole("button", { name, exact: true }).click();
   await page.getByRole("link", { name: "Relays" }).click();
   await see(page, ".relays tr", `:${hook.pid}:`);
+  await inspect(page, "relays");
   await page.getByRole("link", { name: "Now" }).click();
   hook.answer = () => [503];
   await press("Test… github.*");
@@ -114,7 +116,8 @@ export async function badMorning(context) {
     });
   waybill("cancel", ["--status", "dead"]);
   put(Array.from({ length: 420 }, made));
-  const page = await open("#/dead");
+  const page = await open("#/relays");
+  page.setDefaultTimeout(90_000); // some steps wait for hundreds of deliveries
   const hook = await deliverTo();
   try {
     await context.test("why are 420 events dead? one look, two clicks", () => oneLookTwoClicks(page, hook));

@@ -219,6 +219,22 @@ test("awkward numbers and aggregates open, and no mark turns text round", async 
   await close(page);
 });
 
+test("an edited copy keeps every digit, and a mistake in it is told", async () => {
+  const page = await open(`#/event/${encodeURIComponent("BIG/1 é")}`);
+  await page.getByRole("button", { name: "Edit and resend" }).click();
+  await page.getByLabel("role ingest").fill(kTokens.ingest);
+  const draft = await page.locator("textarea").inputValue();
+  const send = async (text) => {
+    await page.locator("textarea").fill(text);
+    await page.getByRole("button", { name: "Send", exact: true }).click();
+  };
+  await send(draft.replace("ORDER_PAID", ""));
+  await see(page, "dialog [role=alert]", "event_type");
+  await send(draft.replace("1.50", "2.50"));
+  await see(page, ".json", /12345678901234567890.*2\.50/);
+  await page.context().close();
+});
+
 test("causes are found and cured", badMorning);
 
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {

@@ -44,7 +44,7 @@ function row(event) {
     cut(event.event_type),
     cut(`${event.aggregate_type}/${event.aggregate_id}`),
     cut(event.topic ?? ""),
-    h("td", {}, badge(stateOf(event))),
+    h("td", { class: "of-status" }, badge(stateOf(event))),
     h("td", { class: "number wide" }, tries),
     h("td", { class: "number" }, relative(event.create_time)),
     cut(event.fail_reason ?? ""),
@@ -159,7 +159,7 @@ export function eventsView(page, values, done) {
     titleKind: "heard", // the line above shows where one is
     element: h(
       "div",
-      {},
+      { class: `list-${page}` },
       filterForm(page, first, status),
       groups?.element,
       h("div", { class: "buttons bar" }, bar?.elements, exportButton(filter, done), help),
@@ -177,7 +177,7 @@ export function eventsView(page, values, done) {
       rows.element.hidden = !any;
       rows.set(events);
       bar?.set(any);
-      await groups?.refresh(stats, signal);
+      await groups?.refresh(signal);
     },
   };
 }

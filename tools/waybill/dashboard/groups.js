@@ -20,7 +20,7 @@ import { count, t } from "./texts.js";
 const kFields = { reason: "reason", type: "event_type", destination: "destination" };
 const kUsually = "reason,destination"; // one cause is one row, however many types it strikes
 const kFirstRows = 4;
-const kFresh = 15_000; // ms that groups are kept while the store's counts stay the same
+const kRest = 10; // a count reads all failed events: it is repeated after so many times as long as it took
 
 const named = (/** @type {Some} */ { values, more }) => [...values, ...(more ? ["…"] : [])].join(", ") || "–";
 const titled = (/** @type {Some} */ some) => h("span", { title: named(some) }, named(some));
@@ -94,17 +94,16 @@ export function groupsOf(list) {
   const more = h("button", { type: "button", class: "quiet", hidden: true, onclick: fold });
   const heading = h("div", { class: "heading" }, title, more, groupChoice(list, by.split(",")));
   const element = h("section", { class: "causes", "aria-label": t("groups") }, heading, table.element);
-  let last = { counts: "", time: 0 };
+  let due = 0;
   return {
     element,
-    forget: () => (last = { counts: "", time: 0 }),
-    /** @type {(stats: {dead: number, by_status: {failed: number}}, signal: AbortSignal) => Promise<void>} */
-    async refresh(stats, signal) {
-      const counts = `${stats.dead} ${stats.by_status.failed}`;
-      // Each count reads all failed events.
-      if (counts !== last.counts || Date.now() - last.time > kFresh) {
+    forget: () => (due = 0),
+    async refresh(/** @type {AbortSignal} */ signal) {
+      const begun = performance.now();
+      if (begun >= due) {
+        due = begun;
         found = await ask("groups", { query: { ...list.filter, by }, signal, patient: true });
-        last = { counts, time: Date.now() };
+        if (due !== 0) due += kRest * (performance.now() - begun); // unless events were changed meanwhile
       }
       draw();
     },
