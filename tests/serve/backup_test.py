@@ -63,7 +63,7 @@ class Backup(unittest.TestCase):
         self.assertEqual((self.folder / "events.db").stat().st_mode & 0o777, 0o660)
         self.assertIn("restored from the backup of", self.said("doctor"))
         self.world.put([event(5)])
-        self.assertEqual(sorted(row["id"] for row in self.world.lines("list")), [1, 2, 5])
+        self.assertEqual(sorted(row["id"] for row in self.world.lines("list")), ["1", "2", "5"])
         self.said("show", "E4", store="sqlite:events.db.replaced-1")
 
     def test_a_backup_copied_by_hand_is_told_from_a_lost_file(self):

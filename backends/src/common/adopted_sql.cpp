@@ -134,7 +134,12 @@ std::string AdoptedTable::time_of(std::string_view name) const {
 std::string AdoptedTable::time_for(std::string_view name, const std::string& value) const {
   if (dialect_ == Dialect::mysql) return is_zoned(name) ? value : "CONVERT_TZ(" + value + ", '+00:00', " + zone() + ")";
   const bool number = contains(column(model_.columns.at(std::string(name)))->type, "int");
-  return number ? value : "strftime('%Y-%m-%d %H:%M:%f', " + value + " / 1000000.0, 'unixepoch')";
+  if (!number) return "strftime('%Y-%m-%d %H:%M:%f', " + value + " / 1000000.0, 'unixepoch')";
+  // time_of() tells the unit by the size: microseconds before 1973, from an unset clock, would pass for another.
+  const auto readable = [](const std::string& time) {
+    return "iif(" + time + " > 99999999999999, " + time + ", " + time + " / 1000000)";
+  };
+  return value == "?" ? "(SELECT " + readable("given") + " FROM (SELECT ? AS given))" : readable(value);
 }
 
 /// MySQL: a TIMESTAMP is a point in time, a DATETIME what a clock showed.
