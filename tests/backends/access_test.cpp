@@ -46,6 +46,10 @@ TEST_CASE_METHOD(ReadOnly, "read-only: questions work on a store that nobody els
   CHECK_FALSE(fs::exists(file.wal()));
 }
 
+TEST_CASE_METHOD(ReadOnly, "read-only: doctor says so, and blames no journal mode") {
+  CHECK_THAT(as_nobody({"doctor", file.url()}).out, Contains("read-only") && !Contains("instead of wal"));
+}
+
 TEST_CASE_METHOD(ReadOnly, "read-only: questions see what a running writer has committed") {
   const auto writer = file.open();
   EventFilter filter;

@@ -112,7 +112,19 @@ TEST_CASE_METHOD(DamagedStore, "quarantine: damage within the file is found too"
     });
     CHECK(error.code() == ErrorCode::corrupt);
   }
-  SECTION("with it: set aside") {
+  SECTION("with it: not looked for in a file that was closed, or that somebody has open") {
+    const auto first = recover();
+    first->set_note("any", "thing");
+    (void)recover();
+    CHECK_FALSE(fs::exists(aside(1)));
+  }
+  SECTION("with it: looked for after an unclean end, or when asked") {
+    file.options.verify = GENERATE(false, true);
+    if (!file.options.verify) write_file(file.wal(), "cut off");
+    (void)recover();
+    CHECK(read_file(aside(1)) == bytes);
+  }
+  SECTION("with it: set aside when it is met") {
     require_works(*recover(), "E1");
     CHECK(read_file(aside(1)) == bytes);
   }
@@ -214,6 +226,23 @@ TEST_CASE("a file of no bytes is a database without tables, with quarantine it g
     CHECK(file.log.has({"store.db", "empty", "fresh store"}));
     CHECK_FALSE(fs::exists(file.path().string() + ".corrupt-1"));  // it held nothing
   }
+}
+
+TEST_CASE_METHOD(DamagedStore,
+                 "quarantine: the ids of a lost file are kept for doctor, and the new one is as of init") {
+  write_file(file.path(), GENERATE("", "not a database"));
+  CHECK_THROWS_AS(file.open(), StorageError);
+  file.options.profile = SqliteProfile::device;
+  (void)recover();
+  const std::string ids = "ids 1 to " + std::to_string(kStored);
+  CHECK(file.log.has({ids}));
+  std::string told;
+  for (const Finding& finding : file.open(OpenMode::read_only)->diagnose())
+    if (finding.name == "losses" && finding.level == Finding::Level::warning) told = finding.detail;
+  CHECK_THAT(told, Contains(ids));
+  SQLite::Database other = file.other_program();
+  CHECK(number_of(other, "PRAGMA auto_vacuum") == 2);
+  CHECK(number_of(other, "PRAGMA page_size") == 512);
 }
 
 TEST_CASE_METHOD(DamagedStore, "quarantine: a power cut between moving the file and making a fresh one") {

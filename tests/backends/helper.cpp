@@ -119,6 +119,9 @@ int run(Words words) {
   if (verb == "drain") drain(words);
   if (verb == "open") open(words);
   if (verb == "ask") ask(words);
+  if (verb == "doctor")
+    for (const Finding& finding : open_store(words.at(0), OpenMode::read_only)->diagnose())
+      std::cout << finding.detail << std::endl;
   if (verb == "insert") insert(words);
   return 0;
 }

@@ -32,6 +32,7 @@ struct Cut {
 struct Setup {
   Durability durability{Durability::full};
   std::optional<std::string> never_synced{};  ///< the end of a file's name: a store that forgets to sync it, once made
+  SqliteProfile profile{SqliteProfile::standard};
 };
 
 void write_files(const WriteCache::Files& files, const fs::path& folder) {
@@ -104,7 +105,7 @@ class Life {
     disk_.tell(nullptr);
     calling_ = false;
     const std::vector<Cut> cuts = std::exchange(cuts_within_, {});
-    remember(succeeded, look());
+    remember(succeeded, name == "claim" || name == "settle" || name == "exchange", look());
     if (!succeeded) return;  // its cuts may have left what it would have done
     for (const Cut& cut : cuts) {
       check(cut);
@@ -112,7 +113,7 @@ class Life {
     }
   }
 
-  void remember(bool succeeded, std::string state) {
+  void remember(bool succeeded, bool delivery, std::string state) {
     // What a call wrote before its sync failed is not there, but may be once all programs were killed, until somebody
     // writes in its place.
     const bool changed = states_.empty() || states_.back() != state;
@@ -120,6 +121,8 @@ class Life {
     states_.push_back(std::move(state));
     marks_.push_back(mark_now());
     if (succeeded) acknowledged_ = states_.size() - 1;
+    // What a device's relay may lose of its own writes: profile_test.cpp.
+    if (succeeded && (!is_device() || (changed && !delivery))) promised_ = acknowledged_;
   }
 
   void maybe_cut() {
@@ -133,7 +136,7 @@ class Life {
     cut.mode = mode_;
     cut.opening = states_.empty();
     cut.newest = acknowledged_;
-    cut.oldest = is_full() || !cut.power ? acknowledged_ : safe_;
+    cut.oldest = !cut.power ? acknowledged_ : is_full() ? promised_ : safe_;
     cuts_within_.push_back(std::move(cut));
   }
 
@@ -141,6 +144,7 @@ class Life {
     StoreFile after;
     after.clock->set(file_.clock->now());
     after.options.durability = file_.options.durability;
+    after.options.profile = cut.newest % 2 == 0 ? file_.options.profile : SqliteProfile::standard;
     after.options.quarantine = cut.newest % 4 == 0;  // a cut is no damage
     after.options.boot_id = cut.power ? "next boot" : file_.options.boot_id;
     write_files(cut.files, after.folder());
@@ -159,7 +163,8 @@ class Life {
       if (state == cut.oldest) fail("what is there is half a call, or too old");
       const bool lost = state - 1 < cut.newest;
       const bool told = after.log.has({"missing"});
-      if (lost && !told) fail(std::to_string(cut.newest - state + 1) + " calls are lost, and nobody says so");
+      if (lost && !told && !is_device())
+        fail(std::to_string(cut.newest - state + 1) + " calls are lost, and nobody says so");
       // Who is killed while he opens the file may have said it already, and the next one says it again.
       if (told && (is_full() || !(cut.power || cut.opening))) fail("nothing can be missing, but it says so");
       if (!is_sound(other)) fail("the file is damaged");
@@ -171,6 +176,7 @@ class Life {
 
   [[nodiscard]] std::string mark_now() const { return fs::exists(file_.mark()) ? read_file(file_.mark()) : ""; }
   [[nodiscard]] bool is_full() const { return file_.options.durability == Durability::full; }
+  [[nodiscard]] bool is_device() const { return file_.options.profile == SqliteProfile::device; }
 
   Chance& chance_;
   StoreFile& file_;
@@ -182,6 +188,7 @@ class Life {
   std::vector<std::string> states_;  ///< after each of them
   std::vector<std::string> marks_;   ///< the high-water mark at the same times
   std::size_t acknowledged_{0};      ///< the state after the last call that succeeded
+  std::size_t promised_{0};          ///< the newest state that synchronous=full must keep
   std::size_t safe_{0};              ///< the newest state whose commit was synced for sure
   bool uncertain_{false};            ///< the last call that wrote has failed with a sync
   std::vector<Cut> cuts_within_;     ///< the present call
@@ -195,6 +202,7 @@ int run_history(std::uint64_t seed, const Setup& setup) {
   Chance chance(seed);
   StoreFile file;
   file.options.durability = setup.durability;
+  file.options.profile = setup.profile;
   file.options.checkpoint_pages = static_cast<std::uint32_t>(chance.between(5, 60));
   file.options.boot_id = "first boot";
   if (chance.percent(20)) {
@@ -238,9 +246,14 @@ TEST_CASE("power cuts with synchronous=normal: only the last commits may be miss
   CHECK_NOTHROW(cut_often("power cuts, normal", {Durability::normal}, wanted_cuts()));
 }
 
+TEST_CASE("power cuts with profile=device: no event and no operator's change is lost, nothing is there by half") {
+  CHECK_NOTHROW(cut_often("power cuts, device", {Durability::full, {}, SqliteProfile::device}, wanted_cuts() / 2));
+}
+
 TEST_CASE("power cuts find out a store that forgets to sync") {
-  const Setup forgetful = GENERATE(Setup{Durability::full, "-wal"}, Setup{Durability::full, ""},
-                                   Setup{Durability::normal, "-wal"}, Setup{Durability::normal, ""});
+  const Setup forgetful =
+      GENERATE(Setup{Durability::full, "-wal"}, Setup{Durability::full, ""}, Setup{Durability::normal, "-wal"},
+               Setup{Durability::normal, ""}, Setup{Durability::full, "-wal", SqliteProfile::device});
   CHECK_THROWS_AS(cut_often("power cuts, no sync", forgetful, 5000), std::runtime_error);
 }
 

@@ -25,6 +25,17 @@ TEST_CASE_METHOD(Engine, "a step delivers what is due, and the next one settles 
   REQUIRE(get("b").published_time == clock->now());
 }
 
+TEST_CASE_METHOD(Engine, "a relay holds a few megabytes of events at a time") {
+  for (const char* number : {"a", "b", "c", "d", "e", "f"}) {
+    NewEvent event = make_event(number);
+    event.event_payload = '"' + std::string(1'000'000, 'x') + '"';
+    append(event);
+  }
+  Relay relay = make_relay();
+  REQUIRE(relay.step().delivered == 5);
+  REQUIRE(relay.step().delivered == 1);
+}
+
 TEST_CASE_METHOD(Engine, "a failed event is tried again by the policy until its budget is used up") {
   NewEvent event = make_event("a");
   event.max_retry_count = 3;

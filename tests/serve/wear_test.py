@@ -1,0 +1,60 @@
+"""What `put` and `relay` write with profile=device."""
+
+import json
+import subprocess
+import unittest
+from pathlib import Path
+
+from running import DaemonTest, has
+from server import WAYBILL, event, eventually, free_port
+
+from interop.world import Application  # isort: skip
+
+DEVICE = "sqlite:device.db?profile=device"
+
+
+def figure(process, file, name):
+    words = Path(f"/proc/{process.pid}/{file}").read_text().split()
+    return int(words[words.index(name + ":") + 1])
+
+
+def reading(number):
+    return json.dumps(event(f"{number:06}", event_payload={"v": "x" * 248})) + "\n"
+
+
+class Wear(DaemonTest):
+    def setUp(self):
+        super().setUp()
+        self.world.waybill("init", store=DEVICE)
+
+    def test_a_lone_event_writes_less_than_10_kb(self):
+        relay = self.world.start(WAYBILL, "relay", "--store", DEVICE, "--to", "stdout:", stdout=subprocess.PIPE,
+                                 stderr=subprocess.DEVNULL)
+        put = self.world.start(WAYBILL, "put", "--store", DEVICE, "--batch", "1", stdin=subprocess.PIPE,
+                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.keep(put.stdin)
+        count = 60
+        for number in range(count):
+            print(reading(number), end="", file=put.stdin, flush=True)
+            self.assertEqual(json.loads(relay.stdout.readline())["id"], f"E{number:06}")
+        # Each event's line on stdout is counted as well: it is about what the checkpoint has yet to write.
+        self.assertLess(sum(figure(one, "io", "wchar") for one in (put, relay)) / count, 10_000)
+
+    @unittest.skipUnless(has("http"), "this build has no HTTP")
+    def test_a_destination_that_stays_down_writes_nothing_more(self):
+        self.world.waybill("put", stdin=reading(1) + reading(2), store=DEVICE)
+        asked = Application(port := free_port(), lambda _: (401, {}))
+        self.keep(asked)
+        self.start("relay", f'store = "{DEVICE}"\n[[route]]\nto = "http://127.0.0.1:{port}/"\nbreaker = "50ms"\n')
+
+        def stays_unwritten():
+            files = [self.folder / ("device.db" + end) for end in ("", "-wal", "-mark")]
+            before, tries = [file.read_bytes() for file in files], len(asked.times)
+            eventually(lambda: len(asked.times) > tries + 25)
+            return before == [file.read_bytes() for file in files]
+
+        eventually(stays_unwritten)
+
+
+if __name__ == "__main__":
+    unittest.main()
