@@ -53,7 +53,7 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
   options.mode = context.mode;
   options.durability = given.text("synchronous") == "full" ? Durability::full : Durability::normal;
   options.busy_timeout = given.duration("busy_timeout");
-  options.limits.max_payload_bytes = given.bytes("max_payload");
+  options.limits.max_payload_bytes = static_cast<std::size_t>(given.bytes("max_payload"));
   options.max_events = static_cast<std::uint64_t>(given.integer("max_events"));
   options.max_bytes = given.bytes("max_bytes");
   if (options.max_bytes != 0 && options.max_bytes < kSmallestBound)
