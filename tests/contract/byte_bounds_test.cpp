@@ -55,7 +55,7 @@ TEST_CASE_METHOD(ByteBounds, "a claim ends with the event that reaches its bytes
 }
 
 TEST_CASE_METHOD(ByteBounds, "large retries, scheduled and new events starve none of each other", "[bytes]") {
-  const std::size_t size = GENERATE(1010U, 9000U);
+  const std::size_t size = GENERATE(1020U, 9000U);
   const std::vector<std::size_t> sizes(12, size);
   append_sized("R", sizes);
   settle_each(claim(), Command::fail);

@@ -124,15 +124,16 @@ bool may_lose_claims(Store& store) {
          store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
 }
 
-bool is_own_table(Store& store) { return store.table().traits().name.empty(); }
+/// Producers write the very rows that are claimed: no search has to bring their events in, or give them ids.
+bool is_written_directly(Store& store) { return store.table().traits().other_writers; }
 
 /// A lone success rides on the next commit, once the one before it is on the disk: a power cut repeats one event.
 Sync sync_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.size() > 1 || !may_lose_claims(store)) return Sync::now;
   if (settlements.empty()) return Sync::later;
   const Settlement& lone = settlements.front();
-  const bool rides =
-      lone.command == Command::succeed && is_own_table(store) && lone.token.id > store.session().thrift.unsynced_behind;
+  const bool rides = lone.command == Command::succeed && is_written_directly(store) &&
+                     lone.token.id > store.session().thrift.unsynced_behind;
   return rides ? Sync::later : Sync::now;
 }
 
@@ -225,15 +226,15 @@ void set_twins_aside(Store& store, ClaimResult& claimed) {
   if (std::erase_if(claimed.events, set_aside) != 0) claimed.more = true;
 }
 
-/// After a claim. An adopted table is searched every so often, so it is never at rest.
+/// After a claim. Searches and sweeps come again after a while.
 bool is_at_rest(Store& store, const ClaimResult& claimed) {
-  return claimed.events.empty() && !claimed.more && !claimed.next_due && is_own_table(store) &&
+  return claimed.events.empty() && !claimed.more && !claimed.next_due && is_written_directly(store) &&
          !store.scanner().has_passed_rows() &&
          !first_integer(store.rows().get(texts::expired).add(Timestamp::max(), 1));
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  const bool writes = !(request.probe && request.limit == 1 && is_own_table(store) && may_lose_claims(store));
+  const bool writes = !(request.probe && request.limit == 1 && is_written_directly(store) && may_lose_claims(store));
   ClaimResult result =
       store.table().claim(request, [&] { return store.scanner().claim(request, store.now(), writes); });
   if (!writes && !result.events.empty()) {
