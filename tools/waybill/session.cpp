@@ -1,13 +1,11 @@
 #include "session.hpp"
 
-#include <spdlog/formatter.h>
-#include <spdlog/sinks/stdout_sinks.h>
-#include <spdlog/spdlog.h>
-
 #include <CLI/CLI.hpp>
+#include <array>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "otlp/tracing.hpp"
 #include "text.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/redaction.hpp"
@@ -15,17 +13,8 @@
 namespace waybill::cli {
 namespace {
 
-spdlog::level::level_enum spdlog_level(LogLevel level) {
-  switch (level) {
-    case LogLevel::info:
-      return spdlog::level::info;
-    case LogLevel::warning:
-      return spdlog::level::warn;
-    case LogLevel::error:
-      break;
-  }
-  return spdlog::level::err;
-}
+/// By LogLevel.
+constexpr std::array<std::string_view, 3> kLogLevelNames{"info", "warning", "error"};
 
 std::string json_line(std::string_view level, std::string_view message) {
   const nlohmann::ordered_json object{
@@ -37,21 +26,10 @@ std::string text_line(std::string_view level, std::string_view message) {
   return format_time(SystemClock{}.now()) + " " + std::string{level} + " " + safe_text(message) + "\n";
 }
 
-class LogLines final : public spdlog::formatter {
- public:
-  explicit LogLines(bool json) : json_(json) {}
-
-  void format(const spdlog::details::log_msg& line, spdlog::memory_buf_t& out) override {
-    const auto level = spdlog::level::to_string_view(line.level);
-    const std::string text =
-        (json_ ? json_line : text_line)({level.data(), level.size()}, {line.payload.data(), line.payload.size()});
-    out.append(text.data(), text.data() + text.size());
-  }
-  [[nodiscard]] std::unique_ptr<spdlog::formatter> clone() const override { return std::make_unique<LogLines>(json_); }
-
- private:
-  bool json_;
-};
+/// In one call, so that the lines of threads do not mix.
+void write_log_line(bool json, std::string_view level, std::string_view message) {
+  std::fputs((json ? json_line : text_line)(level, message).c_str(), stderr);
+}
 
 }  // namespace
 
@@ -91,7 +69,11 @@ void Session::add_otlp_option(CLI::App& app) {
 
 std::unique_ptr<Observer> Session::observer() const {
   if (common.otlp.empty()) return std::make_unique<Observer>();
+#ifdef WAYBILL_WITH_OTLP
+  return otlp::open_observer(otlp::read_settings(common.otlp), log());
+#else
   throw ConfigError("--otlp: this build has no OpenTelemetry; build with -DWAYBILL_WITH_OTLP=ON");
+#endif
 }
 
 Url Session::store_url() const {
@@ -126,20 +108,17 @@ Limits Session::store_limits() const {
 std::string Session::store_name() const { return redact_url(common.store); }
 
 LogSink Session::log() const {
-  auto logger = std::make_shared<spdlog::logger>("waybill", std::make_shared<spdlog::sinks::stderr_sink_mt>());
-  auto level = spdlog::level::from_str(common.log_level);
-  if (common.quiet) level = std::max(level, spdlog::level::warn);
-  logger->set_level(level);
-  logger->set_formatter(std::make_unique<LogLines>(common.log_format == "json"));
-  logger->flush_on(spdlog::level::info);
-  return [logger](LogLevel line_level, std::string_view line) { logger->log(spdlog_level(line_level), "{}", line); };
+  if (common.log_level == "off") return [](LogLevel, std::string_view) {};
+  LogLevel least = common.quiet || common.log_level == "warning" ? LogLevel::warning : LogLevel::info;
+  if (common.log_level == "error") least = LogLevel::error;
+  return [least, json = common.log_format == "json"](LogLevel level, std::string_view line) {
+    if (level >= least) write_log_line(json, kLogLevelNames[static_cast<std::size_t>(level)], line);
+  };
 }
 
 std::function<void(std::string_view)> Session::debug_log() const {
   if (common.log_level != "debug" || common.quiet) return {};
-  return [json = common.log_format == "json"](std::string_view line) {
-    std::fputs((json ? json_line : text_line)("debug", line).c_str(), stderr);
-  };
+  return [json = common.log_format == "json"](std::string_view line) { write_log_line(json, "debug", line); };
 }
 
 void Session::tell(const std::string& line) const {

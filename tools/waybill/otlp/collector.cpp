@@ -1,0 +1,89 @@
+#include "otlp/collector.hpp"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "otlp/messages.hpp"
+#include "waybill/error.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::otlp {
+namespace {
+
+/// libcurl's own would be inherited by the programs of exec:.
+curl_socket_t open_private_socket(void* /*data*/, curlsocktype /*purpose*/, curl_sockaddr* address) {
+  return ::socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+}
+
+}  // namespace
+
+Collector::Collector(const Target& target, Duration timeout, std::function<bool()> gives_up, LogSink log)
+    : name_(redact_url(target.url)), gives_up_(std::move(gives_up)), log_(std::move(log)) {
+  if (!curl_) throw ConfigError("--otlp: libcurl does not start");
+  add_header("Content-Type: application/json");
+  add_header("Expect:");
+  for (const auto& [name, value] : target.headers) add_header(std::string{name}.append(": ").append(value));
+  set(CURLOPT_URL, target.url.c_str());
+  set(CURLOPT_HTTPHEADER, headers_.get());
+  set(CURLOPT_USERAGENT, "waybill");
+  set(CURLOPT_NOSIGNAL, 1L);
+  set(CURLOPT_QUICK_EXIT, 1L);  // else a name server that does not answer outlasts any timeout
+  set(CURLOPT_TIMEOUT_MS, std::chrono::duration_cast<std::chrono::duration<long, std::milli>>(timeout).count());
+  set(CURLOPT_OPENSOCKETFUNCTION, open_private_socket);
+  set(CURLOPT_WRITEFUNCTION, take_answer);
+  set(CURLOPT_WRITEDATA, this);
+  set(CURLOPT_XFERINFOFUNCTION, on_progress);
+  set(CURLOPT_XFERINFODATA, this);
+  set(CURLOPT_NOPROGRESS, 0L);
+  if (!target.ca_file.empty()) set(CURLOPT_CAINFO, target.ca_file.c_str());
+  if (!target.certificate_file.empty()) set(CURLOPT_SSLCERT, target.certificate_file.c_str());
+  if (!target.key_file.empty()) set(CURLOPT_SSLKEY, target.key_file.c_str());
+}
+
+Reply Collector::post(const std::string& body) {
+  answer_.clear();
+  set(CURLOPT_POSTFIELDS, body.c_str());
+  if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK) {
+    tell(code == CURLE_ABORTED_BY_CALLBACK ? "no answer in time" : curl_easy_strerror(code));
+    return {false, Duration{0}};
+  }
+  long status = 0;
+  curl_easy_getinfo(curl_.get(), CURLINFO_RESPONSE_CODE, &status);
+  if (status / 100 == 2) {
+    tell(partial_failure(answer_));
+    return {true, std::nullopt};
+  }
+  tell("HTTP " + std::to_string(status));                          // without the answer, which may repeat a key
+  if (status != 429 && (status < 502 || status > 504)) return {};  // OTLP allows no other to be tried again
+  curl_off_t seconds = 0;
+  curl_easy_getinfo(curl_.get(), CURLINFO_RETRY_AFTER, &seconds);
+  return {false, std::chrono::seconds{std::clamp<curl_off_t>(seconds, 0, 3600)}};
+}
+
+void Collector::add_header(const std::string& line) {
+  headers_.reset(curl_slist_append(headers_.release(), line.c_str()));
+}
+
+void Collector::tell(const std::string& problem) {
+  if (failing_ == !problem.empty()) return;
+  failing_ = !failing_;
+  if (failing_)
+    log_(LogLevel::warning, "OpenTelemetry: " + name_ + " fails: " + problem + "; events are not affected");
+  else
+    log_(LogLevel::info, "OpenTelemetry: " + name_ + " works again");
+}
+
+std::size_t Collector::take_answer(char* bytes, std::size_t /*size*/, std::size_t count, void* self) {
+  constexpr std::size_t kLongestAnswer = 4096;
+  std::string& answer = static_cast<Collector*>(self)->answer_;
+  answer.append(bytes, std::min(count, kLongestAnswer - answer.size()));
+  return count;
+}
+
+int Collector::on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+  return static_cast<Collector*>(self)->gives_up_() ? 1 : 0;
+}
+
+}  // namespace waybill::otlp

@@ -1,0 +1,50 @@
+#pragma once
+// The connection over which one signal goes.
+
+#include <curl/curl.h>
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "otlp/settings.hpp"
+#include "waybill/telemetry.hpp"
+
+namespace waybill::otlp {
+
+struct Reply {
+  bool taken{false};
+  std::optional<Duration> again{};  ///< the same request may succeed, no sooner than after this
+};
+
+/// Posts requests, and logs when they begin to fail and when they pass again. Thread-confined.
+class Collector {
+ public:
+  /// A request ends within a second of `gives_up` saying so. Throws ConfigError.
+  Collector(const Target& target, Duration timeout, std::function<bool()> gives_up, LogSink log);
+  Collector(const Collector&) = delete;
+  Collector& operator=(const Collector&) = delete;
+
+  Reply post(const std::string& body);
+
+ private:
+  template <class Value>
+  void set(CURLoption option, Value value) {
+    curl_easy_setopt(curl_.get(), option, value);
+  }
+  void add_header(const std::string& line);
+  void tell(const std::string& problem);
+  static std::size_t take_answer(char* bytes, std::size_t size, std::size_t count, void* self);
+  static int on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t);
+
+  const std::string name_;
+  const std::function<bool()> gives_up_;
+  const LogSink log_;
+  std::string answer_;
+  bool failing_{false};
+  std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers_{nullptr, curl_slist_free_all};
+  std::unique_ptr<CURL, void (*)(CURL*)> curl_{curl_easy_init(), curl_easy_cleanup};
+};
+
+}  // namespace waybill::otlp

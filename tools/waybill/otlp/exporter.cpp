@@ -1,0 +1,137 @@
+#include "otlp/exporter.hpp"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <csignal>
+#include <iterator>
+#include <utility>
+
+#include "server/store_figures.hpp"
+
+namespace waybill::otlp {
+
+Exporter::Exporter(Settings settings, LogSink log)
+    : settings_(std::move(settings)), log_(std::move(log)), batch_(std::min<std::size_t>(512, settings_.most_spans)) {
+  const auto gives_up = [this] { return is_overdue(); };
+  if (settings_.traces) traces_.emplace(*settings_.traces, settings_.timeout, gives_up, log_);
+  if (settings_.metrics) metrics_.emplace(*settings_.metrics, settings_.timeout, gives_up, log_);
+}
+
+std::size_t Exporter::room() const {
+  const std::lock_guard lock(mutex_);
+  return settings_.most_spans - queue_.size();
+}
+
+void Exporter::add(std::vector<Span> spans, std::size_t sampled) {
+  const std::lock_guard lock(mutex_);
+  const std::size_t before = queue_.size();
+  spans.resize(std::min(spans.size(), settings_.most_spans - before));
+  std::move(spans.begin(), spans.end(), std::back_inserter(queue_));
+  dropped_ += sampled - spans.size();
+  if (before < batch_ && queue_.size() >= batch_) changed_.notify_one();
+}
+
+void Exporter::start(cli::Observer::WriteMetrics write) {
+  write_ = std::move(write);
+  thread_ = std::thread{[this] { run(); }};
+}
+
+void Exporter::stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    deadline_ = Clock::now() + settings_.last_wait;
+  }
+  changed_.notify_one();
+  thread_.join();
+}
+
+void Exporter::run() {
+  sigset_t all;  // signals are for the verb, and a collector that hangs up must not end it by SIGPIPE
+  sigfillset(&all);
+  pthread_sigmask(SIG_BLOCK, &all, nullptr);
+  try {
+    send_until_stopped();
+    while (unsent() > 0 && !is_overdue()) {
+      send_spans();
+      if (in_request_ > 0) break;
+    }
+    dropped_ += unsent();
+    if (!is_overdue()) send_metrics();
+    tell_of_dropped();
+  } catch (const std::exception& error) {
+    log_(LogLevel::error, std::string{"OpenTelemetry: nothing more is exported: "} + error.what());
+  }
+}
+
+void Exporter::send_until_stopped() {
+  Clock::time_point spans_due = Clock::now() + settings_.span_delay;
+  Clock::time_point metrics_due = Clock::now() + settings_.metric_interval;
+  while (wait_until(std::min(spans_due, metrics_due))) {
+    if (in_request_ == 0 || Clock::now() >= spans_due) spans_due = send_spans();
+    if (Clock::now() < metrics_due) continue;
+    send_metrics();
+    tell_of_dropped();
+    metrics_due = Clock::now() + settings_.metric_interval;
+  }
+}
+
+bool Exporter::wait_until(Clock::time_point time) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_until(lock, time, [this] { return deadline_ || (in_request_ == 0 && queue_.size() >= batch_); });
+  return !deadline_;
+}
+
+Exporter::Clock::time_point Exporter::send_spans() {
+  if (!traces_ || unsent() == 0) return Clock::now() + settings_.span_delay;
+  if (in_request_ == 0) {
+    std::vector<Span> spans;
+    spans.reserve(batch_);
+    std::unique_lock lock(mutex_);
+    for (; !queue_.empty() && spans.size() < batch_; queue_.pop_front()) spans.push_back(std::move(queue_.front()));
+    lock.unlock();
+    request_ = traces_message(settings_.resource, spans);
+    in_request_ = spans.size();
+    backoff_ = Duration{0};
+  }
+  const Reply reply = traces_->post(request_);
+  if (reply.again) {
+    backoff_ = std::clamp<Duration>(2 * backoff_, std::chrono::milliseconds{250}, std::chrono::seconds{30});
+    return Clock::now() + std::max(backoff_, *reply.again);
+  }
+  if (!reply.taken) dropped_ += in_request_;
+  in_request_ = 0;
+  return Clock::now() + settings_.span_delay;
+}
+
+// Not sent again: they are cumulative, so the next ones say it all.
+void Exporter::send_metrics() {
+  if (!metrics_ || !write_) return;
+  server::MetricsPage page;
+  write_(page);
+  server::write_process(page);
+  page.metric("waybill_spans_dropped_total", server::MetricsPage::Type::counter,
+              "Spans that found the queue full, or whose request the collector refused.")
+      .sample(static_cast<double>(dropped_));
+  metrics_->post(metrics_message(settings_.resource, page, {started_, SystemClock{}.now()}));
+}
+
+std::size_t Exporter::unsent() const {
+  const std::lock_guard lock(mutex_);
+  return in_request_ + queue_.size();
+}
+
+bool Exporter::is_overdue() const {
+  const std::lock_guard lock(mutex_);
+  return deadline_ && Clock::now() >= *deadline_;
+}
+
+void Exporter::tell_of_dropped() {
+  const std::uint64_t more = dropped_ - told_;
+  told_ += more;
+  if (more > 0)
+    log_(LogLevel::warning, "OpenTelemetry: spans dropped: " + std::to_string(more) +
+                                "; if the collector works but is too slow, sample with OTEL_TRACES_SAMPLER");
+}
+
+}  // namespace waybill::otlp

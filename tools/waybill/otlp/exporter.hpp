@@ -1,0 +1,74 @@
+#pragma once
+// The queue between those who make spans and the thread that sends them.
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "observer.hpp"
+#include "otlp/collector.hpp"
+#include "otlp/messages.hpp"
+#include "otlp/settings.hpp"
+
+namespace waybill::otlp {
+
+/// Sends spans and metrics between start() and stop(). Thread-safe but for those two. No lock is held while a message
+/// is written or sent, so a collector can delay nothing but stop().
+class Exporter {
+ public:
+  Exporter(Settings settings, LogSink log);
+
+  [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
+  /// How many spans would be taken now: no more need be made.
+  [[nodiscard]] std::size_t room() const;
+  /// `sampled` counts also those that were not made. What finds no room is dropped.
+  void add(std::vector<Span> spans, std::size_t sampled);
+
+  void start(cli::Observer::WriteMetrics write);
+  /// Sends what is left, for Settings::last_wait at most.
+  void stop();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  void run();
+  void send_until_stopped();
+  /// Until then, or until a batch is full. False: stopped.
+  bool wait_until(Clock::time_point time);
+  /// One batch; returns when the next is due.
+  Clock::time_point send_spans();
+  void send_metrics();
+  [[nodiscard]] std::size_t unsent() const;
+  [[nodiscard]] bool is_overdue() const;
+  void tell_of_dropped();
+
+  const Settings settings_;
+  const LogSink log_;
+  const std::size_t batch_;
+  const Timestamp started_{SystemClock{}.now()};
+
+  mutable std::mutex mutex_;
+  std::condition_variable changed_;
+  std::deque<Span> queue_;
+  std::optional<Clock::time_point> deadline_;  ///< set by stop()
+  std::atomic<std::uint64_t> dropped_{0};
+
+  // The thread's:
+  std::optional<Collector> traces_;
+  std::optional<Collector> metrics_;
+  cli::Observer::WriteMetrics write_;
+  std::string request_;
+  std::size_t in_request_{0};  ///< spans of a request that is to be sent again
+  Duration backoff_{0};
+  std::uint64_t told_{0};  ///< of dropped_
+  std::thread thread_;
+};
+
+}  // namespace waybill::otlp

@@ -1,0 +1,45 @@
+#pragma once
+// OTLP's messages in their JSON form: that of Protobuf, but with ids in hexadecimal and enumerations as numbers.
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "otlp/settings.hpp"
+#include "otlp/trace_context.hpp"
+#include "server/prometheus.hpp"
+
+namespace waybill::otlp {
+
+enum class Operation { append, claim, deliver };
+
+struct Period {
+  Timestamp start{};
+  Timestamp end{};
+};
+
+/// What one call did with one event. It has neither payload nor headers, so the limits of an event bound its size.
+struct Span {
+  Operation operation{};
+  TraceContext context{};
+  Period period{};
+  std::string event_no{};
+  std::string event_type{};
+  std::string topic{};
+  std::string route{};
+  std::int64_t batch{0};       ///< events of the same call
+  std::int64_t attempt{0};     ///< from 1; 0: none yet
+  std::string_view outcome{};  ///< of static lifetime
+  bool failed{false};
+  std::string reason{};
+};
+
+/// An ExportTraceServiceRequest. The spans get their ids here: to try again, send the same text.
+[[nodiscard]] std::string traces_message(const NamedTexts& resource, std::span<const Span> spans);
+/// An ExportMetricsServiceRequest, cumulative over the period.
+[[nodiscard]] std::string metrics_message(const NamedTexts& resource, const server::MetricsPage& page, Period period);
+/// What an answer of success says about a part that was rejected; empty: nothing.
+[[nodiscard]] std::string partial_failure(std::string_view answer);
+
+}  // namespace waybill::otlp

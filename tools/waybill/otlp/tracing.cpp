@@ -1,0 +1,207 @@
+#include "otlp/tracing.hpp"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "otlp/exporter.hpp"
+#include "waybill/forwarding_repository.hpp"
+
+namespace waybill::otlp {
+namespace {
+
+/// A row that was written by SQL, and a transport's reason, need not keep to any limit.
+std::string bounded(std::string_view text) { return std::string{text.substr(0, 1000)}; }
+
+/// One call of a store or a transport, from its beginning. Thread-confined.
+class TracedCall {
+ public:
+  TracedCall(Exporter& exporter, Operation operation) : exporter_(exporter), operation_(operation) {}
+
+  /// It has returned or thrown; `batch` events were in it.
+  void end(std::size_t batch) {
+    period_.end = period_.start + std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - begun_);
+    batch_ = static_cast<std::int64_t>(batch);
+    room_ = std::min(batch, exporter_.room());
+  }
+
+  /// To be filled in; nullptr: this event gets none.
+  Span* span_for(const EventContent& event, std::int64_t id) {
+    TraceContext context = context_of(event, id);
+    if (!exporter_.settings().sampler.takes(context) || ++sampled_ > room_) return nullptr;
+    spans_.reserve(room_);
+    Span& span = spans_.emplace_back();
+    span.operation = operation_;
+    span.context = std::move(context);
+    span.period = period_;
+    span.event_no = bounded(event.event_no);
+    span.event_type = bounded(event.event_type);
+    if (event.topic) span.topic = bounded(*event.topic);
+    span.batch = batch_;
+    return &span;
+  }
+
+  Span* span_for(const Event& event) {
+    Span* span = span_for(event, event.id);
+    if (span != nullptr) span->attempt = std::int64_t{event.retry_count} + 1;
+    return span;
+  }
+
+  void submit() { exporter_.add(std::move(spans_), sampled_); }
+
+ private:
+  Exporter& exporter_;
+  const Operation operation_;
+  Period period_{SystemClock{}.now(), {}};
+  const std::chrono::steady_clock::time_point begun_{std::chrono::steady_clock::now()};
+  std::int64_t batch_{0};
+  std::size_t room_{0};
+  std::size_t sampled_{0};
+  std::vector<Span> spans_;
+};
+
+void mark_failed(Span& span, std::string_view reason) {
+  span.failed = true;
+  span.reason = bounded(reason);
+}
+
+class TracedStore final : public ForwardingRepository {
+ public:
+  TracedStore(std::unique_ptr<IEventRepository> inner, Exporter& exporter)
+      : ForwardingRepository(std::move(inner)), exporter_(exporter) {}
+
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
+    TracedCall call{exporter_, Operation::append};
+    try {
+      std::vector<AppendResult> results = inner_->append(events);
+      record(call, events, results);
+      return results;
+    } catch (const StorageError& error) {
+      // One invalid event says nothing of the others, which the caller appends again.
+      if (error.code() != ErrorCode::invalid || events.size() == 1) record(call, events, error);
+      throw;
+    }
+  }
+
+  ClaimResult claim(const ClaimRequest& request) override {
+    TracedCall call{exporter_, Operation::claim};
+    ClaimResult result = inner_->claim(request);
+    record(call, result);
+    return result;
+  }
+
+  ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
+    TracedCall call{exporter_, Operation::claim};
+    ExchangeResult result = inner_->exchange(settlements, request);
+    record(call, result.claimed);
+    return result;
+  }
+
+ private:
+  static void record(TracedCall& call, std::span<const NewEvent> events, const std::vector<AppendResult>& results) {
+    constexpr std::array<std::string_view, 3> kStatuses{"inserted", "duplicate", "conflict"};
+    call.end(events.size());
+    for (std::size_t at = 0; at < events.size(); ++at) {
+      const AppendResult& result = results[at];
+      Span* span = call.span_for(events[at], result.id);
+      if (span == nullptr) continue;
+      span->outcome = kStatuses[static_cast<std::size_t>(result.status)];
+      if (result.status == AppendStatus::conflict) mark_failed(*span, "differs in " + result.difference);
+    }
+    call.submit();
+  }
+
+  static void record(TracedCall& call, std::span<const NewEvent> events, const StorageError& error) {
+    call.end(events.size());
+    for (const NewEvent& event : events) {
+      Span* span = call.span_for(event, 0);
+      if (span == nullptr) continue;
+      span->outcome = to_string(error.code());
+      mark_failed(*span, error.what());
+    }
+    call.submit();
+  }
+
+  static void record(TracedCall& call, const ClaimResult& claimed) {
+    call.end(claimed.events.size());
+    for (const Event& event : claimed.events) call.span_for(event);
+    call.submit();
+  }
+
+  Exporter& exporter_;
+};
+
+class TracedTransport final : public ITransport {
+ public:
+  TracedTransport(std::string route, std::unique_ptr<ITransport> inner, Exporter& exporter)
+      : route_(std::move(route)), inner_(std::move(inner)), exporter_(exporter) {}
+
+  std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
+    TracedCall call{exporter_, Operation::deliver};
+    try {
+      std::vector<Outcome> outcomes = inner_->deliver(events, budget);
+      record(call, events, outcomes);
+      return outcomes;
+    } catch (const TransportError& error) {
+      record(call, events, std::vector(events.size(), Outcome::unavailable(error.what())));
+      throw;
+    }
+  }
+
+  [[nodiscard]] std::string finished() const override { return inner_->finished(); }
+
+ private:
+  void record(TracedCall& call, std::span<const Event> events, const std::vector<Outcome>& outcomes) const {
+    constexpr std::array<std::string_view, 4> kKinds{"delivered", "retry", "rejected", "unavailable"};
+    call.end(events.size());
+    for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) {
+      const Outcome& outcome = outcomes[at];
+      Span* span = outcome.kind == Outcome::Kind::not_attempted ? nullptr : call.span_for(events[at]);
+      if (span == nullptr) continue;
+      span->route = route_;
+      span->outcome = kKinds[static_cast<std::size_t>(outcome.kind)];
+      if (outcome.kind != Outcome::Kind::delivered) mark_failed(*span, outcome.reason);
+    }
+    call.submit();
+  }
+
+  const std::string route_;
+  const std::unique_ptr<ITransport> inner_;
+  Exporter& exporter_;
+};
+
+class ExportingObserver final : public cli::Observer {
+ public:
+  ExportingObserver(Settings settings, const LogSink& log) : exporter_(std::move(settings), log) {}
+
+  std::unique_ptr<IEventRepository> trace_store(std::unique_ptr<IEventRepository> store) override {
+    if (!exporter_.settings().traces) return store;
+    return std::make_unique<TracedStore>(std::move(store), exporter_);
+  }
+  std::unique_ptr<ITransport> trace_route(const std::string& name, std::unique_ptr<ITransport> transport) override {
+    if (!exporter_.settings().traces) return transport;
+    return std::make_unique<TracedTransport>(name, std::move(transport), exporter_);
+  }
+  [[nodiscard]] bool wants_metrics() const override { return exporter_.settings().metrics.has_value(); }
+  std::shared_ptr<void> start(const WriteMetrics& write) override {
+    exporter_.start(write);
+    return {&exporter_, [](Exporter* exporter) { exporter->stop(); }};
+  }
+
+ private:
+  Exporter exporter_;
+};
+
+}  // namespace
+
+std::unique_ptr<cli::Observer> open_observer(Settings settings, const LogSink& log) {
+  if (settings.traces || settings.metrics) return std::make_unique<ExportingObserver>(std::move(settings), log);
+  log(LogLevel::warning,
+      "--otlp: nothing is exported: the environment turns it off, or has no OTEL_EXPORTER_OTLP_ENDPOINT");
+  return std::make_unique<cli::Observer>();
+}
+
+}  // namespace waybill::otlp
