@@ -10,14 +10,15 @@
 #include "waybill/error.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/redaction.hpp"
+#include "waybill/transports/broker.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
 namespace {
 
 bool names_secret_file(std::string_view option) {
-  constexpr std::array<std::string_view, 5> kEndings{"password_file", "token_file", "secret_file", "key_file",
-                                                     "header_file"};
+  constexpr std::array<std::string_view, 6> kEndings{"password_file", "token_file",  "secret_file",
+                                                     "key_file",      "header_file", "creds_file"};
   return std::any_of(kEndings.begin(), kEndings.end(), [&](std::string_view end) { return option.ends_with(end); });
 }
 
@@ -49,11 +50,12 @@ void warn_of_url(const LogSink& log, std::string_view text) {
   }
   for (const auto& [option, value] : url.query)
     if (names_secret_file(option)) warn_if_all_may_read(log, value);
-  if (url.scheme == "http" || url.scheme == "https") return;  // they refuse a name that they don't know
+  // These refuse a name that they don't know.
+  if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
   const std::string shown = url.redacted();
   if (const std::string_view name = first_placeholder(shown); !name.empty())
     log(LogLevel::warning, std::string{name} + " in '" + shown +
-                               "' is taken as text: only http: and https: fill in {topic}, {event_type} and "
+                               "' is taken as text: only HTTP and brokers fill in {topic}, {event_type} and "
                                "{routing_key}");
 }
 

@@ -14,6 +14,8 @@
 #ifdef WAYBILL_WITH_HTTP
 #include "http/http_factory.hpp"
 #endif
+#include "waybill/redaction.hpp"
+#include "waybill/routing.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/exec.hpp"
 #include "waybill/transports/stdout.hpp"
@@ -69,10 +71,15 @@ std::vector<std::string> inherited_by(std::string env) {
 void warn_of_program(const std::string& program, const Options& given, const LogSink& log) {
   if (!transports::is_program(program))
     log(LogLevel::warning, "exec: '" + program + "' is not found or not executable; its events wait until it is");
-  if (!given.given("env") && std::getenv("WAYBILL_MYSQL_PASSWORD") != nullptr)
-    log(LogLevel::warning,
-        "exec: '" + program +
-            "' inherits WAYBILL_MYSQL_PASSWORD; say what it needs, as in env=PATH,LANG (work: --env)");
+  if (given.given("env")) return;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string text = *entry;
+    const std::string name = text.substr(0, text.find('='));
+    const bool is_setting = glob_match("WAYBILL*_STORE", name) || glob_match("WAYBILL*_TO", name);
+    if (name == "WAYBILL_MYSQL_PASSWORD" || (is_setting && without_secrets(text) != text))
+      log(LogLevel::warning,
+          "exec: '" + program + "' inherits " + name + "; say what it needs, as in env=PATH,LANG (work: --env)");
+  }
 }
 
 TransportRegistry::Entry exec_entry() {

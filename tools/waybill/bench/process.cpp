@@ -48,6 +48,17 @@ std::vector<char*> pointers(std::vector<std::string>& words) {
   return list;
 }
 
+/// Without the settings of a service, which are there when the bench runs in its container.
+std::vector<char*> environment_for_measuring() {
+  std::vector<char*> kept;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view text = *entry;
+    if (!text.starts_with("WAYBILL_") || text.starts_with("WAYBILL_MYSQL_PASSWORD=")) kept.push_back(*entry);
+  }
+  kept.push_back(nullptr);
+  return kept;
+}
+
 /// posix_spawn, so that the memory of this process is never the child's.
 pid_t spawn(const std::vector<std::string>& command, const std::filesystem::path& output,
             const std::filesystem::path& errors) {
@@ -58,7 +69,8 @@ pid_t spawn(const std::vector<std::string>& command, const std::filesystem::path
   posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, output.c_str(), O_CREAT | O_WRONLY | O_TRUNC, 0600);
   posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, errors.c_str(), O_CREAT | O_WRONLY | O_TRUNC, 0600);
   pid_t pid = -1;
-  const int error = ::posix_spawn(&pid, arguments[0], &actions, nullptr, arguments.data(), environ);
+  const int error =
+      ::posix_spawn(&pid, arguments[0], &actions, nullptr, arguments.data(), environment_for_measuring().data());
   posix_spawn_file_actions_destroy(&actions);
   if (error != 0) fail(error, "can't start '" + command.front() + "'");
   return pid;

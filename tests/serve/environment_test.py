@@ -1,0 +1,85 @@
+"""Settings from WAYBILL_* variables."""
+
+import json
+import os
+import re
+import subprocess
+import unittest
+
+from running import DaemonTest
+from server import TESTS, WAYBILL, event
+
+
+class Environment(DaemonTest):
+    def waybill(self, *words, status=0, **variables):
+        given = {f"WAYBILL_{name}": value for name, value in {"STORE": "sqlite:events.db", **variables}.items()}
+        done = subprocess.run([WAYBILL, *words], cwd=self.folder, capture_output=True, text=True, timeout=60,
+                              check=False, env={**os.environ, **given})
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done
+
+    def test_a_flag_wins_over_the_verbs_variable_that_over_the_common_one_that_over_the_file(self):
+        self.configure('store = "sqlite:file.db"\n')
+        both = {"STORE": "sqlite:common.db", "INIT_STORE": "sqlite:verb.db"}
+        for name, words, variables in (("flag", ["--store", "sqlite:flag.db"], both), ("verb", [], both),
+                                       ("common", [], {**both, "INIT_STORE": ""}), ("file", [], {"STORE": ""})):
+            self.assertFalse((self.folder / f"{name}.db").exists())
+            self.assertNotIn("warning", self.waybill("init", *words, CONFIG="a.toml", **variables).stderr)
+            self.assertTrue((self.folder / f"{name}.db").exists(), name)
+        self.assertIn("WAYBILL_STORE wins", self.waybill("stats", "--config", "a.toml").stderr)
+
+    def test_lists_have_a_value_a_line_and_switches_go_both_ways(self):
+        self.world.put([event(1, event_payload=1), event(2, topic="bill.sent")])
+        self.configure('check = true\n[[route]]\nto = "exec:false"\n')
+        routes = "order.*=stdout:?format=payload\r\n\nexec:tee a,b?env=PATH,LANG\n"
+        done = self.waybill("relay", CONFIG="a.toml", TO=routes, DRAIN="1", CHECK="false")
+        self.assertEqual(done.stdout, "1\n")
+        self.assertEqual(json.loads(self.read("a,b"))["id"], "E2")
+
+    def test_a_bad_value_names_its_variable_and_no_password(self):
+        for name, value in {"BATCH": "0", "RELAY_LEASE": "soon", "DRAIN": "perhaps", "WORKERS": "1\n2",
+                            "ORDER": "mysql://me:hunter2@127.0.0.1/shop"}.items():
+            said = self.waybill("relay", "--check", "--to", "stdout:", status=2, **{name: value}).stderr
+            self.assertIn(f"WAYBILL_{name}: ", said)
+            self.assertNotIn("hunter2", said)
+
+    def test_a_misspelt_name_gets_a_warning_and_those_of_others_none(self):
+        others = {f"{service}{name}": "tcp://127.0.0.1:1" for service in ("", "RELAY_", "STORE_")
+                  for name in ("PORT", "SERVICE_HOST", "SERVICE_PORT", "PORT_8080_TCP", "PORT_8080_TCP_ADDR")}
+        done = self.waybill("relay", "--check", "--quiet", TO="stdout:", WORKER="2", RETRY_BATCH="2", **others)
+        self.assertRegex(done.stderr, r"\A\S+ warning WAYBILL_WORKER is no setting; did you mean WAYBILL_WORKERS\?\n\Z")
+
+    def test_what_a_service_or_its_program_has_does_not_steer_other_verbs(self):
+        self.world.put([event(1, 1), event(2, 2)])
+        around = {"EVENT_NO": "E1", "AGGREGATE_ID": "1", "LIMIT": "1", "ALL": "true", "JSON": "true"}
+        self.assertEqual(len(self.waybill("list", **around).stdout.splitlines()), 2)
+        self.assertEqual(len(self.waybill("list", LIST_EVENT_NO="E2", **around).stdout.splitlines()), 1)
+        self.waybill("cancel", "--reason", "test", status=2, **around)
+        self.waybill("work", "--check", EXEC="true", ENV="stage=production")
+        self.waybill("work", "--check", EXEC="true", WORK_ENV="stage=production", status=2)
+
+    def test_a_program_that_would_inherit_a_password_gets_a_warning(self):
+        said = self.waybill("relay", "--check", TO="exec:true", PUT_STORE="mysql://me:hunter2@127.0.0.1/shop").stderr
+        self.assertEqual(re.findall(r"inherits (\w+)", said), ["WAYBILL_PUT_STORE"])
+
+    def test_variables_hold_through_a_reload(self):
+        self.start("relay", "batch = 1\n", WAYBILL_TO="stdout:", WAYBILL_CHECK="false")
+        self.configure("batch = 2\n")
+        self.hang_up("then this holds")
+        self.hear("READY=1")
+        self.delivers(1)
+        self.end()
+
+    def test_no_name_means_two_settings_and_the_container_files_use_only_known_ones(self):
+        verbs = re.findall(r"^  (?!waybill)([a-z]+) ", self.waybill("help").stdout, re.M)
+        flags = {verb: set(re.findall(r"^  --([\w-]+)", self.waybill(verb, "--help").stdout, re.M)) for verb in verbs}
+        common = set().union(*(flags.get(verb, ()) for verb in ("relay", "work", "serve", "consume")))
+        self.assertEqual(common & {f"{verb}-{flag}" for verb in verbs for flag in flags[verb]}, set())
+        for name in ("Dockerfile", "compose.yaml"):
+            text = (TESTS.parent / "tools" / "packaging" / "container" / name).read_text()
+            used = {one.lower().replace("_", "-") for one in re.findall(r"\bWAYBILL_(\w+)", text)}
+            self.assertEqual(used - common - {"mysql-password"}, set())
+
+
+if __name__ == "__main__":
+    unittest.main()
