@@ -14,7 +14,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from world import WAYBILL, Application, World, event, eventually, free_port, stop
+from world import WAYBILL, Application, World, event, eventually, free_port
 
 MONITORING = Path(__file__).parents[2] / "tools" / "packaging" / "monitoring"
 # What Prometheus and Grafana add themselves.
@@ -253,6 +253,22 @@ class Monitoring(Watched):
         alerts = set(re.findall(r"alert: (\w+)", (MONITORING / "alerts.yml").read_text()))
         tested = set(re.findall(r"^ +alertname: (\w+)", (MONITORING / "alerts_test.yml").read_text(), re.M))
         self.assertEqual(alerts, tested)
+
+    def test_each_alert_names_a_runbook_with_steps_and_commands_that_exist(self):
+        page = (MONITORING.parents[2] / "docs" / "alerts.md").read_text()
+        runbooks = dict(section.split("\n", 1) for section in page.split("\n## ")[1:])
+        rules = dict(rule.split("\n", 1) for rule in (MONITORING / "alerts.yml").read_text().split("- alert: ")[1:])
+        self.assertEqual(set(rules), set(runbooks))
+        for name, rule in rules.items():
+            self.assertRegex(rule, rf"runbook_url: \S+/docs/alerts\.md#{name.lower()}\n")
+            self.assertRegex(runbooks[name], r"(?s)\n1\. .*\n2\. ")
+        for verb, rest in set(re.findall(r"`waybill (\w+)([^`]*)`", page)):
+            known = self.world.waybill(verb, "--help").stdout.split()
+            for flag in re.findall(r"--[\w-]+", rest):
+                self.assertIn(flag, known, verb)
+
+    def test_promtool_understands_the_configuration_of_the_compose_file(self):
+        promtool("check", "config", "--syntax-only", MONITORING.parent / "container" / "prometheus.yml")
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ groups:
         annotations:
           summary: No relay reports
           action: Start one, or look why Prometheus does not reach it. Events are kept meanwhile.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillrelaymissing
 
       - alert: WaybillRelayNotReady
         expr: waybill_relay_ready == 0
@@ -21,6 +22,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not deliver"
           action: Its /readyz and its log say why.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillrelaynotready
 
       - alert: WaybillStoreAway
         expr: waybill_store_up == 0
@@ -29,6 +31,7 @@ groups:
         annotations:
           summary: "The store does not answer {{ $labels.instance }}"
           action: Look after the database; `waybill doctor` says more.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillstoreaway
 
       - alert: WaybillDestinationDown
         # 0 while a breaker is open. It probes by itself; the events wait.
@@ -38,6 +41,16 @@ groups:
         annotations:
           summary: "{{ $labels.route }} is down"
           action: Look after the destination; `waybill stats` has its last error.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationdown
+
+      - alert: WaybillDestinationPaused
+        expr: max without (instance) (waybill_destination_paused) == 1
+        for: 1h # longer than most maintenance: it may have been forgotten
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.route }} is still paused"
+          action: "`waybill resume` lets its events go."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationpaused
 
       - alert: WaybillBacklogHigh
         # A relay delivers thousands of events a second: what is still there after 10 minutes is not being worked off.
@@ -47,6 +60,7 @@ groups:
         annotations:
           summary: "{{ $value }} events wait"
           action: Look for a slow or failing destination, then add --workers.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbackloghigh
 
       - alert: WaybillBacklogGrowing
         # More comes in than goes out, for an hour: 1 event a second is 3600 more by then.
@@ -56,6 +70,7 @@ groups:
         annotations:
           summary: "The backlog grows by {{ $value | humanize }} events a second"
           action: Look for a slow or failing destination, then add --workers.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbackloggrowing
 
       - alert: WaybillEventsStuck
         # The default --retry (1m,5m,30m,2h) keeps a failing event for 2 hours 36 minutes before it is dead.
@@ -65,6 +80,7 @@ groups:
         annotations:
           summary: "The oldest event has waited for {{ $value | humanizeDuration }}"
           action: "`waybill show EVENT_NO` says what happens to it next."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsstuck
 
       - alert: WaybillDeadEvents
         # Nobody tries them again by itself, so a single one is worth a look.
@@ -74,6 +90,7 @@ groups:
         annotations:
           summary: "{{ $value }} events are dead"
           action: "`waybill list --status dead` shows them; `waybill retry` or `waybill cancel` ends it."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldeadevents
 
       - alert: WaybillEventsUnroutable
         expr: max without (instance) (waybill_unroutable_events) > 0
@@ -82,6 +99,7 @@ groups:
         annotations:
           summary: "No route takes {{ $value }} events"
           action: Add a --to for their topic, or cancel them.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsunroutable
 
       - alert: WaybillLogGrows
         # SQLite's write-ahead log. Checkpoints keep it below 10 MB; `waybill doctor` warns from 256 MiB, too.
@@ -91,6 +109,7 @@ groups:
         annotations:
           summary: "The write-ahead log has {{ $value | humanize1024 }}B"
           action: Some program keeps a read transaction open; end it.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillloggrows
 
       - alert: WaybillBufferNearlyFull
         # With max_events in the URL. What counts there is all that is not delivered, dead events included.
@@ -101,6 +120,7 @@ groups:
         annotations:
           summary: "The buffer holds {{ $value | humanizePercentage }} of max_events"
           action: Behind it events are refused or dropped, as on_full says. Bring the destination back.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbuffernearlyfull
 
       - alert: WaybillBufferFileNearlyFull
         # With max_bytes, three quarters of which are the file's. A full file is no trouble while it has delivered events,
@@ -114,6 +134,7 @@ groups:
         annotations:
           summary: "The buffer's file has {{ $value | humanizePercentage }} of max_bytes"
           action: Behind it events are refused or dropped, as on_full says. Bring the destination back.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbufferfilenearlyfull
 
       - alert: WaybillEventsDropped
         # on_full=drop_oldest: these are lost.
@@ -122,3 +143,4 @@ groups:
         annotations:
           summary: "A full buffer dropped {{ $value | humanize }} events"
           action: Raise the bound, or bring the destination back.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsdropped

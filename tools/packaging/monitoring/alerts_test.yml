@@ -17,6 +17,7 @@ tests:
             exp_annotations:
               summary: "No relay reports"
               action: "Start one, or look why Prometheus does not reach it. Events are kept meanwhile."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillrelaymissing
 
   - name: a relay that can't do its work
     interval: 1m
@@ -33,6 +34,7 @@ tests:
             exp_annotations:
               summary: "a does not deliver"
               action: "Its /readyz and its log say why."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillrelaynotready
 
   - name: a store that does not answer
     interval: 1m
@@ -48,6 +50,7 @@ tests:
             exp_annotations:
               summary: "The store does not answer a"
               action: "Look after the database; `waybill doctor` says more."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillstoreaway
 
   - name: an open breaker, seen by one relay of two
     interval: 1m
@@ -64,6 +67,7 @@ tests:
             exp_annotations:
               summary: "hook is down"
               action: "Look after the destination; `waybill stats` has its last error."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationdown
 
   - name: a backlog that stays, told by two relays
     interval: 1m
@@ -80,6 +84,7 @@ tests:
             exp_annotations:
               summary: "50000 events wait"
               action: "Look for a slow or failing destination, then add --workers."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbackloghigh
 
   - name: a backlog that grows by two events a second
     interval: 1m
@@ -95,6 +100,7 @@ tests:
             exp_annotations:
               summary: "The backlog grows by 2 events a second"
               action: "Look for a slow or failing destination, then add --workers."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbackloggrowing
 
   - name: an event that is older than all its retries take
     interval: 1m
@@ -110,6 +116,7 @@ tests:
             exp_annotations:
               summary: "The oldest event has waited for 3h 8m 0s"
               action: "`waybill show EVENT_NO` says what happens to it next."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsstuck
 
   - name: one dead event
     interval: 1m
@@ -124,6 +131,7 @@ tests:
             exp_annotations:
               summary: "1 events are dead"
               action: "`waybill list --status dead` shows them; `waybill retry` or `waybill cancel` ends it."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldeadevents
 
   - name: events that no route takes
     interval: 1m
@@ -139,6 +147,7 @@ tests:
             exp_annotations:
               summary: "No route takes 7 events"
               action: "Add a --to for their topic, or cancel them."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsunroutable
 
   - name: a log that some reader pins
     interval: 1m
@@ -154,6 +163,7 @@ tests:
             exp_annotations:
               summary: "The write-ahead log has 512MiB"
               action: "Some program keeps a read transaction open; end it."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillloggrows
 
   - name: a bounded buffer with 900 events of 1000, dead ones included; delivered ones do not count
     interval: 1m
@@ -172,6 +182,7 @@ tests:
             exp_annotations:
               summary: "The buffer holds 90% of max_events"
               action: "Behind it events are refused or dropped, as on_full says. Bring the destination back."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbuffernearlyfull
 
   - name: a buffer's file that is full of undelivered events, not of delivered ones
     interval: 1m
@@ -189,6 +200,7 @@ tests:
             exp_annotations:
               summary: "The buffer's file has 70% of max_bytes"
               action: "Behind it events are refused or dropped, as on_full says. Bring the destination back."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbufferfilenearlyfull
 
   - name: a buffer that dropped events just now, not long ago
     interval: 1m
@@ -204,3 +216,20 @@ tests:
             exp_annotations:
               summary: "A full buffer dropped 10 events"
               action: "Raise the bound, or bring the destination back."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsdropped
+
+  - name: a pause that was forgotten
+    interval: 1m
+    input_series:
+      - { series: 'waybill_destination_paused{instance="a",route="shop"}', values: 0x10 1x80 }
+      - { series: 'waybill_destination_paused{instance="a",route="books"}', values: 1x30 0x60 }
+    alert_rule_test:
+      - { eval_time: 65m, alertname: WaybillDestinationPaused }
+      - eval_time: 75m
+        alertname: WaybillDestinationPaused
+        exp_alerts:
+          - exp_labels: { severity: warning, route: shop }
+            exp_annotations:
+              summary: "shop is still paused"
+              action: "`waybill resume` lets its events go."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationpaused
