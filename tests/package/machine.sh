@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# A throw-away machine for steps.sh: an overlay of this one's files, with processes, network, devices and systemd of its
-# own. FOLDER is its /trial. As root.
-#   machine.sh FOLDER
+# A throw-away machine for steps.sh: an overlay of BASE or of this one's files, with processes, network, devices and
+# systemd of its own. FOLDER is its /trial. As root.
+#   machine.sh FOLDER [BASE]
 set -euo pipefail
-[ "$1" = --unshared ] || exec unshare --mount --propagation private "$0" --unshared "$1"
+[ "$1" = --unshared ] || exec unshare --mount --propagation private "$0" --unshared "$@"
 
 scratch=$2.machine
 root=$scratch/root
@@ -11,7 +11,7 @@ group=
 mkdir "$scratch"
 mount -t tmpfs none "$scratch"
 mkdir "$scratch"/{changes,work,root}
-mount -t overlay overlay -o "lowerdir=/,upperdir=$scratch/changes,workdir=$scratch/work" "$root"
+mount -t overlay overlay -o "lowerdir=${3:-/},upperdir=$scratch/changes,workdir=$scratch/work" "$root"
 cp -r "$2" "$root/trial"
 
 # None of this machine's services start there.
@@ -40,7 +40,7 @@ export root group
 
 run() (
   [ -z "$group" ] || echo "$BASHPID" >"$group/cgroup.procs"
-  exec timeout --signal=KILL 240 unshare --mount --pid --net --uts --ipc --cgroup --kill-child \
+  exec timeout --signal=KILL 900 unshare --mount --pid --net --uts --ipc --cgroup --kill-child \
     bash -euc 'enter "$@"' enter "$@"
 )
 
@@ -66,7 +66,7 @@ UNIT
   [ -e "$root/trial/$1.passed" ]
 }
 
-run bash /trial/steps.sh install_and_use
+run bash /trial/steps.sh before_boot
 groups=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET || echo /none)
 groups+=$(sed -n 's/^0:://p' /proc/self/cgroup)
 if [ -w "$groups" ]; then

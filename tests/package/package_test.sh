@@ -14,9 +14,7 @@ trap '"${as_root[@]}" rm -rf "$folder"' EXIT
 (cd "$folder" && cpack --config "$build/CPackConfig.cmake" -G DEB -D CPACK_DEBIAN_COMPRESSION_TYPE=zstd \
   -B "$folder/packages")
 mkdir "$folder/trial"
-cp "$folder"/packages/*.deb "$here/steps.sh" "$folder/trial"
-awk '/^## / { wanted = /Setting up/ } /^```/ { inside = !inside; next } wanted && inside' \
-  "$here/../../docs/service.md" >"$folder/trial/manual.sh"
+cp "$folder"/packages/*.deb "$here"/{steps.sh,common.sh,../../docs/service.md} "$folder/trial"
 
 "${as_root[@]}" "$here/machine.sh" "$folder/trial"
 echo "installed, used and removed"

@@ -1,35 +1,26 @@
 #!/usr/bin/env bash
 # What an administrator does with the packages. Only for the machine of machine.sh.
 #   steps.sh STEP
-set -euxo pipefail
+set -Eeuxo pipefail
 cd /trial
+# shellcheck source=tests/package/common.sh
+. ./common.sh
+trap 'journalctl --no-pager --lines=40' ERR
 
 config=/etc/waybill/orders.toml
-
-eventually() {
-  for _ in $(seq 300); do
-    if "$@"; then return; fi
-    sleep 0.3
-  done
-  journalctl --no-pager --lines=40
-  return 1
-}
-
-event() {
-  printf '{"event_no":"%s","aggregate_type":"ORDER","aggregate_id":"1","event_type":"PAID","event_payload":{}}\n' "$1"
-}
 
 relay_has() { systemctl show --value --property="$1" waybill-relay@orders; }
 has_failed_often() { [ "$(relay_has NRestarts)" -gt 6 ]; }
 receives() { timeout 60 waybill subscribe "$1" --from start --count "$2"; }
 
-install_and_use() {
+before_boot() {
   dpkg --install ./*.deb
   local store=sqlite:/var/lib/waybill/by-root.db
   waybill init --store $store
   event E1 | waybill put --store $store
   runuser -u waybill -- waybill relay --store $store --to stdout: --drain | grep '"id":"E1"'
   for package in waybill libwaybill-dev; do grep 'MIT License' "/usr/share/doc/$package/copyright"; done
+  grep -oP 'runbook_url: file://\K[^#]+' /usr/share/waybill/monitoring/alerts.yml | sort -u | xargs dpkg-query --search
   pkg-config --libs waybill
   find /usr/lib/cmake/waybill /usr/include/waybill -name '*.cmake' -o -name relay.hpp | grep -c .
   man waybill | grep -A1 -e '--dead-head'
@@ -37,6 +28,7 @@ install_and_use() {
 }
 
 set_up() {
+  manual 'Setting up' >manual.sh
   bash -ex manual.sh
   local process
   process=$(relay_has MainPID)

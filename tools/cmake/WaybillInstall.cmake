@@ -29,4 +29,8 @@ if(TARGET waybill_manual)
   install(FILES "${PROJECT_BINARY_DIR}/manual/waybill.1" DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT command)
   install(FILES "${PROJECT_BINARY_DIR}/manual/waybill.bash" RENAME waybill
     DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions COMPONENT command)
+  install(FILES "${PROJECT_BINARY_DIR}/manual/_waybill"
+    DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions COMPONENT command)
+  install(FILES "${PROJECT_BINARY_DIR}/manual/waybill.fish"
+    DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d COMPONENT command)
 endif()

@@ -10,9 +10,13 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_COMMAND_PACKAGE_NAME waybill)
 set(CPACK_DEBIAN_COMMAND_PACKAGE_SECTION database)
+set(CPACK_DEBIAN_COMMAND_PACKAGE_DEPENDS ca-certificates)  # libcurl only recommends it, and no https: works without
+# Each is loaded when its broker is first used.
+set(CPACK_DEBIAN_COMMAND_PACKAGE_SUGGESTS "librdkafka1, librabbitmq4, libnats3.4, libmosquitto1")
 set(CPACK_DEBIAN_COMMAND_DESCRIPTION "transactional outbox and event delivery
  Keeps events beside the data they tell of, in SQLite, MySQL or MariaDB, and
- delivers each of them at least once: over HTTP, ZeroMQ or to a program.")
+ delivers each of them at least once: over HTTP or ZeroMQ, to a message broker
+ or to a program.")
 set(CPACK_DEBIAN_COMMAND_PACKAGE_CONTROL_EXTRA "${PROJECT_SOURCE_DIR}/tools/packaging/debian/conffiles"
   "${PROJECT_SOURCE_DIR}/tools/packaging/debian/postinst" "${PROJECT_SOURCE_DIR}/tools/packaging/debian/prerm"
   "${PROJECT_SOURCE_DIR}/tools/packaging/debian/postrm")
@@ -21,7 +25,7 @@ set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION "transactional outbox and event delivery: headers and libraries
  For C++ programs that put events in, deliver them, or subscribe.")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "nlohmann-json3-dev, libsimdjson-dev, libsqlitecpp-dev, libsqlite3-dev, \
-default-libmysqlclient-dev, libcurl4-openssl-dev, libssl-dev, libzmq3-dev, cppzmq-dev, pkg-config")
+default-libmysqlclient-dev, libcurl4-openssl-dev, libssl-dev, libzmq3-dev, cppzmq-dev, zlib1g-dev, pkg-config")
 
 # Debian wants each package's licence in /usr/share/doc/PACKAGE/copyright.
 foreach(component IN LISTS CPACK_COMPONENTS_ALL)

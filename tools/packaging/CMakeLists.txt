@@ -4,6 +4,9 @@ if(WAYBILL_WITH_SERVE)
   install(FILES systemd/waybill-serve@.service DESTINATION lib/systemd/system COMPONENT command)
 endif()
 install(FILES systemd/waybill.conf DESTINATION lib/sysusers.d COMPONENT command)
+install(FILES monitoring/alerts.yml monitoring/grafana.json DESTINATION share/waybill/monitoring COMPONENT command)
+# The alerts lead here.
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION share/doc/waybill COMPONENT command)
 
 # Decided when installing, since `cmake --install --prefix` and cpack have prefixes of their own: /etc belongs to /usr
 # alone, and a file that is there may have been edited.
