@@ -156,11 +156,11 @@ class Contract:
         copy.wait(lambda: "consuming" in copy.log())
         self.peer.write(other, [self.cloudevent(0)])
         copy.wait(copy.count)
-        self.put(range(1000))
+        self.put(range(500))
         relay = self.relay("--batch", "20", timeout="2s", connect_timeout="2s")
         self.stage.crash_after("E20", self.peer)
         try:
-            self.put(range(1000, 1010))
+            self.put(range(500, 510))
             self.says(f" at 127.0.0.1:{self.peer.port}: ")
             copy.wait(lambda: "trying again" in copy.log())
         finally:

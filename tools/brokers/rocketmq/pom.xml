@@ -3,16 +3,19 @@
   <groupId>waybill</groupId>
   <artifactId>rocketmq-server</artifactId>
   <version>1</version>
+  <!-- Bouncy Castle is not needed, and its signed jars are verified at each start. -->
   <dependencies>
     <dependency>
       <groupId>org.apache.rocketmq</groupId>
       <artifactId>rocketmq-broker</artifactId>
       <version>5.3.3</version>
+      <exclusions><exclusion><groupId>org.bouncycastle</groupId><artifactId>*</artifactId></exclusion></exclusions>
     </dependency>
     <dependency>
       <groupId>org.apache.rocketmq</groupId>
       <artifactId>rocketmq-namesrv</artifactId>
       <version>5.3.3</version>
+      <exclusions><exclusion><groupId>org.bouncycastle</groupId><artifactId>*</artifactId></exclusion></exclusions>
     </dependency>
   </dependencies>
 </project>

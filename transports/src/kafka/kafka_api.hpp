@@ -22,6 +22,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_conf_set_log_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_opaque);
   WAYBILL_IMPORT(rd_kafka_conf_set_rebalance_cb);
+  WAYBILL_IMPORT(rd_kafka_consume_queue);
   WAYBILL_IMPORT(rd_kafka_consumer_close_queue);
   WAYBILL_IMPORT(rd_kafka_consumer_closed);
   WAYBILL_IMPORT(rd_kafka_consumer_poll);
@@ -51,7 +52,6 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_queue_destroy);
   WAYBILL_IMPORT(rd_kafka_queue_new);
   WAYBILL_IMPORT(rd_kafka_queue_poll);
-  WAYBILL_IMPORT(rd_kafka_queue_poll_callback);
   WAYBILL_IMPORT(rd_kafka_subscribe);
   WAYBILL_IMPORT(rd_kafka_topic_destroy);
   WAYBILL_IMPORT(rd_kafka_topic_name);

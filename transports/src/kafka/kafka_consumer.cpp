@@ -44,7 +44,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
                                               api_.rd_kafka_error_destroy};
     const Countdown time{settings_.timeout};
     while (!failed && api_.rd_kafka_consumer_closed(handle_) == 0 && !time.over())
-      api_.rd_kafka_queue_poll_callback(queue.get(), 10);
+      if (auto* fetched_ahead = api_.rd_kafka_consume_queue(queue.get(), 10))
+        api_.rd_kafka_message_destroy(fetched_ahead);
   }
 
   std::vector<Message> receive(Duration wait) override {
