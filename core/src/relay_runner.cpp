@@ -16,9 +16,9 @@ constexpr Duration kLongestBackoff = std::chrono::seconds{5};
 constexpr Duration kIdleLook = std::chrono::milliseconds{200};
 constexpr int kRestPerLook = 4;
 constexpr int kPollsAtRest = 5;
+constexpr int kPollsWhileShut = 2;
 constexpr Duration kLongestUnsteered = std::chrono::seconds{5};
 constexpr Duration kLongestSleep = std::chrono::hours{1};
-constexpr Duration kBetweenChores = std::chrono::seconds{1};
 constexpr Duration kLastMoment = std::chrono::milliseconds{200};  // for workers that don't hang to settle
 constexpr Duration kClocksDiffer = std::chrono::milliseconds{500};
 
@@ -79,7 +79,7 @@ class RelayRunner::Worker {
   /// It has claimed, and can wait for news. A store calls every commit since the last claim news: without a claim it
   /// would never let us rest.
   std::atomic<bool> listens{false};
-  bool at_rest{false};  ///< as its last step said
+  bool at_rest{false};  ///< no lease that runs out can bring it work
   bool asleep{false};   ///< while another one watches; under the runner's mutex
   std::thread thread;
 };
@@ -112,7 +112,7 @@ void RelayRunner::open() {
       options.on_claim = [this] {
         if (options_.relay.on_claim) options_.relay.on_claim();
         const std::lock_guard claimed(mutex_);
-        alert_keeper(leasing_);
+        if (!std::exchange(leasing_, true)) changed_.notify_all();
       };
       workers_.push_back(std::make_unique<Worker>(open_repository_(), open_routes_(route), options, telemetry_, log_));
     }
@@ -157,13 +157,11 @@ void RelayRunner::stop_within(Duration deadline) noexcept {
   news_came_.notify_all();
 }
 
-// Beats and does the chores until all workers have ended, or until stop() and then its deadline.
+// Beats until all workers have ended, or until stop() and then its deadline.
 void RelayRunner::await_workers(IEventRepository& keeper) {
   const auto interval = std::max<Duration>(options_.relay.claim.lease / 3, std::chrono::milliseconds{1});
   constexpr Moment kNever = Moment::max();
   Moment next_beat = kNever;
-  Moment next_chores = kNever;
-  Moment rested{};
   std::unique_lock lock(mutex_);
   if (stopping()) give_up_ = steady_clock::now() + options_.shutdown_deadline;  // stop() came before the workers
   while (running_ > 0) {
@@ -175,29 +173,20 @@ void RelayRunner::await_workers(IEventRepository& keeper) {
       return;
     }
     if (leasing_ && next_beat == kNever) next_beat = now + interval;
-    if (stirred_) next_chores = std::min(next_chores, rested);
-    if (!options_.chores || stopping()) next_chores = kNever;
     if (now >= next_beat) {
       leasing_ = !in_flight().empty();
       next_beat = leasing_ ? now + interval : kNever;
       lock.unlock();
       heartbeat(keeper);
       lock.lock();
-    } else if (now >= next_chores) {
-      const bool stirred = std::exchange(stirred_, false);
-      lock.unlock();
-      const std::optional<Duration> again = options_.chores(keeper, stirred);
-      lock.lock();
-      rested = steady_clock::now() + kBetweenChores;
-      next_chores = again ? steady_clock::now() + std::min(*again, kLongestSleep) : kNever;
     } else {
-      changed_.wait_until(lock, std::min<Moment>({give_up_, next_beat, next_chores, now + kLongestSleep}));
+      changed_.wait_until(lock, std::min<Moment>({give_up_, next_beat, now + kLongestSleep}));
     }
   }
 }
 
-void RelayRunner::alert_keeper(bool& flag) {
-  if (!std::exchange(flag, true)) changed_.notify_all();
+void RelayRunner::tell_of_activity() const {
+  if (options_.on_activity) options_.on_activity();
 }
 
 std::vector<Token> RelayRunner::in_flight() const {
@@ -267,6 +256,7 @@ bool RelayRunner::step(Worker& worker) {
   const StepResult result = worker.relay.step();
   const auto took = std::chrono::duration_cast<Duration>(steady_clock::now() - begun);
   merge(result);
+  if (result.claimed > 0 || result.settled > 0) tell_of_activity();
   note_step(worker, {});
   telemetry_.count("relay_steps_total", {}, 1);
   if (!result.finished.empty()) {
@@ -276,7 +266,7 @@ bool RelayRunner::step(Worker& worker) {
   if (result.claimed > 0 || result.more || !worker.relay.settled()) return true;
   if (options_.drain && !result.limited) return others_may_bring_work(worker, seen);
   worker.listens = result.looked;
-  worker.at_rest = result.at_rest;
+  worker.at_rest = result.at_rest || (options_.trust_wakeups && !result.looked);
   const bool will_be_woken = shares_looks() && (result.looked || result.next_due || is_paused_by_hand(worker.relay));
   Duration wait = will_be_woken ? kLongestSleep : look_interval(worker);
   if (result.next_due) wait = std::clamp(*result.next_due - worker.repository->now(), Duration{0}, wait);
@@ -291,10 +281,13 @@ bool RelayRunner::step(Worker& worker) {
 
 // Leases run out without a commit that would wake us. A recovery interval of 0 means: at each look.
 Duration RelayRunner::look_interval(const Worker& worker) const {
-  // With no lease and nothing due, a look can only find that the store's file was replaced, or resume a shut route.
-  if (worker.at_rest &&
-      std::all_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->listens.load(); }))
-    return std::min(options_.poll * kPollsAtRest, options_.poll + options_.relay.claim.lease / 2);
+  // At rest a look can only find that the store's file was replaced, or resume a shut route.
+  if (worker.at_rest) {
+    const bool is_any_shut =
+        std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return !one->listens; });
+    return std::min(options_.poll * (is_any_shut ? kPollsWhileShut : kPollsAtRest),
+                    options_.poll + options_.relay.claim.lease / 2);
+  }
   const Duration recovery = options_.relay.recovery_interval;
   return recovery > Duration{0} ? std::min(options_.poll, recovery) : options_.poll;
 }
@@ -318,13 +311,14 @@ void RelayRunner::rest(Worker& worker, Moment until) {
     }
     lock.lock();
   }
-  if (news) alert_keeper(stirred_);
   if (sentry_ == &worker) {
     sentry_ = nullptr;
     ++shifts_;
     if (news) ++news_;
     news_came_.notify_all();
   }
+  lock.unlock();
+  if (news) tell_of_activity();
   if (error) std::rethrow_exception(error);
 }
 
@@ -372,11 +366,11 @@ void RelayRunner::steer(Worker& worker) {
 }
 
 void RelayRunner::call_workers() {
+  tell_of_activity();
   const std::lock_guard lock(mutex_);
   ++calls_;
   if (sentry_ != nullptr) sentry_->repository->wake();
   news_came_.notify_all();
-  alert_keeper(stirred_);
 }
 
 // A drain is over when all workers have looked and found nothing since anybody last moved an event: with order by
@@ -419,9 +413,7 @@ void RelayRunner::merge(const StepResult& step) {
   const std::lock_guard lock(mutex_);
   add(summary_.total, step);
   if (summary_.finished.empty()) summary_.finished = step.finished;
-  if (step.claimed == 0 && step.settled == 0) return;
-  ++progress_;
-  alert_keeper(stirred_);
+  if (step.claimed > 0 || step.settled > 0) ++progress_;
 }
 
 StepResult RelayRunner::total() const {

@@ -1,4 +1,4 @@
-// A runner that is steered, does chores, and lets its idle workers sleep.
+// A runner that is steered, and lets its idle workers sleep.
 
 #include <atomic>
 #include <future>
@@ -38,10 +38,7 @@ class Steered : public Running {
       gate->set_paused(paused);
       return true;
     };
-    options.chores = [this](IEventRepository&, bool) {
-      ++chores;
-      return std::optional<Duration>{};
-    };
+    options.on_activity = [this] { ++activities; };
   }
   ~Steered() {
     sink.open();
@@ -57,12 +54,12 @@ class Steered : public Running {
     runner.emplace([this] { return std::make_unique<Counted>(*this); }, routes, options, telemetry);
     summary = std::async(std::launch::async, [this] { return runner->run(); });
   }
-  /// Whether there are many looks without a claim or a chore.
+  /// Whether there are many looks without a claim or other activity.
   [[nodiscard]] bool falls_asleep() {
     return eventually([&] {
-      const int before = claims + chores;
+      const int before = claims + activities;
       const int enough = looks + 20;
-      return eventually([&] { return looks >= enough; }) && claims + chores == before;
+      return eventually([&] { return looks >= enough; }) && claims + activities == before;
     });
   }
 
@@ -71,7 +68,7 @@ class Steered : public Running {
   std::atomic<bool> paused{false};
   std::atomic<int> looks{0};
   std::atomic<int> claims{0};
-  std::atomic<int> chores{0};
+  std::atomic<int> activities{0};
   std::optional<RelayRunner> runner;
   std::future<RunSummary> summary;
 };
@@ -90,7 +87,7 @@ TEST_CASE_METHOD(Steered, "workers that sleep miss neither an event nor the end 
     REQUIRE(eventually([&] { return sink.size() == round + 1; }));
   }
   CHECK(runner->problem().empty());
-  CHECK(eventually([&] { return chores >= 2; }));
+  CHECK(eventually([&] { return activities >= 2; }));
 }
 
 TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") {

@@ -146,7 +146,7 @@ class Completion(AtTerminal):
 
     def test_zsh_from_its_path_and_sourced(self):
         (self.folder / ".zshrc").write_text(
-            "fpath=(~ $fpath); autoload compinit; compinit -uD; PS1='ready> '; waybill() { print \"<<$@[-1]>>\" }\n")
+            "fpath=(~ $fpath); autoload compinit; compinit -u -D; PS1='ready> '; waybill() { print \"<<$@[-1]>>\" }\n")
         self.world.start("zsh", "-di", env=self.prepare("zsh", "_waybill"), stdin=self.terminal, stdout=self.terminal,
                          stderr=self.terminal, start_new_session=True)
         self.see("ready> ")

@@ -5,6 +5,7 @@ add_executable(waybill_command
   arguments.cpp
   background_upkeep.cpp
   cause.cpp
+  chore.cpp
   command_line.cpp
   completion.cpp
   config_file.cpp

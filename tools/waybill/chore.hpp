@@ -3,7 +3,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <condition_variable>
+#include <functional>
+#include <memory>
+#include <mutex>
 #include <optional>
+#include <thread>
 
 #include "waybill/time.hpp"
 
@@ -48,6 +53,29 @@ class Chore {
   int factor_;
   bool wanted_{true};
   std::chrono::steady_clock::time_point rested_{};
+};
+
+/// Does chores where a long one holds up neither a delivery nor a lease, and sleeps while none is wanted.
+class ChoreThread {
+ public:
+  /// Called at the start, within a second after stir(), and after the time that it returns. Must not throw.
+  using Chores = std::function<std::optional<Duration>(bool stirred)>;
+  /// Its end ends the thread, after the chore that is being done.
+  using Running = std::unique_ptr<ChoreThread, void (*)(ChoreThread*)>;
+
+  [[nodiscard]] Running start(Chores chores);
+  /// Something has happened. Thread-safe, and harmless while the thread does not run.
+  void stir();
+
+ private:
+  void run(const Chores& chores);
+  void end();
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool stirred_{false};
+  bool ended_{false};
+  std::thread thread_;
 };
 
 }  // namespace waybill::cli

@@ -136,7 +136,7 @@ class RelayJob {
   [[nodiscard]] bool shows_progress() const;
   [[nodiscard]] LogSink log() const;
   [[nodiscard]] RunSummary attend(Daemon& daemon, RelayRunner& runner, const server::Metrics& metrics,
-                                  const std::function<void()>& opened) const;
+                                  const std::function<ChoreThread::Running()>& begin_chores) const;
   [[nodiscard]] int report(const RunSummary& summary, IEventRepository& store) const;
   void print_json(const RunSummary& summary, std::optional<std::uint64_t> left) const;
 
@@ -277,6 +277,7 @@ int RelayJob::check() const {
   const RunnerOptions options = runner_options();
   const RelayRunner::OpenRepository stand_in = [this] { return session_.stores.open("memory:"); };
   const RelayRunner::OpenRepository to_read = [this] { return session_.open(OpenMode::read_only); };
+  check_upkeep(arguments_.upkeep, session_);
   const bool has_tables = check_store(session_, arguments_.create_tables);
   allow_open_files(options.workers, routes_);
   NoTelemetry none;
@@ -311,19 +312,20 @@ int RelayJob::deliver(Daemon& daemon, IEventRepository& store) const {
   RouteBoard board{{routes, gates_, steering, tally, entry, spares_flash(url), arguments_.drain}, log()};
   std::optional<DrainProgress> progress;
   if (shows_progress()) progress.emplace();
-  std::optional<RelayRunner> runner;
+  ChoreThread chores;
   options.trust_wakeups = tells_of_all_work(session_);
   options.steer = [&](IEventRepository& own) { return steering.follow(own); };
-  options.chores = [&](IEventRepository& own, bool stirred) {
-    std::optional<Duration> wait = board.look(own, stirred);
-    if (progress) wait = sooner(wait, progress->show(runner->total(), own));
-    return wait;
-  };
+  options.on_activity = [&] { chores.stir(); };
   const auto open_store = [this] { return session_.open(OpenMode::read_write); };
-  runner.emplace([this, open_store] { return observer_->trace_store(open_store()); },
-                 route_opener(session_.transports, open_store), options, tally, log());
-  // A relay that can't begin leaves no note.
-  const RunSummary summary = attend(daemon, *runner, metrics, [&] { board.open(store); });
+  RelayRunner runner([this, open_store] { return observer_->trace_store(open_store()); },
+                     route_opener(session_.transports, open_store), options, tally, log());
+  const RunSummary summary = attend(daemon, runner, metrics, [&] {
+    board.open(store);  // a relay that can't begin leaves no note
+    return chores.start([&](bool stirred) {
+      const std::optional<Duration> wait = board.look(store, stirred);
+      return progress ? sooner(wait, progress->show(runner.total(), store)) : wait;
+    });
+  });
   board.close(store);
   if (progress) DrainProgress::clear();
   const int status = report(summary, store);
@@ -332,7 +334,7 @@ int RelayJob::deliver(Daemon& daemon, IEventRepository& store) const {
 }
 
 RunSummary RelayJob::attend(Daemon& daemon, RelayRunner& runner, const server::Metrics& metrics,
-                            const std::function<void()>& opened) const {
+                            const std::function<ChoreThread::Running()>& begin_chores) const {
   Observer::WriteMetrics write_metrics;
 #ifdef WAYBILL_WITH_SERVE
   std::optional<RelayMonitor> monitor;
@@ -342,15 +344,22 @@ RunSummary RelayJob::attend(Daemon& daemon, RelayRunner& runner, const server::M
   write_metrics = [&](server::MetricsPage& page) { metrics.write(page); };
 #endif
   runner.open();
-  opened();
+  BackgroundUpkeep upkeep{arguments_.upkeep, session_, arguments_.drain};
+  const ChoreThread::Running chores = begin_chores();
   const auto exporting = observer_->start(write_metrics);
   const std::unique_ptr<server::Repeater> watchdog = feed_watchdog(runner, arguments_);
   const auto stop = [&] {
+    upkeep.stop();
     ask_for_time_to_stop(arguments_.shutdown_deadline);
     runner.stop();
   };
   RunSummary summary;
-  daemon.attend([&] { summary = runner.run(); }, stop, [&] { runner.stop_now(); });
+  daemon.attend(
+      [&] {
+        summary = runner.run();
+        upkeep.drained();
+      },
+      stop, [&] { runner.stop_now(); });
   return summary;
 }
 

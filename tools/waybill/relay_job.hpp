@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "background_upkeep.hpp"
 #include "session.hpp"
 
 namespace waybill::cli {
@@ -28,6 +29,7 @@ struct RelayArguments {
   bool fail_on_dead{false};
   bool check{false};
   bool create_tables{false};
+  UpkeepArguments upkeep{};
 };
 
 /// Delivers, or with `check` only opens what that takes. Returns the exit status.

@@ -34,7 +34,7 @@ class RouteBoard {
 
   /// Before the first claim: `stats` and `show` need the routes from the first event on.
   void open(IEventRepository& store) noexcept;
-  /// As RunnerOptions::chores.
+  /// As ChoreThread::Chores.
   [[nodiscard]] std::optional<Duration> look(IEventRepository& store, bool stirred) noexcept;
   /// A last look, when the relay has ended.
   void close(IEventRepository& store) noexcept;

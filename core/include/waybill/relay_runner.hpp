@@ -9,7 +9,6 @@
 #include <initializer_list>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,9 +28,9 @@ struct RunnerOptions {
   /// May pause and resume gates. Workers call it with their store before each step, and while they rest once in 5
   /// seconds at least. True: a gate has changed, all workers look. Must be thread-safe; may throw StorageError.
   std::function<bool(IEventRepository&)> steer{};
-  /// Short work on the side, on the thread of run() and with the heartbeat's store: at the start, within a second after
-  /// anything has happened (`stirred`), and after the time that it returns (nullopt: no timer). Must not throw.
-  std::function<std::optional<Duration>(IEventRepository&, bool stirred)> chores{};
+  /// Called by a worker when events have moved, the store has news or a gate was steered, so that work on the side
+  /// needs no timer. Must be thread-safe and quick, and must not throw.
+  std::function<void()> on_activity{};
 };
 
 /// The sums over all workers' steps.
@@ -90,8 +89,7 @@ class RelayRunner {
   void steer(Worker& worker);
   void call_workers();
   void stop_within(Duration deadline) noexcept;
-  /// Sets a flag that await_workers() waits for; under the mutex.
-  void alert_keeper(bool& flag);
+  void tell_of_activity() const;
   [[nodiscard]] std::vector<Token> in_flight() const;
   void release_stuck(IEventRepository& keeper);
   void finish(Worker& worker);
@@ -112,13 +110,12 @@ class RelayRunner {
   LogSink log_;
   std::atomic<bool> stopping_{false};
   mutable std::mutex mutex_;
-  std::condition_variable changed_;  ///< stopping_, give_up_, leasing_, stirred_, a worker's end
+  std::condition_variable changed_;  ///< stopping_, give_up_, leasing_, a worker's end
   RunSummary summary_;
   std::size_t running_{0};
   std::uint64_t progress_{0};             ///< steps of all workers that claimed or settled something
   Moment give_up_{Moment::max()};         ///< on the deliveries under way
   bool leasing_{false};                   ///< events may be in flight: the heartbeat is needed
-  bool stirred_{true};                    ///< something has happened since the chores were done
   Worker* sentry_{nullptr};               ///< the resting worker that watches the store for all
   std::uint64_t shifts_{0};               ///< how often a sentry has left
   std::uint64_t news_{0};                 ///< how often that was for the store's news

@@ -9,6 +9,7 @@
 #include "session.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/wait.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -102,6 +103,20 @@ void measure_troubles(std::vector<RouteTrouble> troubles, bool paused, const Thr
   measures.push_back(measure(name, safe_text(text), "s", worst.lasts, limits));
 }
 
+/// Why the backlog's age can't be believed; empty: it can. Producers may write their local time, so a day is allowed.
+std::string doubt_of_ages(IEventRepository& store) {
+  const Timestamp now = store.now();
+  if (now < kEarliestSetClock) return "the clock is not set: it says " + format_day(day_of(now));
+  EventFilter pending;
+  pending.statuses = {Status::pending};
+  for (const bool newest : {false, true})
+    for (const Event& event :
+         store.query(pending, {.limit = 1, .newest_first = newest, .after_id = {}, .payloads = false}))
+      if (event.create_time > now + std::chrono::days{1})
+        return "an event is from the future: " + format_day(day_of(event.create_time));
+  return {};
+}
+
 std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store) {
   const Backlog backlog = store.backlog();
   const Stats stats = store.stats({});
@@ -115,6 +130,8 @@ std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store) {
     measures.push_back(measure("ahead",
                                "clock set back: " + counted(ahead, "event") + " leased or put off in the future", "",
                                ahead, options.ahead));
+  if (std::string doubt = doubt_of_ages(store); !doubt.empty())
+    measures.push_back(measure("clock", std::move(doubt), "", std::size_t{1}, options.ahead));
   return measures;
 }
 

@@ -112,6 +112,7 @@ void add_timing_options(CLI::App& app, RelayArguments& arguments) {
                {Duration{0}, kHour});
   add_duration(app, "--shutdown-deadline", arguments.shutdown_deadline, "for deliveries under way when told to stop",
                {Duration{0}, kHour});
+  add_upkeep_options(app, arguments.upkeep);
   app.add_option("--listen", arguments.listen,
                  "serve /metrics, /livez and /readyz there: a port of 127.0.0.1, or HOST:PORT")
       ->type_name("ADDRESS");

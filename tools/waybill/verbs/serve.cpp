@@ -4,6 +4,7 @@
 
 #include "api/service.hpp"
 #include "arguments.hpp"
+#include "background_upkeep.hpp"
 #include "daemon/daemon.hpp"
 #include "daemon/listen_check.hpp"
 #include "daemon/reload.hpp"
@@ -44,6 +45,7 @@ struct ServeArguments {
   bool hide_payloads{false};
   bool check{false};
   bool create_tables{false};
+  UpkeepArguments upkeep{};
 };
 
 server::HttpServerOptions server_options(const ServeArguments& arguments) {
@@ -107,6 +109,7 @@ int check(const ServeArguments& arguments, const Session& session) {
   if (!arguments.audit.empty() && !could_write(arguments.audit))
     throw ConfigError("can't write the audit file " + arguments.audit);
   ListenCheck{"serve", session.log()}.address(options.address);
+  check_upkeep(arguments.upkeep, session);
   check_store(session, arguments.create_tables);
   options.address = {};  // the right one is in use when a running server asks
   const server::HttpServer trial{options, [](const server::HttpRequest&) { return server::HttpResponse{}; }, {}};
@@ -148,6 +151,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   own.has_authority = true;
   own.host = options.address.host;
   own.port = server.port();
+  BackgroundUpkeep upkeep{arguments.upkeep, session};
   session.tell("listening on " + own.to_string());
   daemon.attend();
 }
@@ -184,6 +188,7 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_flag("--create-tables", arguments->create_tables, kCreateTablesHelp);
   app.add_flag("--hide-payloads", arguments->hide_payloads, "never show payloads and headers of events");
   session.add_otlp_option(app);
+  add_upkeep_options(app, arguments->upkeep);
   app.footer(kServeExamples);
   return [arguments, &session] { return run(*arguments, session); };
 }

@@ -96,8 +96,18 @@ std::string destination(const Event& event, IEventQueries& store, const Transpor
   const std::string url = route.name.substr(route.pattern.to_string().size() + 1);
   const auto transport = transports.entries().find(url.substr(0, url.find(':')));
   return "; such events go to " + url +
-         (transport == transports.entries().end() ? "" : " (" + transport->second.help + ")") +
-         (route.paused ? "; the route is " + pause_text(*route.paused) : "");
+         (transport == transports.entries().end() ? "" : " (" + transport->second.help + ")");
+}
+
+/// Empty unless the route of an event that waits takes nothing now.
+std::string hindrance(const Event& event, IEventQueries& store) {
+  if (event.publish_status != Status::pending && (event.publish_status != Status::failed || is_dead(event))) return {};
+  const auto routes = saved_routes(store).value_or(std::vector<RouteState>{});
+  const std::size_t place = first_match(routes, event.publish_channel, event.topic);
+  if (place == routes.size()) return {};
+  const RouteState& route = routes[place];
+  if (route.paused) return "; but the route is " + pause_text(*route.paused);
+  return route.destination.down_since ? "; but " + route.name + " is down: " + route.destination.last_error : "";
 }
 
 std::string attempt_line(const Attempt& attempt) {
@@ -145,7 +155,7 @@ int run(const ShowOptions& options, const Session& session) {
   const std::vector<Attempt> attempts = repository->attempts(event->id);
   if (!attempts.empty()) print_line("\nfailed deliveries");
   for (const Attempt& attempt : attempts) print_line("  " + printable_line(attempt_line(attempt)));
-  std::string sentence = whereabouts(*event, repository->now(), session);
+  std::string sentence = whereabouts(*event, repository->now(), session) + hindrance(*event, *repository);
   if (event->publish_status == Status::succeeded) sentence += destination(*event, *repository, session.transports);
   print_line("\n" + printable_line(sentence));
   return kDone;
