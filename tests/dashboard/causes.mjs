@@ -52,7 +52,7 @@ async function oneLookTwoClicks(page, hook) {
   assert.ok((await onScreen(page, ".events tbody tr")).length >= 20);
   await picture(page, "causes");
   hook.answer = () => [204];
-  await page.getByRole("button", { name: "Retry 280…" }).click();
+  await page.getByRole("button", { name: "Retry 280" }).click();
   await page.getByRole("button", { name: "Retry 280 events" }).click();
   await see(page, "h2", "140 events in 1 group");
   await page.evaluate(() => (location.hash = "#/events?status=waiting&topic_like=github."));
@@ -84,7 +84,7 @@ async function steerRoute(page, hook) {
   await see(page, ".relays tr", `:${hook.pid}:`);
   await inspect(page, "relays");
   await page.getByRole("link", { name: "Now" }).click();
-  hook.answer = () => [503];
+  hook.answer = () => [429];
   await press("Test… github.*");
   await page.getByLabel("role ingest").fill(kTokens.ingest);
   await press("Send");

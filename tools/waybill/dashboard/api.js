@@ -76,7 +76,8 @@ export async function ask(path, { query = {}, body, signal, patient, bearer = to
   }
   let answer;
   try {
-    answer = JSON.parse(text, exactNumber);
+    // Payloads keep their digits. Figures, such as 30.0, are reckoned with.
+    answer = JSON.parse(text, path.startsWith("event") ? exactNumber : undefined);
   } catch {
     // A proxy's page, say.
     throw new ApiError(response.status, "no_json", text.slice(0, 200));

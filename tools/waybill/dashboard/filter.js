@@ -140,6 +140,7 @@ export function filterForm(page, values, status) {
   // Where groups stand above the list, the rarer fields wait until they are asked for.
   const rare = ["event_no", ...kKeys];
   const isShort = Boolean(status) && ![...rare, "age", "order"].some((name) => shownIn(name, values).text);
+  const find = h("button", { type: "submit" }, t("find"));
   const second = h(
     "div",
     { class: "filter", hidden: isShort },
@@ -148,9 +149,11 @@ export function filterForm(page, values, status) {
     choice("age", ["", ...kAges], values.age),
     values.age === "between" && [time("from"), time("until")],
     choice("order", kOrders, values.order ?? kOrders[0]),
+    !isShort && find,
   );
   const unfold = () => {
     second.hidden = false;
+    second.append(find);
     more.remove();
     second.querySelector("input").focus();
   };
@@ -163,7 +166,7 @@ export function filterForm(page, values, status) {
   const form = h(
     "form",
     { role: "search", onchange: go, onsubmit: go, onfocusin: suggested.fill },
-    h("div", { class: "filter" }, common, h("button", { type: "submit" }, t("find")), isShort && more),
+    h("div", { class: "filter" }, common, isShort && [find, more]),
     second,
     suggested.lists,
   );

@@ -1,6 +1,6 @@
 // The view "Now": is it keeping up, and if not, where does it hang?
 
-import { ask } from "./api.js";
+import { ask, session } from "./api.js";
 import { dayChart, minuteChart } from "./charts.js";
 import { h, setText } from "./dom.js";
 import { clockTime, duration, serverTime } from "./format.js";
@@ -109,6 +109,7 @@ function timeCharts(range, useMinutes) {
   const minutes = minuteChart();
   const days = dayChart();
   const noDays = h("p", { class: "faint", hidden: true }, t("no_days"));
+  const hasDays = session.table !== null; // a table of the user's own has no daily counts
   const due = { minute: 0, day: 0 };
   async function look(by, pause, signal, use) {
     if (Date.now() < due[by]) return;
@@ -118,7 +119,12 @@ function timeCharts(range, useMinutes) {
   return {
     elements: [
       byRoute.element,
-      h("div", { class: "charts" }, section("last_hour", minutes.element), section("by_day", days.element, noDays)),
+      h(
+        "div",
+        { class: "charts" },
+        section("last_hour", minutes.element),
+        hasDays && section("by_day", days.element, noDays),
+      ),
     ],
     async refresh(signal) {
       await look("minute", kMinutes, signal, async (points) => {
@@ -127,6 +133,7 @@ function timeCharts(range, useMinutes) {
         minutes.set(lastHour(points, history));
         await byRoute.refresh(history, signal);
       });
+      if (!hasDays) return;
       await look("day", kDays, signal, (points) => {
         days.element.hidden = points.length === 0;
         noDays.hidden = !days.element.hidden;

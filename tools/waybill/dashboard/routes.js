@@ -79,7 +79,7 @@ export function routesTable(done) {
     ["route", "code wrap", ({ route, pattern }) => link(toAddress("events", { route: pattern }), route)],
     ["backlog", "number", ({ backlog, pattern }) => link(waitingFor(pattern), count(backlog))],
     ["failures", "", ({ pattern }) => link(toAddress("failed", { route: pattern }), t("show"))],
-    ["destination", "", state],
+    ["destination", "state", state],
     ["last_error", "wrap", lastError],
   ];
   if (session.role === "operate") columns.push(["actions", "actions", (route) => controls(route, done)]);

@@ -254,7 +254,7 @@ const kTexts = {
   first: ["First", "最早"],
   last: ["Last", "最近"],
   actions: ["Actions", "操作"],
-  retry_group: ["Retry {n}…", "重试 {n} 个…"],
+  retry_group: ["Retry {n}", "重试 {n} 个"],
   export: ["Export", "导出"],
   export_done: ["{n} event exported.|{n} events exported.", "已导出 {n} 个事件。"],
   export_cut: [
