@@ -16,6 +16,7 @@ LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
 MEMORY = "backends/src/memory/memory_repository.cpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
+FILTER = "backends/src/memory/memory_filter.hpp"
 STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
@@ -89,7 +90,7 @@ MUTANTS = [
              "if (MUTANT) both.claimed = claim_within(store, request);\n"
              "      both.settled = settle_within(store, settlements, rows);\n      if (!MUTANT)")]),
     Mutant("purge removes failed events", "lost operator", "memory sqlite",
-           [(MEMORY, "return is_final(event.publish_status) &&",
+           [(FILTER, "return is_final(event.publish_status) &&",
              "return (is_final(event.publish_status) || (MUTANT && event.publish_status == Status::failed)) &&")],
            [("(+publish_status = 2 OR +publish_status = 4)", "+publish_status >= 2")]),
     Mutant("archive loses cancelled events", "lost", "sqlite", [],
