@@ -31,6 +31,7 @@ waybill_test(backends LIBS waybill::backends waybill::sql SQLiteCpp SOURCES
   ordered_world.cpp
   outbox_test.cpp
   power_test.cpp
+  profile_test.cpp
   random_calls.cpp
   random_damage_test.cpp
   reserve_test.cpp

@@ -1,7 +1,9 @@
 # One suite for IEventRepository, run over every store of this build, and the differential test between them.
 waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCES
+  ages_test.cpp
   append_test.cpp
   buffer_test.cpp
+  byte_bounds_test.cpp
   claim_test.cpp
   clock_test.cpp
   contract_fixture.cpp
@@ -10,6 +12,7 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   endpoint_limits_test.cpp
   fairness_test.cpp
   fencing_test.cpp
+  janitor_test.cpp
   large_test.cpp
   lease_test.cpp
   ordering_test.cpp
@@ -19,6 +22,7 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   random_commands.cpp
   registry_test.cpp
   rollup_test.cpp
+  scan_test.cpp
   settle_test.cpp
   shares_test.cpp
   stats_test.cpp

@@ -13,4 +13,5 @@ waybill_test(engine LIBS waybill::backends SOURCES
   route_test.cpp
   runner_store_test.cpp
   runner_test.cpp
+  steering_test.cpp
   telemetry_test.cpp)

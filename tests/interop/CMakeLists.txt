@@ -17,6 +17,18 @@ endif()
 
 waybill_interop(prometheus)
 
+if(WAYBILL_WITH_OTLP)
+  set(python_folder "${CMAKE_CURRENT_BINARY_DIR}/python")
+  add_custom_command(OUTPUT ${python_folder}/installed DEPENDS requirements.txt
+    COMMAND Python3::Interpreter -m pip install --quiet --upgrade --target ${python_folder}
+      -r ${CMAKE_CURRENT_SOURCE_DIR}/requirements.txt
+    COMMAND ${CMAKE_COMMAND} -E touch ${python_folder}/installed)
+  add_custom_target(otlp_packages DEPENDS ${python_folder}/installed)
+  add_dependencies(test_packages otlp_packages)
+  waybill_interop(otlp)
+  set_property(TEST interop.otlp APPEND PROPERTY ENVIRONMENT PYTHONPATH=${python_folder})
+endif()
+
 if(WAYBILL_WITH_ZMQ)
   add_test(NAME interop.zmq_python
     COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/zmq_interop_test.py $<TARGET_FILE:waybill_command>)

@@ -40,7 +40,7 @@ endif()
 set(core_sources breaker.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
-  sqlite/sqlite_writer.cpp)
+  sqlite/sqlite_writer.cpp memory/memory_filter.hpp)
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)
 # What is replaced must be an object file of its own in its library.
