@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cmath>
 #include <fstream>
 #include <stdexcept>
 
@@ -64,20 +65,32 @@ double store_alone_rate(Context& context, std::size_t count) {
   return rate;
 }
 
+/// From the first claim to the last settlement: with connecting, but without the start of the program.
+double seconds_of_delivery(IEventRepository& store, std::size_t count) {
+  Timestamp first = Timestamp::max();
+  Timestamp last = Timestamp::min();
+  for (const Event& event : store.query({}, Page{count, false, std::nullopt, false})) {
+    first = std::min(first, event.last_publish_time.value_or(first));
+    last = std::max(last, event.published_time.value_or(last));
+  }
+  return std::chrono::duration<double>(last - first).count();
+}
+
 /// Two workers share the window, so that one sends while the other writes to the store.
 ProgramRun relay_to_broker(Context& context, const Url& url, std::size_t window, std::size_t count) {
   const std::size_t workers = std::min<std::size_t>(window, 2);
   const std::filesystem::path file = store_with_backlog(context, count);
   const std::filesystem::path errors = context.workspace.folder() / "broker-errors.txt";
-  const ProgramRun run = run_program({context.program(), "relay", "--store", context.store.url_of(file), "--to",
-                                      with_window(url, window / workers).to_string(), "--drain", "--quiet", "--batch",
-                                      std::to_string(kBrokerBatch), "--workers", std::to_string(workers)},
-                                     context.workspace.folder() / "broker-out.txt", errors);
+  ProgramRun run = run_program({context.program(), "relay", "--store", context.store.url_of(file), "--to",
+                                with_window(url, window / workers).to_string(), "--drain", "--quiet", "--batch",
+                                std::to_string(kBrokerBatch), "--workers", std::to_string(workers)},
+                               context.workspace.folder() / "broker-out.txt", errors);
   if (context.store.open(file)->stats({}).of(Status::succeeded) != count) {
     std::string why;
     std::getline(std::ifstream(errors), why);
     throw std::runtime_error("waybill relay did not deliver every event: " + why);
   }
+  run.seconds = seconds_of_delivery(*context.store.open(file), count);
   context.store.remove(file);
   return run;
 }

@@ -6,6 +6,7 @@
 #include <condition_variable>
 #include <mutex>
 #include <set>
+#include <utility>
 
 #include "arguments.hpp"
 #include "input/message_reader.hpp"

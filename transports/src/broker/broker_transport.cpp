@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <unordered_map>
+#include <utility>
 
 #include "broker/binding.hpp"
 #include "broker/connector.hpp"

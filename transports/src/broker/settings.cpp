@@ -91,8 +91,11 @@ std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
 Settings settings_of(const Broker& broker, Role role, const Url& url) {
   const bool sends = role == Role::producer;
   const auto lacking = [&](const std::string& what) {
+    std::string_view usage = sends ? broker.producer.usage : broker.consumer.usage;
+    if (const std::size_t login = usage.find("@]"); login != std::string_view::npos)
+      usage.remove_prefix(login + 2);  // it would be redacted
     return ConfigError("'" + url.redacted() + "' names no " + what + "; write " + url.scheme + "://" +
-                       std::string{sends ? broker.producer.usage : broker.consumer.usage});
+                       std::string{usage});
   };
   Settings settings{Options(url, options_of(broker, role))};
   const Options& given = settings.options;

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <unordered_map>
+#include <utility>
 
 #include "broker/client_support.hpp"
 #include "mqtt/mqtt_session.hpp"

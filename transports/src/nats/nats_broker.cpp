@@ -8,6 +8,7 @@
 #include <mutex>
 #include <thread>
 #include <unordered_map>
+#include <utility>
 
 #include "broker/client_support.hpp"
 #include "common/header_text.hpp"

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "broker/shared_library.hpp"
 #include "waybill/transports/broker_client.hpp"
