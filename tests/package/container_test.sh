@@ -62,7 +62,7 @@ openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -keyout "$volume/ke
 echo 'ingest shop token-of-the-container-test' | install -m 600 /dev/stdin "$volume/tokens"
 chown "$(said USER)" "$volume"/{key,tokens}
 environment+=(WAYBILL_TOKENS=tokens WAYBILL_CERTIFICATE=pem WAYBILL_KEY=key)
-run serve --listen 0.0.0.0:8443 --store 'sqlite:events.db?max_events=1'
+run serve --listen=0.0.0.0:8443 --store 'sqlite:events.db?max_events=1'
 eventually is_healthy
 execute waybill show E1 | grep succeeded
 for number in E2 E3; do
