@@ -29,10 +29,10 @@ Timestamp end_of_turn(const std::string& turn) {
   return parse_time(turn.substr(0, turn.find(' '))).value_or(Timestamp{});
 }
 
-Duration time_taken_by(const std::function<void()>& work) {
-  const auto begun = std::chrono::steady_clock::now();
+Duration time_taken_by(IEventRepository& store, const std::function<void()>& work) {
+  const Timestamp begun = store.now();
   work();
-  return std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now() - begun);
+  return store.now() - begun;
 }
 
 }  // namespace
@@ -101,7 +101,7 @@ bool Janitor::go_on_after(Duration took) {
 void Janitor::in_steps(std::size_t& total, const std::function<std::size_t(std::size_t)>& step) {
   for (std::size_t most = kLeastOfAStep;;) {
     std::size_t done = 0;
-    const Duration took = time_taken_by([&] { done = step(most); });
+    const Duration took = time_taken_by(store_, [&] { done = step(most); });
     total += done;
     if (done == 0 || !go_on_after(took)) return;
     most = std::clamp(took < kWantedStep ? most + most / 4 : most - most / 4, kLeastOfAStep, kMostOfAStep);
@@ -128,7 +128,7 @@ void Janitor::count_days(std::size_t& total) {
   try {
     for (int step = 0; has_days_ && step < kMostSteps; ++step) {
       RollupResult result;
-      const Duration took = time_taken_by([&] { result = store_.rollup(kDaysAtOnce); });
+      const Duration took = time_taken_by(store_, [&] { result = store_.rollup(kDaysAtOnce); });
       total += result.days;
       const bool worked = result.days != 0 || result.more;
       if (!worked || !go_on_after(took) || !result.more) return;

@@ -50,8 +50,23 @@ std::vector<std::int64_t> Auditor::finished_before(Timestamp before, bool archiv
   return ids;
 }
 
+namespace {
+
+/// What was finished under a clock that was behind begins to age anew.
+std::vector<std::int64_t> without_redated(std::vector<std::int64_t> ids, Accounts& accounts, Timestamp before,
+                                          IEventRepository& store) {
+  if (!store.note("wrong times")) return ids;
+  std::erase_if(ids, [&](std::int64_t id) {
+    const auto row = store.find(accounts.find(id)->given.event_no);
+    return row && row->update_time >= before;
+  });
+  return ids;
+}
+
+}  // namespace
+
 void Auditor::archived(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store) {
-  const std::vector<std::int64_t> ids = finished_before(before, false);
+  const std::vector<std::int64_t> ids = without_redated(finished_before(before, false), accounts_, before, store);
   demand(count == std::min(limit, ids.size()), "operator",
          [&] { return "archive says " + std::to_string(count) + " of " + std::to_string(ids.size()) + " events"; });
   for (const std::int64_t id : ids) {
@@ -64,7 +79,7 @@ void Auditor::archived(Timestamp before, std::size_t limit, std::size_t count, I
 }
 
 void Auditor::purged(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store) {
-  const std::vector<std::int64_t> ids = finished_before(before, true);
+  const std::vector<std::int64_t> ids = without_redated(finished_before(before, true), accounts_, before, store);
   for (const std::int64_t id : ids) {
     if (store.find(accounts_.find(id)->given.event_no)) continue;
     const Account& account = *accounts_.find(id);

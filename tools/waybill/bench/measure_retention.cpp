@@ -20,13 +20,13 @@ constexpr std::size_t kDaysKept = 14;
 constexpr std::size_t kPassesADay = 4;
 constexpr Duration kBetweenPasses = std::chrono::hours{24 / kPassesADay};
 
+/// It runs between its leaps, for the janitor times its steps.
 class MonthClock final : public IClock {
  public:
-  [[nodiscard]] Timestamp now() const override { return start_ + passes_.load() * kBetweenPasses; }
+  [[nodiscard]] Timestamp now() const override { return SystemClock{}.now() + passes_.load() * kBetweenPasses; }
   void advance() { ++passes_; }
 
  private:
-  Timestamp start_{day_of(SystemClock{}.now())};
   std::atomic<int> passes_{0};
 };
 
@@ -89,7 +89,9 @@ void measure_retention(Context& context) {
   options.clock = clock;
   OurLoop loop(open_sqlite(options));
   const auto kept = open_sqlite(options);
-  const Retention retention{std::chrono::days{kDaysInOutbox}, std::chrono::days{kDaysKept}};
+  // Half a pass more, so that the time which the run takes moves no event across.
+  const Retention retention{std::chrono::days{kDaysInOutbox} + kBetweenPasses / 2,
+                            std::chrono::days{kDaysKept} + kBetweenPasses / 2};
   // Its rests are cut short: that saves most of the time, and makes no wait shorter.
   Janitor janitor(*kept, {retention, "bench", kBetweenPasses}, [](Duration) {
     std::this_thread::sleep_for(std::chrono::microseconds{200});
