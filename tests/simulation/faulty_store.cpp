@@ -146,7 +146,11 @@ std::vector<SettleStatus> FaultyStore::settle(std::span<const Settlement> settle
 
 ExchangeResult FaultyStore::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   // The reading at which a caller dies: where one transaction holds both, that is when the settlements are written.
-  const int readings = world_.exchanges_at_once ? 2 : 1;
+  // Before it finishes events, the store reads its clock once more to see whether that is behind.
+  int before = 0;
+  for (const Settlement& one : settlements)
+    if (one.command == Command::succeed || one.cancel_if_dead) before = 1;
+  const int readings = world_.exchanges_at_once ? before + 2 : 1;
   return meddle(
       "exchange", [&] { return inner_->exchange(settlements, request); },
       [&](const ExchangeResult& result, Timestamp now, bool heard) {
