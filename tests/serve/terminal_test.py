@@ -19,7 +19,7 @@ from server import WAYBILL, World, event, eventually
 
 RELAY = (WAYBILL, "relay", "--store", "sqlite:events.db")
 COMPLETED = [("rel", "relay"), ("help stat", "stats"), ("relay --ord", "--order"), ("relay --order ag", "aggregate"),
-             ("relay --order=ag", "--order=aggregate"), ("pause --rea", "--reason"), ("who --log-level de", "debug"),
+             ("relay --order=ag", "--order=aggregate"), ("pause a --rea", "--reason"), ("who --log-level de", "debug"),
              ("stats --config som", "some.file"), ("put som", "some.file"),
              ("relay --critical a --crit", "--critical"), ("manual --completion f", "fish")]
 
@@ -138,7 +138,8 @@ class Completion(AtTerminal):
         return {"PATH": f"{Path(WAYBILL).parent}:{os.environ['PATH']}", "HOME": str(self.folder), "TERM": "vt100"}
 
     def test_fish(self):
-        script = "source waybill.fish\n" + "".join(f"complete -C 'waybill {typed}' | head -n 1\n" for typed, _ in COMPLETED)
+        script = "source waybill.fish\n"
+        script += "".join(f"complete -C 'waybill {typed}' | head -n 1\n" for typed, _ in COMPLETED)
         done = subprocess.run(["fish", "--no-config", "-c", script], cwd=self.folder, capture_output=True, text=True,
                               env=self.prepare("fish", "waybill.fish"), check=True, timeout=60)
         self.assertEqual(done.stderr, "")
@@ -153,7 +154,8 @@ class Completion(AtTerminal):
         for _ in range(2):
             for typed, word in COMPLETED:
                 os.write(self.screen, f"waybill {typed}\t\n".encode())
-                self.assertEqual(self.see("(?s)<<(.*?)=?>>.*ready> ")[1], word)
+                shown = self.see("(?s)<<(.*?)=?>>.*ready> ")
+                self.assertEqual(shown[1], word, shown.string.replace("\0", ""))
             os.write(self.screen, b"compdef -d waybill; unfunction _waybill; source _waybill; waybill again\n")
             self.see("(?s)<<again>>.*ready> ")
 

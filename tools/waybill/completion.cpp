@@ -80,6 +80,7 @@ void write_zsh_flags(std::ostream& out, const std::vector<CompletedFlag>& flags)
     const std::string others = names_file(flag) ? "_files" : " ";
     if (!flag.type.empty())
       spec += ":" + backslashed(flag.type, ":") + ":" + (flag.values.empty() ? others : "(" + flag.values + ")");
+    std::erase(spec, '`');  // shell_word() would spend a subshell on it
     out << "      " << shell_word(spec) << "\n";
   }
 }
@@ -118,7 +119,8 @@ void write_zsh_completion(std::ostream& out, const Completions& all) {
   for (const CompletedVerb& verb : all.verbs) {
     out << "    " << verb.name << ") flags+=(\n";
     write_zsh_flags(out, verb.flags);
-    out << "      '*:argument:" << (verb.takes_files ? "_files" : " ") << "') ;;\n";
+    // An empty list: beside a bare message zsh would show a flag, but not insert it.
+    out << "      '*:argument:" << (verb.takes_files ? "_files" : "()") << "') ;;\n";
   }
   out << kZshEnds;
 }

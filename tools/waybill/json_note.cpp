@@ -30,9 +30,9 @@ void edit_json_note(IEventQueries& store, std::string_view name, const std::func
   throw StorageError(ErrorCode::busy, "others keep changing the note '" + std::string{name} + "'");
 }
 
-const nlohmann::json& member_at(const nlohmann::json& object, const std::string& key) {
+const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key) {
   static const nlohmann::json none;
-  const auto found = object.find(key);
+  const auto found = object.find(std::string{key});
   return found == object.end() ? none : *found;
 }
 

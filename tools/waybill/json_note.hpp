@@ -19,7 +19,7 @@ namespace waybill::cli {
 void edit_json_note(IEventQueries& store, std::string_view name, const std::function<void(nlohmann::json&)>& edit);
 
 /// null when it is not there.
-[[nodiscard]] const nlohmann::json& member_at(const nlohmann::json& object, const std::string& key);
+[[nodiscard]] const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key);
 /// To be written to; both are made objects if they are none.
 nlohmann::json& object_at(nlohmann::json& object, const std::string& key);
 [[nodiscard]] std::string text_at(const nlohmann::json& object, const std::string& key);
