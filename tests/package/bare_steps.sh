@@ -40,6 +40,7 @@ set_up() {
 
 after_power_cut() {
   eventually has_failed_often
+  install -d -o mysql -g mysql /run/mysqld # this machine boots without systemd-tmpfiles
   systemctl start mariadb
   eventually has_received 400
   [ "$(received)" = 400 ]

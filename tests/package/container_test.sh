@@ -35,7 +35,8 @@ mount -o remount,bind,rw "$volume"
 
 # As `docker run -d`, `docker exec` and `docker stop`.
 run() {
-  unshare --pid --kill-child --mount-proc=root/proc "${inside[@]}" env -i "${environment[@]}" "$(said ENTRYPOINT)" "$@" &
+  unshare --pid --kill-child --mount-proc=root/proc \
+    "${inside[@]}" env -i "${environment[@]}" "$(said ENTRYPOINT)" "$@" &
   container=$!
   process=$(eventually pgrep -x -P $container waybill)
 }
