@@ -103,8 +103,8 @@ class SearchTest(unittest.TestCase):
                  'HTTP 422: {{"code":17,"requestId":"{letters}"}}', 'HTTP 422: {{"code":18,"requestId":"{letters}"}}',
                  "sh ended with status 1: order {n} of {letters}@example.com", "sh ended with status 2: order {n}",
                  "sh ended with status 1: order {n}", "locked until {date}", "ERROR {iso} 10.0.0.{n}:{n} took {n}ms",
-                 "no items [{list}]", "订单{n}不存在", "订单{n}已关闭", "KeyError: 'tax'", "KeyError: 'sum'", "invalid: 'a'",
-                 "invalid: 'b'", "trace {hex}", ""]
+                 "no items [{list}]", "订单{n}不存在", "订单{n}已关闭", "KeyError: 'tax'", "KeyError: 'sum'",
+                 "invalid: 'a'", "invalid: 'b'", "trace {hex}", ""]
 
         def filled(form):
             n = chance.randrange(10 ** chance.randint(1, 9))

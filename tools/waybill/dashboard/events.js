@@ -156,6 +156,7 @@ export function eventsView(page, values, done) {
   const help = page === "dead" && h("span", { class: "faint wide aside" }, t("dead_help"));
   return {
     title: t(title),
+    searches: true,
     titleKind: "heard", // the line above shows where one is
     element: h(
       "div",

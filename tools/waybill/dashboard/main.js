@@ -12,7 +12,7 @@ import { relaysView } from "./relays.js";
 import { t } from "./texts.js";
 
 const kPause = 2000; // ms between two looks
-const kRest = 4; // a look that takes the server long is repeated after four times as long
+const kRest = 4; // a search that takes the server long is repeated after four times as long
 const kNotice = 6000; // ms
 
 const part = (id) => document.getElementById(id);
@@ -108,7 +108,7 @@ async function keepLooking(signal) {
       if (error.status === 401 || (error.status === 403 && !session && token.get())) return askForToken(error);
       tellTrouble(error);
     }
-    await pause(Math.max(kPause, kRest * (performance.now() - begun)));
+    await pause(view?.searches ? Math.max(kPause, kRest * (performance.now() - begun)) : kPause);
   }
 }
 

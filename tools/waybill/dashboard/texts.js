@@ -80,7 +80,7 @@ const kTexts = {
     "此存储上尚未运行过 relay：waybill relay --to …",
   ],
   last_hour: ["Last hour, by minute", "最近一小时（按分钟）"],
-  no_days: ["No days yet: waybill rollup counts them.", "尚无按天统计：请运行 waybill rollup。"],
+  no_days: ["No day has been counted yet.", "尚无按天统计。"],
   by_day: ["By day (UTC), as of the last rollup", "按天（UTC，截至上次 rollup）"],
   all_events: ["All events ever accepted", "全部已接收事件"],
 
