@@ -1,5 +1,6 @@
 find_package(CLI11 REQUIRED)
 find_package(tomlplusplus REQUIRED)
+find_package(spdlog REQUIRED)
 
 add_subdirectory(waybill)
 add_subdirectory(examples)

@@ -117,4 +117,4 @@ if(NOT CMAKE_CROSSCOMPILING)
 endif()
 target_link_libraries(waybill_command PRIVATE
   waybill::core waybill::backends waybill::transports waybill::input waybill::server
-  CLI11::CLI11 tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json)
+  CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog nlohmann_json::nlohmann_json)

@@ -1,7 +1,10 @@
 #include "session.hpp"
 
+#include <spdlog/formatter.h>
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
+
 #include <CLI/CLI.hpp>
-#include <array>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
@@ -13,8 +16,17 @@
 namespace waybill::cli {
 namespace {
 
-/// By LogLevel.
-constexpr std::array<std::string_view, 3> kLogLevelNames{"info", "warning", "error"};
+spdlog::level::level_enum spdlog_level(LogLevel level) {
+  switch (level) {
+    case LogLevel::info:
+      return spdlog::level::info;
+    case LogLevel::warning:
+      return spdlog::level::warn;
+    case LogLevel::error:
+      break;
+  }
+  return spdlog::level::err;
+}
 
 std::string json_line(std::string_view level, std::string_view message) {
   const nlohmann::ordered_json object{
@@ -26,9 +38,31 @@ std::string text_line(std::string_view level, std::string_view message) {
   return format_time(SystemClock{}.now()) + " " + std::string{level} + " " + safe_text(message) + "\n";
 }
 
-/// In one call, so that the lines of threads do not mix.
-void write_log_line(bool json, std::string_view level, std::string_view message) {
-  std::fputs((json ? json_line : text_line)(level, message).c_str(), stderr);
+/// The time is not spdlog's, whose clock ends in 2038 on 32-bit systems.
+class LogLines final : public spdlog::formatter {
+ public:
+  explicit LogLines(bool json) : json_(json) {}
+
+  void format(const spdlog::details::log_msg& line, spdlog::memory_buf_t& out) override {
+    const auto level = spdlog::level::to_string_view(line.level);
+    const std::string text =
+        (json_ ? json_line : text_line)({level.data(), level.size()}, {line.payload.data(), line.payload.size()});
+    out.append(text.data(), text.data() + text.size());
+  }
+  [[nodiscard]] std::unique_ptr<spdlog::formatter> clone() const override { return std::make_unique<LogLines>(json_); }
+
+ private:
+  bool json_;
+};
+
+std::shared_ptr<spdlog::logger> open_logger(const CommonOptions& common) {
+  auto logger = std::make_shared<spdlog::logger>("waybill", std::make_shared<spdlog::sinks::stderr_sink_mt>());
+  auto level = spdlog::level::from_str(common.log_level);
+  if (common.quiet) level = std::max(level, spdlog::level::warn);
+  logger->set_level(level);
+  logger->set_formatter(std::make_unique<LogLines>(common.log_format == "json"));
+  logger->flush_on(spdlog::level::debug);
+  return logger;
 }
 
 }  // namespace
@@ -108,17 +142,17 @@ Limits Session::store_limits() const {
 std::string Session::store_name() const { return redact_url(common.store); }
 
 LogSink Session::log() const {
-  if (common.log_level == "off") return [](LogLevel, std::string_view) {};
-  LogLevel least = common.quiet || common.log_level == "warning" ? LogLevel::warning : LogLevel::info;
-  if (common.log_level == "error") least = LogLevel::error;
-  return [least, json = common.log_format == "json"](LogLevel level, std::string_view line) {
-    if (level >= least) write_log_line(json, kLogLevelNames[static_cast<std::size_t>(level)], line);
+  return [logger = open_logger(common)](LogLevel level, std::string_view line) {
+    logger->log(spdlog_level(level), spdlog::string_view_t{line.data(), line.size()});
   };
 }
 
 std::function<void(std::string_view)> Session::debug_log() const {
-  if (common.log_level != "debug" || common.quiet) return {};
-  return [json = common.log_format == "json"](std::string_view line) { write_log_line(json, "debug", line); };
+  const auto logger = open_logger(common);
+  if (!logger->should_log(spdlog::level::debug)) return {};
+  return [logger](std::string_view line) {
+    logger->log(spdlog::level::debug, spdlog::string_view_t{line.data(), line.size()});
+  };
 }
 
 void Session::tell(const std::string& line) const {
