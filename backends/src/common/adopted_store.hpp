@@ -53,12 +53,9 @@ class AdoptedStore : public Table {
   std::string schema() final { return table_.render_delivery(rows_.text("create_delivery_table")); }
   /// Itself, when it is one of waybill's, its delivery, its archive and counts.
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
-
-  // Of the table's own rows, for stored_ages.hpp:
-  [[nodiscard]] std::optional<Timestamp> latest_change();
-  [[nodiscard]] std::size_t count_finished(Timestamp before, std::size_t most);
-  /// How many. Only a time that waybill writes is changed.
-  std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most);
+  std::optional<Timestamp> latest_change() final;
+  std::size_t count_finished(Timestamp before, std::size_t most) final;
+  std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most) final;
 
  protected:
   [[nodiscard]] const AdoptedTable& table() const noexcept { return table_; }

@@ -4,7 +4,6 @@
 #include <limits>
 #include <thread>
 
-#include "common/adopted_store.hpp"
 #include "common/rollup.hpp"
 
 namespace waybill::backends {
@@ -13,11 +12,6 @@ namespace {
 constexpr std::size_t kRedatedAtOnce = 100;
 constexpr std::chrono::milliseconds kBetweenRedatings{2};  // for other writers
 constexpr std::size_t kAllFinished = std::numeric_limits<std::ptrdiff_t>::max();
-
-/// nullptr: it has the columns of waybill's own, and the statements about those serve it.
-AdoptedStore* users_table(Table& table) {
-  return table.traits().archive ? nullptr : dynamic_cast<AdoptedStore*>(&table);
-}
 
 Statement& about_table(Statements& statements, std::string_view name, const char* table) {
   return statements.get(statements.text(name), table, {{"table", table}});
@@ -28,10 +22,8 @@ std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
 }
 
 std::optional<Timestamp> latest_change_of(Table& table) {
-  auto* adopted = dynamic_cast<AdoptedStore*>(&table);
   const std::string gone = first_text(table.rows().named("note").add("gone")).value_or("");
-  return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()),
-                   adopted != nullptr ? adopted->latest_change() : std::nullopt,
+  return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(),
                    std::optional(parse_position(gone).value_or(Position{}).time)});
 }
 
@@ -55,7 +47,7 @@ void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Tim
 std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most) {
   most = std::min(most, kAllFinished);
   if (removal == Removal::archive) table.require(Table::Use::archive);
-  if (AdoptedStore* users = users_table(table)) return users->count_finished(before, most);
+  if (!table.traits().archive) return table.count_finished(before, most);
   const auto count_in = [&](const char* name, std::size_t limit) {
     Statement& count = about_table(table.upkeep(), "count_finished", name);
     return static_cast<std::size_t>(first_integer(count.add(before, limit)).value_or(0));
@@ -93,7 +85,7 @@ void StoredAges::start_ages() {
       for (const char* table : {kMainTable, kArchiveTable}) redate_in(store_, table, wrong, time);
       return;
     }
-    const auto some = [&] { return dynamic_cast<AdoptedStore&>(store_.table()).redate(wrong, time, kRedatedAtOnce); };
+    const auto some = [&] { return store_.table().redate(wrong, time, kRedatedAtOnce); };
     while (store_.write("start ages", some) == kRedatedAtOnce) std::this_thread::sleep_for(kBetweenRedatings);
   });
 }

@@ -11,6 +11,8 @@ namespace waybill::backends {
 /// `one`: with a number as its parameter; `archived`: the same in the archive; `keyed`: with a key.
 enum class View { all, unfinished, listed, listed_unfinished, one, archived, keyed };
 
+struct WrongTimes;
+
 /// Events to append. It outlives a transaction that is repeated, and its connection.
 struct Batch {
   std::span<const NewEvent> events;
@@ -71,6 +73,12 @@ class Table {
   [[nodiscard]] virtual std::int64_t sign() { return 0; }
   /// Purge where there is no archive; how many.
   virtual std::size_t remove_finished(Timestamp /*before*/, std::size_t /*limit*/) { return 0; }
+  /// How many of those there are, up to `most`.
+  [[nodiscard]] virtual std::size_t count_finished(Timestamp /*before*/, std::size_t /*most*/) { return 0; }
+  /// WrongTimesLog::Redate where there is no archive; how many. Only a time that waybill writes is changed.
+  virtual std::size_t redate(const WrongTimes& /*wrong*/, Timestamp /*time*/, std::size_t /*most*/) { return 0; }
+  /// A time that has come, by its newest events.
+  [[nodiscard]] virtual std::optional<Timestamp> latest_change() { return std::nullopt; }
   /// The script that makes what it needs beside the migrations.
   [[nodiscard]] virtual std::string schema() { return {}; }
   /// Those of the parts that it works with.
