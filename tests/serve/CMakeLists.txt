@@ -6,7 +6,7 @@ endif()
 file(GLOB tests CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*_test.py")
 if(NOT (WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ))
   list(FILTER tests EXCLUDE REGEX
-    "/(text|delivery|forms|senders|signature|ingest|relay_to_serve|device_to_subscriber)_test\\.py$")
+    "/(text|search|control|terminal|backup|delivery|forms|senders|signature|ingest|relay_to_serve|device_to_subscriber)_test\\.py$")
 endif()
 foreach(test IN LISTS tests)
   get_filename_component(name "${test}" NAME_WE)

@@ -210,7 +210,7 @@ input::ReadOptions options_for(const HttpRequest& request, std::string_view body
 
 /// Calls `each` with every item. Throws FormError or InvalidEvent when the body as a whole makes no sense.
 template <class Each>
-void read_body(const HttpRequest& request, std::string_view body, const Format& format, Each each) {
+void read_items(const HttpRequest& request, std::string_view body, const Format& format, Each each) {
   // The reader would unpack it without a bound.
   if (body.starts_with(input::kGzipMark)) throw input::FormError("the body is compressed twice; unpack it once");
   if (&format == &kBinaryMode) {
@@ -237,13 +237,13 @@ void note_sender(const HttpRequest& request, input::Item& item) {
     item.refusal = "Waybill-Origin: must be 1 to 64 letters, digits and -._:/@";
 }
 
-/// `written`: as Appender::try_submit() calls back. nullptr: too many wait. Throws as read_body(), before anything is
+/// `written`: as Appender::try_submit() calls back. nullptr: too many wait. Throws as read_items(), before anything is
 /// taken.
 std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request, std::string_view body,
                              const Format& format, std::function<void()> written) {
   auto intake = std::make_shared<Intake>();
   std::vector<NewEvent> events;
-  read_body(request, body, format, [&](input::Item&& item) {
+  read_items(request, body, format, [&](input::Item&& item) {
     if (item.is_cloudevent) note_sender(request, item);
     for (const std::string& warning : item.warnings) intake->warnings.push_back(to_string(item.place) + ": " + warning);
     Result& result = intake->results.emplace_back();
