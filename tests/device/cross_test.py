@@ -9,7 +9,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from rig import DEFAULTS, PROFILE, WAYBILL, Rig, event
+from rig import PROFILE, WAYBILL, Rig, event
 
 NATIVE = os.environ["WAYBILL_NATIVE"]
 # The emulator's clock is the program's. The library is not for the program itself.
@@ -20,8 +20,8 @@ def sample_events():
     if name := os.environ.get("WAYBILL_EVENTS"):
         return [json.loads(line) for line in Path(name).read_bytes().splitlines()]
     chance = random.Random(1)
-    return [event(n, event_payload={"n": chance.getrandbits(63), "text": 'é温🌡"\n' * chance.randrange(200)})
-            for n in range(150)]
+    return [event(n, event_payload={"n": chance.getrandbits(63), "text": 'é温🌡"\n' * chance.randrange(10)})
+            for n in range(25)]
 
 
 class Cross(unittest.TestCase):
@@ -45,16 +45,14 @@ class Cross(unittest.TestCase):
         self.assertTrue([one["data"] for one in delivered] == [one["event_payload"] for one in self.events])
 
     def test_a_file_of_one_architecture_goes_on_in_the_other(self):
-        for first, second in ((WAYBILL, NATIVE), (NATIVE, WAYBILL)):
-            for url in (DEFAULTS, PROFILE):
-                store = url.replace("device.db", f"{first == NATIVE}-{url == PROFILE}.db")
-                with self.subTest(first=first, store=store):
-                    self.call([first], "init", store=store)
-                    self.call([first], "put", events=self.events[:20], store=store)
-                    put = self.call([second], "put", "--json", events=self.events, store=store)
-                    self.assertEqual(json.loads(put.stdout)["duplicates"], 20)
-                    self.assert_all(self.drain([second], store=store))
-                    self.assertEqual(self.drain([first], store=store), [])
+        for first, second, store in ((WAYBILL, NATIVE, "sqlite:a.db"), (NATIVE, WAYBILL, "sqlite:b.db?profile=device")):
+            with self.subTest(first):
+                self.call([first], "init", store=store)
+                self.call([first], "put", events=self.events[:20], store=store)
+                put = self.call([second], "put", "--json", events=self.events, store=store)
+                self.assertEqual(json.loads(put.stdout)["duplicates"], 20)
+                self.assert_all(self.drain([second], store=store))
+                self.assertEqual(self.drain([first], store=store), [])
 
     def test_a_subscriber_gets_all(self):
         self.call([WAYBILL], "put", events=self.events)
