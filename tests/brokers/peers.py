@@ -270,7 +270,7 @@ class Mqtt(Peer):
         from paho.mqtt import client as mqtt
         client, came = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, f"peer-{name}", protocol=mqtt.MQTTv5), []
         client.on_message = client.on_subscribe = lambda _client, _data, what, *_: came.append(what)
-        client.connect("127.0.0.1", self.port, clean_start=not keep,
+        client.connect("127.0.0.1", self.port, keepalive=3600, clean_start=not keep,
                        properties=self.properties("CONNECT", SessionExpiryInterval=86400 * keep))
         until(client.is_connected, client.loop)
         yield client, came
