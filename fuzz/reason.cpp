@@ -1,7 +1,6 @@
 // Reasons of failures, which hold what destinations answered.
 
 #include "cause.hpp"
-
 #include "fuzz.hpp"
 #include "waybill/routing.hpp"
 

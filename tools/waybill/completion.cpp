@@ -35,7 +35,11 @@ constexpr const char* kZshEnds = R"(  esac
   (( CURRENT-- ))
   _arguments -S : $flags
 }
-if [[ $funcstack[1] == _waybill && $zsh_eval_context[-1] != file ]]; then _waybill "$@"; else compdef _waybill waybill; fi
+if [[ $funcstack[1] == _waybill && $zsh_eval_context[-1] != file ]]; then
+  _waybill "$@"
+else
+  compdef _waybill waybill
+fi
 )";
 
 constexpr const char* kFishBegins = R"(# Completion for waybill, as `waybill manual --completion=fish` prints it.

@@ -43,8 +43,8 @@ Examples:
   waybill try --store sqlite:events.db 'order.*')";
 
 constexpr const char* kWhoExamples =
-    R"(A relay is lost when it has ended without signing off; it is listed until the next one starts. Programs that embed
-the relay, and relays with profile=device, are seen only by their leases.
+    R"(A relay is lost when it has ended without signing off; it is listed until the next one starts. Programs that
+embed the relay, and relays with profile=device, are seen only by their leases.
 
 Examples:
   waybill who --store sqlite:events.db
