@@ -23,7 +23,7 @@ def of_device():
             yield "  peak since its start", memory(relay, "VmHWM") / MB, None
     for count, size, limit in ((300, MB, 32), (1_000_000, 256, 16)):
         with Rig() as rig:
-            yield f"{count:,} events of {size:,} bytes: peak of put, MB", rig.fill(count, size) / MB, limit
+            yield f"{count:,} events of {size:,} bytes: peak of put, MB", rig.fill_by_put(count, size) / MB, limit
             yield "  peak of the relay to stdout", rig.deliver("stdout") / MB, limit
 
 

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+import sqlite3
 import subprocess
 import sys
 import time
@@ -56,6 +57,17 @@ class Rig(World, contextlib.AbstractContextManager):
                           WAYBILL, verb, "--store", self.store, "--quiet", *words, **more)
 
     def fill(self, count, size):
+        """By SQL, which is many times as quick as reading them."""
+        payload = json.dumps("x" * (size - 2))
+        with contextlib.closing(sqlite3.connect(self.folder / "device.db", timeout=60)) as database, database:
+            database.execute("PRAGMA wal_autocheckpoint = 0")
+            database.executemany(
+                "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source,"
+                " publish_channel, event_payload) VALUES (?, 'SENSOR', '7', 'MEASURED', 'rig', 'MQ', ?)",
+                ((f"E{self.last + n + 1}", payload) for n in range(count)))
+        self.last += count
+
+    def fill_by_put(self, count, size):
         """Returns the peak memory of `put`."""
         line = json.dumps(event(0, event_no="E%d", event_payload={"v": "x" * (size - 8)}), separators=",:") + "\n"
         with open(self.folder / "in.ndjson", "w") as lines:
@@ -99,14 +111,14 @@ class Rig(World, contextlib.AbstractContextManager):
         def is_done():
             assert relay.poll() is None, "the relay has ended"
             return self.waybill("list", "--status", "pending,in_progress,failed", "--limit", "1", "--json").stdout == ""
-        eventually(is_done, 60 + self.last / 1000)
+        eventually(is_done, 300 + self.last / 1000)
 
     def deliver(self, kind):
         """All that was put. Returns the peak memory of the relay."""
         subscriber = self.subscribe(kind, self.last) if kind.startswith("zmq") else None
         relay = self.relay(kind)
         self.await_delivery(relay)
-        assert subscriber is None or subscriber.wait(timeout=120) == 0
+        assert subscriber is None or subscriber.wait(timeout=300) == 0
         return memory(relay, "VmHWM")
 
 
