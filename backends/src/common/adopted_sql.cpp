@@ -135,9 +135,10 @@ std::string AdoptedTable::time_for(std::string_view name, const std::string& val
   if (dialect_ == Dialect::mysql) return is_zoned(name) ? value : "CONVERT_TZ(" + value + ", '+00:00', " + zone() + ")";
   const bool number = contains(column(model_.columns.at(std::string(name)))->type, "int");
   if (!number) return "strftime('%Y-%m-%d %H:%M:%f', " + value + " / 1000000.0, 'unixepoch')";
-  // time_of() tells the unit by the size: microseconds before 1973, from an unset clock, would pass for another.
+  // time_of() tells the unit by the size: microseconds around 1970, from an unset clock, would pass for another.
   const auto readable = [](const std::string& time) {
-    return "iif(" + time + " > 99999999999999, " + time + ", " + time + " / 1000000)";
+    const std::string seconds = "(" + time + " + 100000000000000) / 1000000 - 100000000";  // rounded down
+    return "iif(abs(" + time + ") > 99999999999999, " + time + ", " + seconds + ")";
   };
   return value == "?" ? "(SELECT " + readable("given") + " FROM (SELECT ? AS given))" : readable(value);
 }
