@@ -139,7 +139,7 @@ TEST_CASE("who comes between publishing and settling waits for what it missed, a
   late.join();
 }
 
-TEST_CASE("a clock that is set back begins a new epoch and loses nothing") {
+TEST_CASE("a clock that is set back lets positions rise and loses nothing") {
   PublisherBed bed;
   Reader reader(bed.url(), from_start());
   bed.publish("E", 1, 20);
@@ -147,8 +147,8 @@ TEST_CASE("a clock that is set back begins a new epoch and loses nothing") {
   bed.clock->set(bed.clock->now() - 1h);
   bed.publish("F", 1, 20);
   REQUIRE(reader.get(40));
-  CHECK(reader.events[20].bookmark.epoch != reader.events[19].bookmark.epoch);
-  CHECK(reader.events[20].bookmark.position < reader.events[19].bookmark.position);
+  CHECK(reader.events[20].bookmark.epoch == reader.events[19].bookmark.epoch);
+  CHECK(reader.events[19].bookmark.position < reader.events[20].bookmark.position);
   // Who was away while the clock was set back finds what was published since.
   SubscriberOptions wanted;
   wanted.bookmark = reader.events[19].bookmark;
@@ -385,6 +385,33 @@ TEST_CASE("10,000 topics are told apart") {
   CHECK(some.events.size() == 111);
   CHECK(all.stats().losses == 0);
   CHECK(some.stats().losses == 0);
+}
+
+TEST_CASE("a replay passes other topics in whole pages") {
+  struct Counting : ForwardingRepository {
+    using ForwardingRepository::ForwardingRepository;
+    PublishedPage published(const PublishedRequest& request) override {
+      ++*pages;
+      return ForwardingRepository::published(request);
+    }
+    std::atomic<int>* pages{nullptr};
+  };
+  std::atomic<int> pages{0};
+  PublisherBed bed;
+  bed.options.open_store = [&pages, open = bed.options.open_store] {
+    auto store = std::make_unique<Counting>(open());
+    store->pages = &pages;
+    return store;
+  };
+  bed.restart();
+  bed.publish("E", 1, 2000, "common");
+  bed.publish("R", 1, 60, "rare");
+  SubscriberOptions wanted = from_start();
+  wanted.topics = {"rare"};
+  Reader reader(bed.url(), wanted);
+  REQUIRE(reader.get(60));
+  CHECK(reader.numbers() == numbered("R", 1, 60));
+  CHECK(pages.load() < 60);  // 125 in pages of the first credit
 }
 
 TEST_CASE("an endpoint has one publisher, and a stranger's topic is refused") {

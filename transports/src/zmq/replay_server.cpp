@@ -176,8 +176,11 @@ bool ReplayServer::serve(const std::string& peer, Session& session) {
 
 bool ReplayServer::serve_page(const std::string& peer, Session& session, const Head& head) {
   session.wanted.owner = head.owner;
-  session.wanted.limit = std::min(session.rows, static_cast<std::size_t>(session.credit));
+  // Events of other topics cost no credit, so a small one must not slow the way through them.
+  session.wanted.limit =
+      session.skipping ? session.rows : std::min(session.rows, static_cast<std::size_t>(session.credit));
   PublishedPage page = store_->published(session.wanted);
+  session.skipping = page.events.empty();
   session.rows =
       bytes_of(page) > kPageBytes ? std::max<std::size_t>(session.rows / 2, 1) : std::min(session.rows * 2, kPage);
   Sent sent = session.started ? Sent::all : send_start(peer, session, page);
@@ -185,6 +188,7 @@ bool ReplayServer::serve_page(const std::string& peer, Session& session, const H
   const auto is_open = [&](const Position& position) { return page.in_progress && position >= *page.in_progress; };
   for (const Event& event : page.events) {
     if (sent != Sent::all || is_open(position_of(event))) break;
+    if (session.credit == 0) return false;
     sent = send_event(peer, session, event);
   }
   if (sent == Sent::not_now) session.rest_until = SteadyClock::now() + kRest;

@@ -39,6 +39,7 @@ class ReplayServer {
     std::int64_t credit{0};
     std::size_t rows{32};  ///< of the next page: as many as are not too large together
     bool started{false};
+    bool skipping{false};  ///< the last page had nothing for it
     UnsentBytes unsent;
     SteadyClock::time_point heard{};
     SteadyClock::time_point rest_until{};
