@@ -1,5 +1,5 @@
 # From the repository's root: docker build -t waybill -f tools/packaging/container/Dockerfile .
-FROM docker.io/library/debian:12-slim AS build
+FROM debian:12-slim AS build
 WORKDIR /src
 COPY tools/setup tools/setup
 RUN tools/setup build && apt-get install -y --no-install-recommends busybox ca-certificates curl

@@ -15,7 +15,7 @@ x-store: &store
 
 services:
   mariadb:
-    image: docker.io/library/mariadb:10.11
+    image: mariadb:10.11
     restart: unless-stopped
     environment:
       MARIADB_RANDOM_ROOT_PASSWORD: "yes"
@@ -51,7 +51,7 @@ services:
       relay: { condition: service_healthy } # it creates the tables
 
   prometheus:
-    image: docker.io/prom/prometheus:v3.5.0
+    image: prom/prometheus:v3.5.0
     restart: unless-stopped
     configs:
       - { source: read-token, target: /etc/prometheus/waybill.token }
@@ -62,7 +62,7 @@ services:
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:
-    image: docker.io/grafana/grafana:12.1.0
+    image: grafana/grafana:12.1.0
     restart: unless-stopped
     environment:
       GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_PASSWORD:?see docs/containers.md}
