@@ -11,7 +11,7 @@ trap 'rm -rf --one-file-system "$folder"' EXIT
 base=$(realpath -m "${2:-$folder/debian}")
 
 [ -e "$base/lib/systemd/systemd" ] || unshare --mount --pid --fork debootstrap --force-check-gpg --variant=minbase \
-  --include=systemd-sysv bookworm "$base" "${WAYBILL_DEBIAN_MIRROR:-http://deb.debian.org/debian}"
+  --include=systemd-sysv bookworm "$base" ${WAYBILL_DEBIAN_MIRROR:+"$WAYBILL_DEBIAN_MIRROR"}
 
 # The machine has no network: what apt will want there is downloaded now, and not installed.
 printf '%s\n' 'APT::Install-Recommends "false";' 'APT::Get::Assume-Yes "true";' >"$base/etc/apt/apt.conf.d/trial"
