@@ -167,7 +167,8 @@ class Findings(Controlled):
         self.relay("--config", "a.toml")
         eventually(lambda: self.routes().get("*", {}).get("destination") == "down")
         first = self.routes()["*"]
-        probes = lambda: (self.folder / "log").read_text().count("is unavailable")
+        def probes():
+            return (self.folder / "log").read_text().count("is unavailable")
         enough = probes() + 7
         eventually(lambda: probes() >= enough)
         later = self.routes()["*"]
@@ -207,7 +208,8 @@ class History(Controlled):
         self.drain()
         self.put(*map(event, range(100, 300)))
         self.world.serve()
-        orders = lambda: self.world.get("routes/history")["routes"][0]
+        def orders():
+            return self.world.get("routes/history")["routes"][0]
         for key, age in [("latency_p50_s", ages[49]), ("latency_p99_s", ages[98]), ("latency_max_s", ages[99])]:
             seen, = filter(None, orders()[key])
             self.assertAlmostEqual(seen, age, delta=age / 8)
