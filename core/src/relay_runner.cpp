@@ -125,6 +125,7 @@ RunSummary RelayRunner::run() {
   {
     const std::lock_guard lock(mutex_);
     running_ = workers_.size();
+    if (stopping()) give_up_ = steady_clock::now() + options_.shutdown_deadline;  // stop() came before the workers
     for (const auto& worker : workers_) worker->stepped = steady_clock::now();
   }
   for (const auto& worker : workers_) worker->thread = std::thread([this, &worker] { work(*worker); });
@@ -163,7 +164,6 @@ void RelayRunner::await_workers(IEventRepository& keeper) {
   constexpr Moment kNever = Moment::max();
   Moment next_beat = kNever;
   std::unique_lock lock(mutex_);
-  if (stopping()) give_up_ = steady_clock::now() + options_.shutdown_deadline;  // stop() came before the workers
   while (running_ > 0) {
     const auto now = steady_clock::now();
     if (now >= give_up_) {
