@@ -33,12 +33,14 @@ class Wear(DaemonTest):
         put = self.world.start(WAYBILL, "put", "--store", DEVICE, "--batch", "1", stdin=subprocess.PIPE,
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.keep(put.stdin)
-        count = 60
-        for number in range(count):
+        count, written = 60, []
+        for number in range(count + 1):
             print(reading(number), end="", file=put.stdin, flush=True)
             self.assertEqual(json.loads(relay.stdout.readline())["id"], f"E{number:06}")
+            written.append(sum(figure(one, "io", "wchar") for one in (put, relay)))
+        # From the first event on, since ThreadSanitizer writes a file at the start.
         # Each event's line on stdout is counted as well: it is about what the checkpoint has yet to write.
-        self.assertLess(sum(figure(one, "io", "wchar") for one in (put, relay)) / count, 10_000)
+        self.assertLess((written[-1] - written[0]) / count, 10_000)
 
     @unittest.skipUnless(has("http"), "this build has no HTTP")
     def test_a_destination_that_stays_down_writes_nothing_more(self):
