@@ -186,6 +186,9 @@ std::optional<int> read_options(const Verb& verb, Session& session, CLI::App& ap
       apply_config(session.common.config, verb, all_option_names(), app, session.common);
     return std::nullopt;
   } catch (const CLI::CallForHelp&) {
+    // In one write: a second one fails when `--help | grep -q FLAG` has found its flag.
+    static char whole_help[32U << 10U];
+    std::setvbuf(stdout, whole_help, _IOFBF, sizeof whole_help);
     print(app.help());
     finish_output();
     return kDone;
