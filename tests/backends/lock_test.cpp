@@ -50,6 +50,30 @@ TEST_CASE_METHOD(Locked, "a held lock is busy after the timeout, nothing is writ
   CHECK(deliver_all(*store) == Numbers{"E1", "E2"});
 }
 
+TEST_CASE("the change to WAL mode waits for a writer, up to the timeout") {
+  StoreFile file;
+  (void)file.create();
+  SQLite::Database rival = file.other_program();
+  rival.exec("PRAGMA journal_mode = DELETE; BEGIN IMMEDIATE");
+  SQLite::Database own = file.other_program();
+  const bool by_outbox = GENERATE(false, true);
+  const auto change = [&](Duration timeout) {
+    file.options.busy_timeout = timeout;
+    if (by_outbox)
+      SqliteOutbox::configure(own.getHandle(), timeout);
+    else
+      (void)file.open();
+  };
+  CHECK(code_of([&] { change(20ms); }) == ErrorCode::busy);
+
+  auto changed = std::async(std::launch::async, change, 60s);
+  CHECK(changed.wait_for(200ms) == std::future_status::timeout);
+  rival.exec("ROLLBACK");
+  changed.get();
+  SQLite::Database witness = file.other_program();
+  CHECK(rows_of(witness, "PRAGMA journal_mode") == std::vector<std::string>{"wal"});
+}
+
 TEST_CASE_METHOD(Locked, "questions never wait for a writer") {
   lock(0ms);
   rival->exec("UPDATE biz_outbox_event SET remark = 'not committed'");

@@ -103,6 +103,15 @@ std::string new_file_pragmas(const SqliteOptions& options) {
          "PRAGMA auto_vacuum = incremental;\n";
 }
 
+// The change begins as a reader, and SQLite asks no busy handler for a reader that wants to write.
+void enter_wal_mode(sqlite3* db, Duration timeout, const std::string& doing) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (sqlite3_exec(db, "PRAGMA journal_mode = WAL", nullptr, nullptr, nullptr) != SQLITE_OK) {
+    if (sqlite3_errcode(db) != SQLITE_BUSY || std::chrono::steady_clock::now() >= deadline) throw_last_error(db, doing);
+    std::this_thread::sleep_for(kNap);
+  }
+}
+
 ReadTransaction::ReadTransaction(Connection& connection) : connection_(connection) {
   connection_.statements().get(kBeginRead).run();
 }
@@ -246,7 +255,7 @@ void Connection::set_pragmas() {
   if (options_.mode == OpenMode::create) run(new_file_pragmas(options_));
   // WAL mode writes the first page, and so fixes its size: an empty file is left to whoever makes the tables.
   if (options_.mode == OpenMode::create || statements_.integer("PRAGMA page_count") != 0)
-    run("PRAGMA journal_mode = WAL");
+    enter_wal_mode(handle(), options_.busy_timeout, "open '" + options_.path + "'");
   page_size_ = statements_.integer("PRAGMA page_size");
   if (device) run("PRAGMA secure_delete = FAST");  // some builds write zeros over each page that is freed
   set_durability(options_.durability);

@@ -23,6 +23,9 @@ namespace waybill::sqlite {
 /// What a file is given before its first table; later only VACUUM changes it.
 [[nodiscard]] std::string new_file_pragmas(const SqliteOptions& options);
 
+/// Puts the file into WAL mode. Throws StorageError, `busy` when the lock was not to be had in time.
+void enter_wal_mode(sqlite3* db, Duration timeout, const std::string& doing);
+
 /// Waits for a lock in naps of half a millisecond. SQLite's own handler backs off to 100 ms and starves a relay beside
 /// a tight writer for seconds (research: 0.6-2.0 s against less than 0.1 s).
 class BusyHandler {

@@ -65,7 +65,8 @@ void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {
                                  nullptr, nullptr, &delete_busy_handler) != SQLITE_OK)
     sqlite::throw_last_error(connection, "configure");
   raw->install(connection);
-  for (const char* pragma : {"PRAGMA journal_mode = WAL", "PRAGMA synchronous = FULL", "PRAGMA wal_autocheckpoint = 0"})
+  sqlite::enter_wal_mode(connection, busy_timeout, "configure");
+  for (const char* pragma : {"PRAGMA synchronous = FULL", "PRAGMA wal_autocheckpoint = 0"})
     if (sqlite3_exec(connection, pragma, nullptr, nullptr, nullptr) != SQLITE_OK)
       sqlite::throw_last_error(connection, "configure");
 }
