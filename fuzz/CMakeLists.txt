@@ -70,7 +70,7 @@ if(WAYBILL_BUILD_COMMAND)
   waybill_quick_to_build(waybill_config_text)
   target_include_directories(waybill_config_text PUBLIC "${PROJECT_SOURCE_DIR}/tools/waybill")
   target_link_libraries(waybill_config_text
-    PUBLIC waybill::backends waybill::transports PRIVATE CLI11::CLI11 tomlplusplus::tomlplusplus)
+    PUBLIC waybill::backends waybill::transports PRIVATE waybill::input CLI11::CLI11 tomlplusplus::tomlplusplus)
   waybill_fuzzer(config LIBS waybill_config_text)
   waybill_fuzzer(framing LIBS waybill::input)
   waybill_fuzzer(reason SOURCES "${PROJECT_SOURCE_DIR}/tools/waybill/cause.cpp")

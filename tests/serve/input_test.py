@@ -149,6 +149,8 @@ class Input(unittest.TestCase):
             "not closed": rows + 'E2,A,1,T,{},"t\nE3,A,1,T,{},"t"\n',
             "double the quotes": rows + 'E2,A,1,T,[1,2],t',
             "day and month": rows.replace("topic", "create_time") + "E2,A,1,T,{},01/02/2026",
+            "count of days": rows.replace("topic", "create_time") + "E2,A,1,T,{},46356.7347",
+            "'30/11/26' has day": rows.replace("topic", "create_time") + "E2,A,1,T,{},30/11/26",
             "--backslash": rows.replace(",", "\t") + "E2\tA\t1\tT\t{}\tC:\\temp",
             "lacks event_type": rows.replace("event_type", "kind"),
             "under a header": "E1,A,1,T,{}\nE2,A,1,T,{}\n",
@@ -174,7 +176,8 @@ class Input(unittest.TestCase):
 
     def test_values_are_read_as_exports_spell_them(self):
         times = ["2026-11-30 17:38:00.000000", "2026/11/30 17:38", "2026-11-30 18:38:00+01", "2026-11-30T12:08:00-0530",
-                 "2026-11-30 17:38:00 UTC", 1796060280, "1796060280000000", "/Date(1796060280000)/"]
+                 "2026-11-30 17:38:00 UTC", 1796060280, "1796060280000000", "/Date(1796060280000)/",
+                 "30.11.2026 17:38", "30 Nov 2026 17:38", "November 30, 2026 5:38 PM", "Mon, 30 Nov 2026 17:38:00 GMT"]
         said = self.put(lines(*(event(at, create_time=time, event_version="2", max_retry_count=3.0, aggregate_id=7.0,
                                       event_headers='{"a":1}') for at, time in enumerate(times))))
         self.assertEqual(said.count("read as UTC"), 1)
@@ -182,6 +185,14 @@ class Input(unittest.TestCase):
                          [(1796060280000000, 2, 3, "7", '{"a":1}')] * len(times))
         wrong = lines(event(20, event_version=2.5), event(21, event_version="2.000"), event(22, aggregate_id=9.1e15))
         self.assertIn("3 refused", self.put(wrong, status=3))
+
+    def test_a_table_may_have_the_dates_of_any_region_while_they_have_one_reading(self):
+        times = ["30/11/2026 17:38", "11/30/2026 5:38:00 PM", "30-11-2026 18:38+01", "30-Nov-2026 17:38",
+                 "11/11/2026 17:38", "1.12.2026 17:38"]
+        self.put((HEADER.replace("topic", "create_time,event_version") +
+                  "".join(f"E{at},A,1,T,{{}},{time},1.2E+01\n" for at, time in enumerate(times))).encode())
+        self.assertEqual(self.stored("create_time, event_version"),
+                         [((1796060280 + 86400 * days) * 1_000_000, 12) for days in (0, 0, 0, 0, -19, 1)])
 
     def test_what_looks_like_a_mistake_keeps_its_meaning_and_is_warned_of(self):
         self.assertRegex(self.put(lines(event(1, "7 ", event_payload="[1]"))), "aggregate_id .* blank.*\n.*as a string")

@@ -4,6 +4,7 @@ find_path(WAYBILL_CSV_INCLUDE_DIR csv.h REQUIRED DOC "libcsv's header (Debian: l
 find_library(WAYBILL_CSV_LIBRARY csv REQUIRED DOC "libcsv (Debian: libcsv-dev)")
 
 add_library(waybill_input STATIC
+  calendar.cpp
   compression.cpp
   encoding.cpp
   event_reader.cpp

@@ -1,10 +1,13 @@
 #include "spelling.hpp"
 
 #include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdio>
 #include <map>
 #include <nlohmann/json.hpp>
-#include <optional>
 
+#include "calendar.hpp"
 #include "waybill/json.hpp"
 #include "waybill/time.hpp"
 
@@ -27,6 +30,15 @@ std::optional<std::string> whole_number(std::string_view text) {
   return std::string{text.substr(0, sign + digits)};
 }
 
+/// As `5E+00`, which a spreadsheet makes of a count.
+std::optional<std::string> scientific_count(std::string_view text) {
+  double value = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), value, std::chars_format::scientific);
+  if (error != std::errc{} || end != text.end() || value != std::trunc(value) || std::abs(value) > 1e15)
+    return std::nullopt;
+  return std::to_string(static_cast<std::int64_t>(value));
+}
+
 /// Seconds, milliseconds or microseconds since 1970: from 2001 to 2286 their digits tell them apart.
 std::optional<Timestamp> counted_time(std::string text) {
   if (text.starts_with("/Date(") && text.ends_with(")/")) text = text.substr(6, text.size() - 8);  // PowerShell 5
@@ -36,26 +48,36 @@ std::optional<Timestamp> counted_time(std::string text) {
   return Timestamp{Duration{std::stoll(text)}};
 }
 
-/// ISO 8601 and SQL, with the year first.
-std::optional<Timestamp> written_time(std::string text, Warnings& warnings) {
-  constexpr std::size_t kDate = 10;
-  constexpr std::size_t kMinutes = 16;
-  if (text.size() == kDate) text += "T00:00";
-  if (text.size() < kMinutes) return std::nullopt;
-  std::replace(text.begin(), text.begin() + kDate, '/', '-');
-  if (text[kDate] == ' ') text[kDate] = 'T';
-  if (text[kMinutes] != ':') text.insert(kMinutes, ":00");
-  const std::size_t end = std::min(text.find_first_not_of("0123456789:.", kMinutes), text.size());
-  std::string zone = text.substr(end);
-  std::erase(zone, ' ');
-  const bool has_zone = !zone.empty();
-  if (!has_zone || zone == "UTC" || zone == "GMT") zone = "Z";
-  if (zone.size() == 3) zone += "00";
-  if (zone.size() == 5) zone.insert(3, ":");
-  const auto time = parse_time(text.substr(0, end) + zone);
-  if (time && !has_zone)
+std::optional<Timestamp> written_time(const std::string& text, Warnings& warnings) {
+  const std::optional<CalendarTime> written = calendar_time(text);
+  if (!written) return std::nullopt;
+  if (!written->has_zone)
     warnings.emplace_back("a time without a zone is read as UTC; add Z or an offset such as +01:00");
-  return time;
+  return written->time;
+}
+
+/// As `01/02/2026` or `1.2.26 17:38`.
+bool is_regional_date(std::string_view text) {
+  const std::size_t digits = leading_digits(text);
+  return (digits == 1 || digits == 2) && text.size() >= 6 && text.find_first_of("/.-") == digits;
+}
+
+/// As `46356` or `46356.73`: days since 1900, or since 1904.
+bool is_count_of_days(std::string_view text) {
+  return leading_digits(text) == 5 && text.find_first_not_of("0123456789.,") == std::string_view::npos;
+}
+
+/// `30/11/2026 17:38` and `11/30/2026 17:38` as `2026-11-30 17:38`; nullopt where day and month could be swapped.
+std::optional<std::string> with_year_first(const std::string& date) {
+  int first = 0;
+  int second = 0;
+  int year = 0;
+  int end = 0;
+  if (std::sscanf(date.c_str(), "%2d%*1[/.-]%2d%*1[/.-]%4d%n", &first, &second, &year, &end) != 3) return std::nullopt;
+  const auto [month, day] = std::minmax(first, second);
+  if (year < 1000 || (day <= 12 && day != month)) return std::nullopt;
+  return std::to_string(year) + "-" + std::to_string(month) + "-" + std::to_string(day) +
+         date.substr(static_cast<std::size_t>(end));
 }
 
 }  // namespace
@@ -105,15 +127,15 @@ std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& w
   if (kind != Kind::number && kind != Kind::time) return given;
   const std::string text = json.starts_with('"') ? json_unquote(json) : given;
   if (text.empty()) return "null";
-  if (kind == Kind::number) return whole_number(text).value_or(given);
+  if (kind == Kind::number) return whole_number(text).value_or(scientific_count(text).value_or(given));
   std::optional<Timestamp> time = counted_time(text);
   if (!time) time = written_time(text, warnings);
   return time ? json_string(format_time(*time)) : given;
 }
 
-bool is_regional_date(std::string_view text) {
-  const std::size_t digits = leading_digits(text);
-  return (digits == 1 || digits == 2) && text.size() >= 6 && text.find_first_of("/.-") == digits;
+std::optional<std::string> time_cell(const std::string& cell) {
+  if (is_count_of_days(cell)) return std::nullopt;
+  return !is_regional_date(cell) || calendar_time(cell) ? cell : with_year_first(cell);
 }
 
 bool is_reformatted_number(std::string_view text) {

@@ -1,6 +1,7 @@
 #pragma once
 // Names and values as people and exports spell them, written as parse_event() takes them.
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,8 +27,9 @@ void add_member(std::string& object, std::string_view key, std::string_view json
 /// is.
 [[nodiscard]] std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& warnings);
 
-/// As `01/02/2026` or `1.2.26 17:38`.
-[[nodiscard]] bool is_regional_date(std::string_view text);
+/// A table's cell for respelled(), with day and month sorted out; nullopt when it can be read in several ways. Only for
+/// input that is refused as a whole then: else the days after the 12th would overtake the others.
+[[nodiscard]] std::optional<std::string> time_cell(const std::string& cell);
 /// As `4711.0` or `1.23457E+15`: what spreadsheets make of whole numbers.
 [[nodiscard]] bool is_reformatted_number(std::string_view text);
 

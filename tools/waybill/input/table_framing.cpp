@@ -214,11 +214,19 @@ class TableFraming final : public IFraming {
     if (!opens_json(cell)) record.fault += R"(; the cell must hold JSON, such as {"text":"..."})";
   }
 
+  void add_time(const Heading& heading, const std::string& cell, Record& record) {
+    const std::optional<std::string> time = time_cell(cell);
+    if (!time)
+      throw FormError(line_, heading.key + " " + shown_name(cell) +
+                                 (cell.find_first_of("/.-") <= 2 ? " has day and month in the order of some region"
+                                                                 : " is a spreadsheet's count of days") +
+                                 "; write times as 2026-11-30 17:38:00Z");
+    add_member(object_, heading.key, respelled(heading.kind, json_string(*time), record.warnings));
+  }
+
   void add_cell(const Heading& heading, const std::string& cell, Record& record) {
     if (heading.kind == CellKind::json) return add_json(heading, cell, record);
-    if (heading.kind == CellKind::time && is_regional_date(cell))
-      throw FormError(line_, heading.key + " " + shown_name(cell) +
-                                 " has day and month in the order of some region; write times as 2026-11-30 17:38:00Z");
+    if (heading.kind == CellKind::time) return add_time(heading, cell, record);
     if (heading.kind == CellKind::id && is_reformatted_number(cell))
       record.warnings.push_back(heading.key +
                                 " looks like a number that a spreadsheet has changed, and is kept as "
