@@ -162,7 +162,7 @@ class SteppingClock : public Contract {
 
   void step_clock() {
     constexpr std::array<Duration, 7> kErrors{0s, 20s, -20s, 9min, -9min, kTenYears, -kTenYears};
-    const Timestamp to = kNow + passed_ + kErrors.at(random_() % kErrors.size());
+    const Timestamp to = kNow + passed_ + kErrors.at(static_cast<std::size_t>(random_() % kErrors.size()));
     for (Promise& one : promises_) {
       if (to > now()) one.earliest = Duration{0};
       if (to < now()) one.latest = passed_ + one.length + 1s;
