@@ -58,7 +58,11 @@ class Stage(World):
                                            "publish_status = ?", SUCCEEDED))}
         faults, seen, last = defaultdict(list), set(), {}
         for message in messages:
-            number = peer.attribute(message, "id")
+            try:
+                number = peer.attribute(message, "id")
+            except KeyError:
+                faults["without a number"].append(message)
+                continue
             payload, aggregate, at = expected.get(number, (None, None, 0))
             if message.body != payload:
                 faults["changed or unknown"].append(number)
