@@ -50,14 +50,11 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   void send(std::size_t tag, const Message& message) override {
-    auto code = produce(tag, message);
-    // The library remembers for minutes that a topic was missing or forbidden.
-    if (kind_of_report(code) == Receipt::Kind::no_topic && refreshed_.insert(message.topic).second) {
-      const KafkaOwned<rd_kafka_topic_t> topic{api_.rd_kafka_topic_new(handle_, message.topic.c_str(), nullptr),
-                                               api_.rd_kafka_topic_destroy};
-      refresh_metadata(topic.get());
-      code = produce(tag, message);
-    }
+    // By itself the library asks for a new topic only at its next tick, up to a second later, and it remembers for
+    // minutes that a topic was missing or forbidden.
+    auto code = met_.insert(message.topic).second ? look_up_and_produce(tag, message) : produce(tag, message);
+    if (kind_of_report(code) == Receipt::Kind::no_topic && !refreshed_.contains(message.topic))
+      code = look_up_and_produce(tag, message);
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) refuse(tag, code, message.topic);
   }
 
@@ -75,6 +72,14 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
  private:
+  rd_kafka_resp_err_t look_up_and_produce(std::size_t tag, const Message& message) {
+    const KafkaOwned<rd_kafka_topic_t> topic{api_.rd_kafka_topic_new(handle_, message.topic.c_str(), nullptr),
+                                             api_.rd_kafka_topic_destroy};
+    refreshed_.insert(message.topic);
+    if (topic) refresh_metadata(topic.get());
+    return produce(tag, message);
+  }
+
   rd_kafka_resp_err_t produce(std::size_t tag, const Message& message) {
     rd_kafka_headers_t* headers = api_.rd_kafka_headers_new(message.headers.size());
     for (const auto& [name, value] : message.headers)
@@ -110,6 +115,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
 
   bool tombstones_{settings_.options.boolean("tombstones")};
   std::vector<Receipt> reports_;
+  std::set<std::string> met_;        ///< topics
   std::set<std::string> refreshed_;  ///< topics, since the last collect()
 };
 
