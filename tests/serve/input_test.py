@@ -151,6 +151,7 @@ class Input(unittest.TestCase):
             "day and month": rows.replace("topic", "create_time") + "E2,A,1,T,{},01/02/2026",
             "count of days": rows.replace("topic", "create_time") + "E2,A,1,T,{},46356.7347",
             "'30/11/26' has day": rows.replace("topic", "create_time") + "E2,A,1,T,{},30/11/26",
+            "'11.30.2026' has day": rows.replace("topic", "create_time") + "E2,A,1,T,{},11.30.2026",
             "--backslash": rows.replace(",", "\t") + "E2\tA\t1\tT\t{}\tC:\\temp",
             "lacks event_type": rows.replace("event_type", "kind"),
             "under a header": "E1,A,1,T,{}\nE2,A,1,T,{}\n",

@@ -73,7 +73,7 @@ std::optional<std::string> with_year_first(const std::string& date) {
   int second = 0;
   int year = 0;
   int end = 0;
-  if (std::sscanf(date.c_str(), "%2d%*1[/.-]%2d%*1[/.-]%4d%n", &first, &second, &year, &end) != 3) return std::nullopt;
+  if (std::sscanf(date.c_str(), "%2d%*1[/-]%2d%*1[/-]%4d%n", &first, &second, &year, &end) != 3) return std::nullopt;
   const auto [month, day] = std::minmax(first, second);
   if (year < 1000 || (day <= 12 && day != month)) return std::nullopt;
   return std::to_string(year) + "-" + std::to_string(month) + "-" + std::to_string(day) +
