@@ -52,7 +52,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   void send(std::size_t tag, const Message& message) override {
     // By itself the library asks for a new topic only at its next tick, up to a second later, and it remembers for
     // minutes that a topic was missing or forbidden.
-    auto code = met_.insert(message.topic).second ? look_up_and_produce(tag, message) : produce(tag, message);
+    auto code = known_topics_.insert(message.topic).second ? look_up_and_produce(tag, message) : produce(tag, message);
     if (kind_of_report(code) == Receipt::Kind::no_topic && !refreshed_.contains(message.topic))
       code = look_up_and_produce(tag, message);
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) refuse(tag, code, message.topic);
@@ -115,7 +115,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
 
   bool tombstones_{settings_.options.boolean("tombstones")};
   std::vector<Receipt> reports_;
-  std::set<std::string> met_;        ///< topics
+  std::set<std::string> known_topics_;
   std::set<std::string> refreshed_;  ///< topics, since the last collect()
 };
 
