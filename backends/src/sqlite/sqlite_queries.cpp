@@ -28,20 +28,28 @@ struct PageText {
   const char* end;  ///< of the ids, where the first page begins
 };
 
-constexpr PageText kForward{"id > ?1 AND id <= ?17", "+id > ?1 AND +id <= ?17", "ASC", "min"};
-constexpr PageText kBackward{"id < ?1 AND id >= ?17", "+id < ?1 AND +id >= ?17", "DESC", "max"};
+constexpr PageText kForward{"id >= ?1 AND id <= ?17", "+id >= ?1 AND +id <= ?17", "ASC", "min"};
+constexpr PageText kBackward{"id <= ?1 AND id >= ?17", "+id <= ?1 AND +id >= ?17", "DESC", "max"};
 
 const PageText& text_of(const Page& page) { return page.newest_first ? kBackward : kForward; }
 
 /// Ids in the order of a page.
 struct Span {
-  std::int64_t before;  ///< not it, but what comes behind it
+  std::int64_t first;
   std::int64_t last;
 };
 
+constexpr std::int64_t kLowestId = std::numeric_limits<std::int64_t>::min();
+constexpr std::int64_t kHighestId = std::numeric_limits<std::int64_t>::max();
+
+bool is_empty(const Page& page) {
+  return page.limit == 0 || page.after_id == (page.newest_first ? kLowestId : kHighestId);
+}
+
+/// Of a page that is not empty.
 Span span_of(const Page& page) {
-  constexpr std::int64_t kEnd = std::numeric_limits<std::int64_t>::max();
-  return page.newest_first ? Span{page.after_id.value_or(kEnd), -kEnd} : Span{page.after_id.value_or(-kEnd), kEnd};
+  if (page.newest_first) return {page.after_id ? *page.after_id - 1 : kHighestId, kLowestId};
+  return {page.after_id ? *page.after_id + 1 : kLowestId, kHighestId};
 }
 
 struct StatusQuery {
@@ -91,7 +99,7 @@ Statement& bound_list(const ListSource& source, const EventFilter& filter, const
       source.text, order.direction.data(),
       {{"columns", columns}, {"filter", texts::filter}, {"page", place}, {"direction", order.direction}},
       static_cast<std::size_t>(detail));
-  add_filter(list.add(source.span.before), filter, now);
+  add_filter(list.add(source.span.first), filter, now);
   return list.add(page.limit, source.span.last);
 }
 
@@ -108,8 +116,8 @@ std::vector<Event> list_among(Statements& listed, const EventFilter& filter, con
   std::string ids = "[";
   for (const std::int64_t id : *filter.ids) ids.append(ids.size() > 1 ? "," : "").append(std::to_string(id));
   ids += ']';
-  const std::string_view place = page.newest_first ? "id IN (SELECT value FROM json_each(?1)) AND +id < ?17"
-                                                   : "id IN (SELECT value FROM json_each(?1)) AND +id > ?17";
+  const std::string_view place = page.newest_first ? "id IN (SELECT value FROM json_each(?1)) AND +id <= ?17"
+                                                   : "id IN (SELECT value FROM json_each(?1)) AND +id >= ?17";
   const std::string columns = listed.texts().listed_columns(page.payloads);
   Statement& list = listed.get(
       texts::list_by_id, place.data(),
@@ -118,7 +126,7 @@ std::vector<Event> list_among(Statements& listed, const EventFilter& filter, con
   add_filter(list.add(ids), filter, now);
   std::vector<Event> events;
   events.reserve(std::min(page.limit, filter.ids->size()));
-  const Query query(list.add(page.limit, span_of(page).before));
+  const Query query(list.add(page.limit, span_of(page).first));
   for (ByteBudget budget(page.max_bytes); !budget.spent() && query->next();)
     budget.take(events.emplace_back(backends::read_event(*query)));
   return events;
@@ -166,10 +174,10 @@ Span first_ids(Statements& statements, const Page& page) {
   const PageText& order = text_of(page);
   if (!page.after_id) {
     const Query end(statements.get(texts::end_of_ids, order.end, {{"end", order.end}}));
-    if (end->next() && !end->is_null(0)) span.before = end->integer(0) + (page.newest_first ? 1 : -1);
+    if (end->next() && !end->is_null(0)) span.first = end->integer(0);
   }
-  span.last = page.newest_first ? std::max(span.before, span.last + kWindow) - kWindow
-                                : std::min(span.before, span.last - kWindow) + kWindow;
+  span.last = page.newest_first ? std::max(span.first, span.last + kWindow) - kWindow
+                                : std::min(span.first, span.last - kWindow) + kWindow;
   return span;
 }
 
@@ -187,8 +195,8 @@ std::string_view narrow_query(Statements& statements, const EventFilter& filter,
     if (count->integer(0) < kFew) return one.list;
     const std::int64_t first = count->integer(1);
     const std::int64_t last = count->integer(2);
-    span = page.newest_first ? Span{std::min(span.before, last + 1), std::max(span.last, first)}
-                             : Span{std::max(span.before, first - 1), std::min(span.last, last)};
+    span = page.newest_first ? Span{std::min(span.first, last), std::max(span.last, first)}
+                             : Span{std::max(span.first, first), std::min(span.last, last)};
   }
   return texts::list_by_id;
 }
@@ -233,7 +241,7 @@ void try_published_index(Store& store) {
 
 std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page) {
   std::vector<Event> events;
-  if (page.limit == 0) return events;
+  if (is_empty(page)) return events;
   const Timestamp time = store.now();
   Statements& listed = store.table().view(View::listed);
   if (filter.ids) return list_among(listed, filter, page, time);
@@ -250,6 +258,7 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
 // The sources are merged as they are read: page by page, the events that wait for a time would be sorted for each page.
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
   rest.payloads = false;
+  if (is_empty(rest)) return;
   if (filter.ids) {
     for (const Event& event : list_events(store, filter, rest))
       if (!visit(glance_at(event))) break;
@@ -273,8 +282,7 @@ void scan_events(Store& store, const EventFilter& filter, Page& rest, const Glan
 
 bool still_matches(Store& store, const EventFilter& filter, std::int64_t id) {
   std::vector<Event> events;
-  run_list({&store.rows(), texts::list_by_id, {id - 1, id}}, filter, {1, false, std::nullopt, false}, store.now(),
-           events);
+  run_list({&store.rows(), texts::list_by_id, {id, id}}, filter, {1, false, std::nullopt, false}, store.now(), events);
   return !events.empty();
 }
 
