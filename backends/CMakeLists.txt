@@ -21,7 +21,9 @@ waybill_library(backends SOURCES
   src/common/sql_template.cpp
   src/common/statements.cpp
   src/common/stored_ages.cpp
+  src/common/subscription_changes.cpp
   src/common/subscription_tables.cpp
+  src/common/unoffered.cpp
   src/memory/memory_repository.cpp
   src/memory/memory_subscriptions.cpp)
 target_include_directories(waybill_backends PRIVATE src)

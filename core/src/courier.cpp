@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "rounds.hpp"
 #include "waybill/in_order.hpp"
@@ -53,7 +54,24 @@ std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* l
   return found != limits->most.end() && found->second == 0 ? std::optional{kShortest} : std::nullopt;
 }
 
+/// The gate of the batch that this thread is delivering. It is not an argument of ITransport::deliver(), because it has
+/// to reach through transports that wrap others, those of users too.
+thread_local const Gate* delivering_through = nullptr;
+
+class DeliveringThrough {
+ public:
+  explicit DeliveringThrough(const Gate* gate) : outer_(std::exchange(delivering_through, gate)) {}
+  ~DeliveringThrough() { delivering_through = outer_; }
+  DeliveringThrough(const DeliveringThrough&) = delete;
+  DeliveringThrough& operator=(const DeliveringThrough&) = delete;
+
+ private:
+  const Gate* outer_;
+};
+
 }  // namespace
+
+bool is_delivery_paused() { return delivering_through != nullptr && delivering_through->is_paused(); }
 
 void Outcomes::add(Settlement settlement, std::size_t route, const std::string& event_type) {
   settlements.push_back(std::move(settlement));
@@ -198,11 +216,12 @@ std::size_t Courier::deliver_route(std::size_t at, std::span<const Event> events
 }
 
 void Courier::go_through(Rounds& rounds, std::size_t at, Timestamp started, Duration budget) {
+  const DeliveringThrough through(pause_ends_batch_ ? routes_[at].gate.get() : nullptr);
   std::span<const Event> events = rounds.next();
   if (!events.empty()) rounds.record(attempt(at, events, started, budget));
   for (events = rounds.next(); !events.empty() && !stop_.load(std::memory_order_relaxed); events = rounds.next()) {
     const Duration left = budget - since(started);
-    if (left <= budget / 2) return;
+    if (left <= budget / 2 || is_delivery_paused()) return;
     const Timestamp begun = last_time_;
     std::vector<Outcome> outcomes = attempt(at, events, begun, left);
     // Who may have failed for want of the time that earlier rounds took gets another chance, with all of it.
@@ -324,6 +343,15 @@ void Courier::release(const Event& event, Outcomes& done) const {
   done.add(Settlement{token_of(event), Command::release, event.next_retry_time, {}, false}, routes_.size(),
            event.event_type);
   ++done.counts.released;
+}
+
+void Courier::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {
+  const std::size_t route = first_match(routes_, lease.publish_channel, lease.topic);
+  telemetry_.count("leases_recovered_total", {name_of(route), lease.event_type}, 1);
+  Settlement settlement{lease.token, Command::expire, now, std::string(kLeaseExpired),
+                        cancels_dead(lease.event_type, route)};
+  if (std::int64_t{lease.retry_count} + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();
+  done.add(std::move(settlement), route, lease.event_type);
 }
 
 bool Courier::cancels_dead(std::string_view event_type, std::size_t route) const {

@@ -7,6 +7,9 @@ namespace waybill {
 
 class Rounds;
 
+/// The reason of the attempt that Courier::expire() counts.
+inline constexpr std::string_view kLeaseExpired = "lease expired";
+
 /// What became of events, for the store.
 struct Outcomes {
   struct Origin {
@@ -40,8 +43,13 @@ class Courier {
   void deliver(std::vector<Event> claimed, Passes& passes, Clock clock, Outcomes& done);
   /// Gives it back untried.
   void release(const Event& event, Outcomes& done) const;
+  /// Counts an attempt against an event whose lease has run out, so that one which kills its relay is dead in the end.
+  /// Otherwise it is due at once, so that a crash costs one lease and no more.
+  void expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const;
   /// Whether a destination is gone for good, and when one that takes nothing now may be tried again.
   void say_when(StepResult& result, Timestamp now) const;
+  /// From now on a batch begins no further event once its gate is paused. Otherwise it finishes, as a route's does.
+  void let_pause_end_batch() noexcept { pause_ends_batch_ = true; }
   void request_stop() noexcept { stop_.store(true, std::memory_order_relaxed); }
 
   [[nodiscard]] const std::vector<Route>& routes() const noexcept { return routes_; }
@@ -88,6 +96,7 @@ class Courier {
   Clock clock_;  ///< of the running delivery
   Timestamp last_time_{};
   std::size_t turn_{0};  ///< which route's batch goes first
+  bool pause_ends_batch_{false};
   std::atomic<bool> stop_{false};
 };
 

@@ -207,23 +207,13 @@ StepResult Relay::finish() {
   return result;
 }
 
-// Events whose lease ran out: due at once, so that a crash costs one lease and one interval; the attempt counts, so
-// that an event that kills its relay is dead in the end.
 void Relay::recover(Timestamp now, StepResult& result) {
   const bool stepped_back = next_recovery_ && *next_recovery_ - now > options_.recovery_interval;
   if (next_recovery_ && now < *next_recovery_ && !stepped_back) return;
   const std::vector<ExpiredLease> leases = repository_.expired(options_.recovery_limit);
   next_recovery_ = now + options_.recovery_interval;
   if (leases.size() == options_.recovery_limit) next_recovery_ = now;  // there are more
-  const Courier& courier = state_->courier;
-  for (const ExpiredLease& lease : leases) {
-    const std::size_t route = first_match(routes(), lease.publish_channel, lease.topic);
-    telemetry_.count("leases_recovered_total", {courier.name_of(route), lease.event_type}, 1);
-    Settlement settlement{lease.token, Command::expire, now, "lease expired",
-                          courier.cancels_dead(lease.event_type, route)};
-    if (std::int64_t{lease.retry_count} + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();
-    state_->unsettled.add(std::move(settlement), route, lease.event_type);
-  }
+  for (const ExpiredLease& lease : leases) state_->courier.expire(lease, now, state_->unsettled);
   result.recovered += leases.size();
 }
 

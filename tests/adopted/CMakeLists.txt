@@ -14,6 +14,7 @@ waybill_test(adopted LIBS waybill::core waybill::backends SQLiteCpp nlohmann_jso
   million_test.cpp
   seed_tables_test.cpp
   startup_test.cpp
+  subscription_sql_test.cpp
   subscription_test.cpp
   shop.cpp
   tables.cpp

@@ -65,7 +65,6 @@ TEST_CASE_METHOD(Postcards, "a row with a text key stays until a subscription ha
 TEST_CASE_METHOD(Postcards,
                  "a subscription gets a row whose key is lower than those it has had, in front of later ones") {
   adopt("BIGINT");
-  // So many gaps that they are merged.
   for (int at = 1; at <= 20; ++at) write(std::to_string(1000 * at), "early" + std::to_string(at));
   REQUIRE(drained().size() == 20);
   subscribers["one"].taken.clear();
@@ -76,9 +75,8 @@ TEST_CASE_METHOD(Postcards,
   write("2500", "alone");
   CHECK(drained().back() == "alone");
   shop->clock->advance(2h);
-  write("3500", "forgotten");
-  relay->look_everywhere();
-  CHECK(drained() == Numbers{"late", "later", "new", "alone", "forgotten"});
+  write("3500", "much later");
+  CHECK(drained() == Numbers{"late", "later", "new", "alone", "much later"});
 }
 
 TEST_CASE_METHOD(Postcards, "a purge never makes a table give a key that subscriptions have had") {

@@ -177,11 +177,43 @@ TEST_CASE("max_bytes: what a subscription still needs goes only with drop_oldest
   } catch (const StorageError& error) {
     REQUIRE(error.code() == ErrorCode::full);
   }
+  const SubscriptionStats before = Subscriptions(*store).stats().at(0);
+  CHECK(before.waiting + before.lost == accepted);
+  CHECK(std::tuple(store->stats({}).dropped, store->stats({}).purged) == std::tuple(before.lost, 0U));
   subscribers.drain(*relay);
   const SubscriptionStats stats = Subscriptions(*store).stats().at(0);
   CHECK((accepted == kEvents) == (on_full == OnFull::drop_oldest));
   CHECK((stats.lost > 0) == (on_full == OnFull::drop_oldest));
   CHECK(stats.delivered + stats.lost == accepted);
+}
+
+TEST_CASE("max_events: the deliveries of a dropped event go with it") {
+  StoreFile file;
+  file.options.max_events = 10;
+  file.options.on_full = OnFull::drop_oldest;
+  const auto store = file.create();
+  REQUIRE(Subscriptions(*store).add(subscription_named("away")));
+  for (int at = 0; at < 25; ++at) {
+    append(*store, make_event("e" + std::to_string(at)));
+    Subscriptions(*store).update();
+  }
+  const SubscriptionStats stats = Subscriptions(*store).stats().at(0);
+  CHECK(std::tuple(stats.waiting, stats.lost, store->stats({}).dropped) == std::tuple(10U, 15U, 15U));
+}
+
+TEST_CASE_METHOD(Bounded, "max_bytes: archived events make room for new ones") {
+  const auto store = open(GENERATE(OnFull::reject, OnFull::drop_oldest));
+  for (int round = 0; round < 40; ++round) {
+    std::vector<NewEvent> events;
+    for (int at = 0; at < 50; ++at) events.push_back(kilobyte("E" + std::to_string(50 * round + at)));
+    (void)store->append(events);
+    finish_by_route(*store);
+    REQUIRE(store->archive(store->now() + 1h, 100) == 50);
+  }
+  const Stats stats = store->stats({});
+  CHECK(stats.dropped == 0);
+  CHECK(stats.purged > 0);
+  CHECK(stats.archived + stats.purged == 2000);
 }
 
 TEST_CASE_METHOD(Bounded, "max_bytes: events in progress are never dropped") {

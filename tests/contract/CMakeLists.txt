@@ -29,6 +29,7 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   stats_test.cpp
   store_under_test.cpp
   subscription_history_test.cpp
+  subscription_rules_test.cpp
   subscription_test.cpp
   twins.cpp
   upkeep_test.cpp

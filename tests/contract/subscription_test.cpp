@@ -1,67 +1,11 @@
 // Subscriptions on every store, rule by rule.
 
-#include "contract/contract_fixture.hpp"
-#include "support/subscribers.hpp"
+#include "contract/subscription_fixture.hpp"
 #include "waybill/store_care.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill::test {
 namespace {
-
-using DeliveryIs = Delivery::State;
-
-template <class Fixture>
-class WithSubscribers : public Fixture {
- protected:
-  Subscriptions subscriptions() { return Subscriptions(*this->store); }
-  void subscribe(const Subscription& one, SubscriptionStart start = {}) { REQUIRE(subscriptions().add(one, start)); }
-  StepResult drain() {
-    if (relay == nullptr) relay = subscribers.relay(*this->store);
-    return subscribers.drain(*relay);
-  }
-  void wait(Duration length) {
-    this->clock().advance(length);
-    subscribers.stopwatch += length;
-  }
-  void append_to(const std::string& aggregate, std::initializer_list<const char*> numbers) {
-    for (const char* number : numbers) this->append(make_event(number, aggregate));
-  }
-  Delivery delivery(const std::string& number, const std::string& name) {
-    for (const Delivery& one : subscriptions().deliveries_of(this->get(number)))
-      if (one.subscription == name) return one;
-    FAIL(name << " has no delivery of " << number);
-    return {};
-  }
-  SubscriptionStats stats_of(const std::string& name) {
-    for (const SubscriptionStats& one : subscriptions().stats())
-      if (one.subscription.name == name) return one;
-    FAIL("there is no " << name);
-    return {};
-  }
-  Numbers listed(const std::string& name, const EventFilter& filter, const Page& page = {}) {
-    return numbers_of(subscriptions().query(name, filter, page));
-  }
-  void refuse(const std::string& name, const std::string& number, const Outcome& outcome) {
-    subscribers[name].answer = [=](const Event& event) {
-      return event.event_no == number ? outcome : Outcome::delivered();
-    };
-  }
-  void pause(const std::string& name, bool paused) {
-    REQUIRE(subscriptions().change(
-        name, [&](Subscription& one) { one.paused = paused ? std::optional(Subscription::Pause{}) : std::nullopt; }));
-  }
-
-  Subscribers subscribers;
-  std::unique_ptr<SubscriptionRelay> relay;
-};
-using Subscribed = WithSubscribers<Contract>;
-using SubscribedAndArchiving = WithSubscribers<Archiving>;
-
-EventFilter with_status(Status status) {
-  EventFilter filter;
-  filter.statuses = {status};
-  return filter;
-}
 
 TEST_CASE_METHOD(Subscribed, "a subscription is kept as it was given, and its name is taken") {
   CHECK_FALSE(subscriptions().any());
@@ -252,9 +196,7 @@ TEST_CASE_METHOD(Subscribed, "subscriptions wait for a scheduled event, and neve
   drain();
   CHECK(subscribers["one"].offered.empty());
   CHECK(delivery("later", "one").next_try == now() + 1h);
-  EventFilter never;
-  never.event_no = "never";
-  REQUIRE(store->cancel(never, "no", 10) == 1);
+  REQUIRE(cancel_event("never") == 1);
   wait(1h);
   drain();
   CHECK(subscribers["one"].offered == Numbers{"later", "follower"});

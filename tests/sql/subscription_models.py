@@ -1,6 +1,6 @@
 """What the statements of subscriptions must select or change."""
 
-from cases import LIMIT, ONE, SOME, SOME_JSON, case, rows
+from cases import LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, is_in, new, rows, unsettled
 from world import NEVER
 
 
@@ -23,8 +23,32 @@ def marked(w, event):
 def unowed(w):
     ours = {one.id for one in w.subscription if one.event_table == "a"}
     owed = {row.event_id for row in w.queue + w.held if row.subscription in ours}
+    owed |= {row.event_id for row in w.queue if row.subscription == 0}
     catching_up = any(one.catching_up for one in w.subscription if one.id in ours)
-    return [e.id for e in w.event if marked(w, e) and e.id not in owed and not catching_up]
+    return [e.id for e in w.event if (e.deleted or marked(w, e)) and e.id not in owed and not catching_up]
+
+
+def with_marks(keep, direction=1):
+    def model(w):
+        return [(e.id, "mark" if marked(w, e) else None) for e in filter(keep, w.event)][::direction][:LIMIT]
+    return model
+
+
+def unmarked_rows(w):
+    return [t.id for t in w.archive if t.version == 1 and not t.deleted and t.id != 7 and not marked(w, t)]
+
+
+# The subscriptions of table "a" become those of the outbox. The state of the third one can't be read.
+OWN_TABLE = ("UPDATE waybill_subscription SET event_table = replace(event_table, 'a', ''), "
+             "state = iif(id = 3, '', json_object())")
+
+
+def own_table(w, readable=True):
+    return [one.id for one in w.subscription if one.event_table == "a" and not (readable and one.id == 3)]
+
+
+def dropped(w, queues):
+    return [row.event_id for row in w.queue if row.subscription in queues and row.event_id in SOME]
 
 
 def next_times(w):
@@ -49,7 +73,21 @@ case("subscription_next_times", next_times, sqlite=[], columns=2)
 
 case("event_ids", rows(lambda e: e.id >= ONE, limit=LIMIT), [ONE, LIMIT])
 case("unmarked_ids", lambda w: [e.id for e in w.event if 3 <= e.id <= 9 and not marked(w, e)], [3, 9, "a", 99])
-case("unowed", unowed, [], names={"event_table": "'a'", "event_id": "biz_outbox_event.id"})
+case("unowed", unowed, [], names={"event_table": "'a'", "event_id": "biz_outbox_event.id", "changed_queue": "0",
+                                  "event_deleted": "biz_outbox_event.deleted"})
+NEW = {"names": {"due": "IS NULL", "order": "id"}, "columns": 2}
+case("pending_marks", with_marks(lambda e: new(e) and e.id >= ONE), sqlite=["a", ONE, LIMIT], **NEW)
+case("pending_marks", with_marks(lambda e: new(e) and e.id >= ONE and e.retry_count == 0), mysql=["a", ONE, LIMIT],
+     **NEW)
+for dialect, is_read in (("sqlite", unsettled), ("mysql", lambda e: is_in(e, PENDING))):
+    case("pending_marks_before", with_marks(lambda e, read=is_read: read(e) and aggregate(e) == "aa" and e.id <= 9, -1),
+         **{dialect: ["a", "a", "a", 9, LIMIT]}, columns=2)
+case("adopted_unmarked", unmarked_rows, ["a", 99])
+case("count_lost", lambda w: [(one, lost) for one in own_table(w) if (lost := len(dropped(w, [one])))],
+     sqlite=[SOME_JSON], shows="id, iif(id = 3, 0, json_extract(state, '$.lost'))", columns=2,
+     after=OWN_TABLE)
+case("drop_queued", lambda w: dropped(w, [0, *own_table(w, readable=False)]), sqlite=[SOME_JSON], shows="event_id",
+     after=OWN_TABLE)
 some_marks = rows(lambda mark: mark.event_table == "a" and mark.event_id in SOME, event_id, "mark")
 listed("marks_among", some_marks, ["a"])
 listed("marks_erase", some_marks, ["a"], shows="event_id")
@@ -67,5 +105,5 @@ case("held_by_time", own("held", lambda row: row.due < 3, by="due", limit=99), [
 case("held_of", own("held", lambda row: row.aggregate == 2 and not row.dead, limit=LIMIT), [1, 2, 0, LIMIT])
 listed("held_aggregates", lambda w: {row.aggregate for row in w.held if row.subscription == 1} & set(SOME), [1])
 case("held_free", own("held", lambda row: row.due == NEVER and not row.dead), [7, 1, NEVER], shows="event_id")
-case("held_restart", own("held", lambda row: row.due < 3 and row.attempts > 0 and row.changed > 2), [0, 0, 1, 3, 2],
+case("held_restart", own("held", lambda row: row.due < 3 and row.changed > 2), [0, 0, 1, 3, 2],
      shows="event_id")

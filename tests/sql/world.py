@@ -59,10 +59,10 @@ def draw(seed):
         # The times of subscriptions are plain numbers.
         "waybill_subscription": [Row(id=n, event_table=mostly("a", "b"), name=f"s{n}", catching_up=int(pick(IDS) == 1),
                                      state=f"state {n}", definition="") for n in some([1, 2, 3], 0.7)],
-        "waybill_subscription_mark": [Row(event_table=table, event_id=n, takers="")
+        "waybill_subscription_mark": [Row(event_table=table, event_id=n, takers="mark")
                                       for table in "ab" for n in some(IDS, 0.7)],
         "waybill_subscription_queue": [Row(subscription=one, event_id=n, queued=pick([1, 2, 3]))
-                                       for one in (1, 2, 3) for n in some(IDS, pick([0, 0.2, 0.6]))],
+                                       for one in (0, 1, 2, 3) for n in some(IDS, pick([0, 0.2, 0.6]))],
         "waybill_subscription_held": [Row(subscription=one, event_id=n, aggregate=pick([2, 3, 4]), dead=mostly(0, 1),
                                           due=pick([1, 2, 3, NEVER]), attempts=mostly(1, 0), queued=pick([1, 2, 3]),
                                           changed=pick([1, 2, 3]), reason="")

@@ -26,10 +26,22 @@ std::size_t ManualChange::apply_once(const Search& search, std::size_t limit) {
   if constexpr (kWithSubscriptions) {
     if (const std::string& name = search.subscription; !name.empty())
       return options_.command == Command::requeue ? Subscriptions{store_}.requeue(name, filter)
-                                                  : Subscriptions{store_}.cancel(name, filter);
+                                                  : Subscriptions{store_}.cancel(name, filter, options_.reason);
   }
-  return options_.command == Command::requeue ? store_.requeue(filter, limit)
-                                              : store_.cancel(filter, options_.reason, limit);
+  if (options_.command == Command::requeue) return store_.requeue(filter, limit);
+  const std::size_t cancelled = store_.cancel(filter, options_.reason, limit);
+  has_cancelled_events_ = has_cancelled_events_ || cancelled != 0;
+  return cancelled;
+}
+
+void ManualChange::finish() {
+  if constexpr (kWithSubscriptions) {
+    try {
+      if (has_cancelled_events_) Subscriptions{store_}.update();
+    } catch (const StorageError&) {
+      // The events are cancelled, and the next relay does the rest.
+    }
+  }
 }
 
 // An event that was leased in the future. Its owner may be alive, so the lease has to run its length first.

@@ -27,6 +27,8 @@ class ManualChange {
   [[nodiscard]] std::string one(const std::string& event_no, const std::string& subscription);
   /// Up to `limit` events that match. Returns how many, and tells it after each transaction.
   std::size_t matching(Search search, std::size_t limit, const std::function<void(std::size_t changed)>& progress);
+  /// Call it at the end. It cancels the deliveries of cancelled events, so that counts are right while no relay runs.
+  void finish();
   /// The statuses it changes.
   [[nodiscard]] StatusSet from() const { return transition(options_.command).from; }
 
@@ -40,6 +42,7 @@ class ManualChange {
 
   IEventRepository& store_;
   const Options options_;
+  bool has_cancelled_events_{false};
 };
 
 }  // namespace waybill::cli

@@ -82,6 +82,11 @@ Statement& AdoptedStore::finished_rows(std::string_view name) {
   return unless_owed(rows_, text(name), table_.render(free));
 }
 
+std::optional<std::vector<std::int64_t>> AdoptedStore::unmarked_rows() {
+  if (!table_.key_is_id()) return std::nullopt;
+  return integers(named("adopted_unmarked").add(traits().name, kMost));
+}
+
 std::optional<Timestamp> AdoptedStore::latest_change() {
   constexpr std::chrono::hours kFarthestZone{14};  // its writers may use their local time
   const std::optional<Timestamp> time = first_time(named("adopted_latest_change"));

@@ -53,6 +53,7 @@ class AdoptedStore : public Table {
   std::string schema() final { return table_.render_delivery(rows_.text("create_delivery_table")); }
   /// Itself, when it is one of waybill's, its delivery, its archive and counts, and subscriptions.
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
+  std::optional<std::vector<std::int64_t>> unmarked_rows() final;
   std::optional<Timestamp> latest_change() final;
   std::size_t count_finished(Timestamp before, std::size_t most) final;
   std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most) final;

@@ -10,7 +10,6 @@ namespace waybill::backends {
 namespace {
 
 constexpr std::string_view kWrongTimesNote = "wrong times";
-constexpr Duration kHarmlessStep = std::chrono::minutes{1};
 constexpr Duration kNotedAhead = std::chrono::hours{24};
 constexpr std::size_t kMostWrongTimes = 64;
 
@@ -53,7 +52,7 @@ void WrongTimesLog::edit(const std::function<void(std::vector<WrongTimes>&)>& ch
 }
 
 void WrongTimesLog::note(Timestamp now) {
-  const Timestamp soon = now + kHarmlessStep;
+  const Timestamp soon = now + kHarmlessClockStep;
   if (soon >= known_ && soon < noted_until_) return learn(now);
   Timestamp noted_until = Timestamp::max();
   const auto cover_now = [&](std::vector<WrongTimes>& all) {
@@ -63,7 +62,7 @@ void WrongTimesLog::note(Timestamp now) {
     if (all.size() > kMostWrongTimes) all.erase(all.begin());
     for (WrongTimes& one : all) {
       if (one.known <= soon) continue;
-      if (now <= one.from) one.from = now - kHarmlessStep;
+      if (now <= one.from) one.from = now - kHarmlessClockStep;
       if (soon >= one.until) one.until = std::min(now + kNotedAhead, one.known);
       noted_until = std::min(noted_until, one.until);
     }

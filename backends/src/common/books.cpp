@@ -12,9 +12,12 @@ std::string counter_name(const Statements& statements, std::string_view name) {
 
 }  // namespace
 
+std::string note_name(const Statements& statements, const std::string& of, std::string_view name) {
+  return of.empty() ? std::string(name) : statements.driver().kept_name(std::string(name) + " of " + of);
+}
+
 std::string note_name(Table& table, std::string_view name) {
-  const std::string& of = table.traits().name;
-  return of.empty() ? std::string(name) : table.rows().driver().kept_name(std::string(name) + " of " + of);
+  return note_name(table.rows(), table.traits().name, name);
 }
 
 std::int64_t counter(Statements& statements, std::string_view name) {

@@ -11,6 +11,8 @@ void add_to_counter(Statements& statements, std::string_view name, std::int64_t 
 
 /// What the table's note of that name is kept under.
 [[nodiscard]] std::string note_name(Table& table, std::string_view name);
+/// The same for the table whose Traits::name is `of`.
+[[nodiscard]] std::string note_name(const Statements& statements, const std::string& of, std::string_view name);
 
 enum class NoteChange {
   set,

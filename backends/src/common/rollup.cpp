@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/subscription_changes.hpp"
 #include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {
@@ -93,6 +94,7 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
 std::vector<DailyCount> daily_counts_of(Statement& statement) { return rows_of(statement, count_at); }
 
 void note_gone(Statements& statements, std::span<const std::int64_t> ids) {
+  erase_marks(statements, ids);
   if (!statements.texts().is_outbox()) return;  // the only one that is replayed
   in_parts(ids,
            [&](auto part) { statements.get_list(statements.text("note_gone"), part.size()).add_list(part).run(); });

@@ -56,7 +56,7 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan);
 /// Of the statement `daily_stats`.
 [[nodiscard]] std::vector<DailyCount> daily_counts_of(Statement& statement);
 
-/// Before finished events leave the outbox: a replay tells who asks for them.
+/// Before finished events leave their table: a replay tells who asks for them, and subscriptions forget their ids.
 void note_gone(Statements& statements, std::span<const std::int64_t> ids);
 /// Removes finished events for good; they stay in their days' numbers. `cursor` is the rollup's.
 void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, std::span<const std::int64_t> ids);

@@ -1,10 +1,10 @@
 #include "common/subscription_tables.hpp"
 
 #include <algorithm>
-#include <bit>
 #include <limits>
 
 #include "common/books.hpp"
+#include "common/subscription_changes.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -31,7 +31,30 @@ Statement& for_walk(Statements& statements, std::string_view name, const Subscri
                         walk.backwards ? 1 : 0);
 }
 
-/// The places of `id {onwards} ? … LIMIT ?`.
+template <class Key>
+Statement& walk_of(Statements& statements, std::string_view name, const Key& key, const SubscriptionRows::Walk& walk) {
+  return add_walk(for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
+}
+
+constexpr std::string_view kOwnId = "biz_outbox_event.id";
+
+// Not by render_sql(): the id may be names of an adopted table. Its name has no quote: require_valid().
+std::string unowed_in(Statements& statements, const std::string& table, std::string_view event_id) {
+  if (!has_subscriptions(statements, table)) return {};
+  std::string condition(statements.text("unowed"));
+  const std::string name = "'" + table + "'";
+  const std::string changed = std::to_string(changed_queue(table));
+  // The statements about a user's table leave out the rows that are marked as deleted.
+  const std::string_view deleted = event_id == kOwnId ? "biz_outbox_event.deleted" : "0";
+  for (const auto& [from, to] : {Substitution{"{event_id}", event_id}, Substitution{"{event_table}", name},
+                                 Substitution{"{changed_queue}", changed}, Substitution{"{event_deleted}", deleted}})
+    for (std::size_t at = condition.find(from); at != std::string::npos; at = condition.find(from, at + to.size()))
+      condition.replace(at, from.size(), to);
+  return condition;
+}
+
+}  // namespace
+
 Statement& add_walk(Statement& statement, const SubscriptionRows::Walk& walk, bool with_sign) {
   const std::uint64_t lowest = with_sign ? std::uint64_t{1} << 63U : 0;
   const std::uint64_t begin = walk.backwards ? lowest - 1 : lowest;
@@ -43,35 +66,11 @@ Statement& add_walk(Statement& statement, const SubscriptionRows::Walk& walk, bo
 
 bool has_signed_ids(const Statements& statements) { return statements.driver().id_before(-1, 0); }
 
-template <class Key>
-Statement& walk_of(Statements& statements, std::string_view name, const Key& key, const SubscriptionRows::Walk& walk) {
-  return add_walk(for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
-}
-
-std::string subscriptions_head(Table& table) {
-  return first_text(table.rows().named("note").add(note_name(table, kSubscriptionsNote))).value_or("");
-}
-
-// Not by render_sql(): the id may be names of an adopted table. Its name has no quote: require_valid().
-std::string unowed_in(const Statements& statements, const std::string& table, std::string_view event_id) {
-  std::string condition(statements.text("unowed"));
-  const std::string name = "'" + table + "'";
-  for (const auto& [from, to] : {Substitution{"{event_id}", event_id}, Substitution{"{event_table}", name}})
-    for (std::size_t at = condition.find(from); at != std::string::npos; at = condition.find(from, at + to.size()))
-      condition.replace(at, from.size(), to);
-  return condition;
-}
-
-}  // namespace
-
 std::string unowed(Table& table, std::string_view event_id) {
-  return subscriptions_head(table).empty() ? std::string{} : unowed_in(table.rows(), table.traits().name, event_id);
+  return unowed_in(table.rows(), table.traits().name, event_id);
 }
 
-std::string unowed(Statements& statements) {
-  const bool any = !first_text(statements.named("note").add(kSubscriptionsNote)).value_or("").empty();
-  return any ? unowed_in(statements, "", "biz_outbox_event.id") : std::string{};
-}
+std::string unowed(Statements& statements) { return unowed_in(statements, "", kOwnId); }
 
 Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition, const char* table) {
   return statements.get(
@@ -87,19 +86,11 @@ void SqlSubscriptionTables::among(std::string_view name, const Key& key, IdList 
   });
 }
 
-// In powers of two, so that few statements serve all numbers of rows.
-template <class Item, class Add>
-void SqlSubscriptionTables::put(std::string_view name, std::string_view places, std::span<const Item> items, Add add) {
-  constexpr std::size_t kMostRows = 128;
-  Statements& statements = open_.rows();
-  while (!items.empty()) {
-    const std::size_t count = std::bit_floor(std::min(items.size(), kMostRows));
-    Statement& statement = statements.get_rows(statements.text(name), count, places);
-    for (const Item& item : items.first(count)) add(statement, item);
-    statement.run();
-    items = items.subspan(count);
-  }
+SubscriptionRows::Id SqlSubscriptionTables::queue_of(Id subscription) {
+  return subscription == kChanged ? changed_queue(event_table()) : subscription;
 }
+
+bool SqlSubscriptionTables::has_fixed_create_time() { return backends::has_fixed_create_time(open_.table()); }
 
 // On a server the note is the lock. In a cluster it is the write to it that makes one of two transactions begin again.
 void SqlSubscriptionTables::write(const Task& task) {
@@ -109,7 +100,9 @@ void SqlSubscriptionTables::write(const Task& task) {
   });
 }
 
-std::string SqlSubscriptionTables::head() { return subscriptions_head(open_.table()); }
+std::string SqlSubscriptionTables::head() {
+  return first_text(named("note").add(note_name(open_.table(), kSubscriptionsNote))).value_or("");
+}
 
 void SqlSubscriptionTables::set_head(const std::string& head) {
   named("set_note").add(note_name(open_.table(), kSubscriptionsNote), head).run();
@@ -188,8 +181,8 @@ SubscriptionRows::Ids SqlSubscriptionTables::marked(const Walk& walk) {
 }
 
 void SqlSubscriptionTables::put_marks(std::span<const Mark> marks) {
-  put("marks_put", "(?, ?, ?)", marks,
-      [&](Statement& row, const Mark& mark) { row.add(event_table()).add_id(mark.event).add(mark.takers); });
+  put_rows(open_.rows(), "marks_put", "(?, ?, ?)", marks,
+           [&](Statement& row, const Mark& mark) { row.add(event_table()).add_id(mark.event).add(mark.takers); });
 }
 
 void SqlSubscriptionTables::erase_marks(IdList events) {
@@ -197,14 +190,14 @@ void SqlSubscriptionTables::erase_marks(IdList events) {
 }
 
 std::vector<SubscriptionRows::Queued> SqlSubscriptionTables::queued(Id subscription, const Walk& walk) {
-  return rows_of(walk_of(open_.rows(), "queue_walk", subscription, walk), [](const Statement& row) {
+  return rows_of(walk_of(open_.rows(), "queue_walk", queue_of(subscription), walk), [](const Statement& row) {
     return Queued{row.integer(0), time_in(row, 1)};
   });
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::queued_among(Id subscription, IdList events) {
   Ids found;
-  among("queue_among", subscription, events, [&](Statement& look) {
+  among("queue_among", queue_of(subscription), events, [&](Statement& look) {
     for (const Query row(look); row->next();) found.push_back(row->integer(0));
   });
   return found;
@@ -215,12 +208,11 @@ SubscriptionRows::Ids SqlSubscriptionTables::queued_before(Id subscription, Time
 }
 
 void SqlSubscriptionTables::enqueue(Id subscription, IdList events, Timestamp now) {
-  put("queue_put", "(?, ?, ?)", events,
-      [&](Statement& row, Id event) { row.add(subscription).add_id(event).add(micros(now)); });
+  put_queued(open_.rows(), queue_of(subscription), events, now);
 }
 
 void SqlSubscriptionTables::dequeue(Id subscription, IdList events) {
-  among("queue_erase", subscription, events, std::mem_fn(&Statement::run));
+  among("queue_erase", queue_of(subscription), events, std::mem_fn(&Statement::run));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held(Id subscription, const Walk& walk) {
@@ -253,8 +245,7 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscripti
   if (dead == DeadHead::skip) return rows;
   for (const Query row(named("held_of").add(subscription, aggregate, 1, limit)); row->next();)
     rows.push_back(read_held(*row));
-  const auto before = open_.rows().driver().id_before;
-  std::sort(rows.begin(), rows.end(), [&](const Held& a, const Held& b) { return before(a.event, b.event); });
+  std::sort(rows.begin(), rows.end(), [&](const Held& a, const Held& b) { return is_before(a.event, b.event); });
   rows.resize(std::min(rows.size(), limit));
   return rows;
 }
@@ -268,7 +259,7 @@ SubscriptionRows::Ids SqlSubscriptionTables::held_aggregates(Id subscription, Id
 }
 
 void SqlSubscriptionTables::put_held(Id subscription, std::span<const Held> rows) {
-  put("held_put", "(?, ?, ?, ?, ?, ?, ?, ?, ?)", rows, [&](Statement& row, const Held& one) {
+  put_rows(open_.rows(), "held_put", "(?, ?, ?, ?, ?, ?, ?, ?, ?)", rows, [&](Statement& row, const Held& one) {
     row.add(subscription).add_id(one.event).add(one.aggregate, micros(one.due), one.dead, one.attempts, one.reason);
     row.add(micros(one.queued), micros(one.changed));
   });

@@ -14,6 +14,10 @@ namespace waybill::backends {
 [[nodiscard]] Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition,
                                      const char* table = nullptr);
 
+/// Adds the places of `id >= ? … LIMIT ?`, or of `<=` for a walk backwards.
+Statement& add_walk(Statement& statement, const ISubscriptionTables::Walk& walk, bool with_sign);
+[[nodiscard]] bool has_signed_ids(const Statements& statements);
+
 /// A dialect adds how it creates them, waits, and lists events.
 class SqlSubscriptionTables : public ISubscriptionTables {
  public:
@@ -25,6 +29,10 @@ class SqlSubscriptionTables : public ISubscriptionTables {
   void set_head(const std::string& head) final;
   Ids event_ids(const Walk& walk) final;
   Ids unmarked(Id first, Id last, std::size_t limit) final;
+  bool is_before(Id a, Id b) final { return open_.rows().driver().id_before(a, b); }
+  bool has_fixed_create_time() final;
+  Ids unoffered(std::optional<PendingPlace>& place, std::size_t limit) final;
+  Ids unoffered_before(std::span<const Event* const> events, std::size_t limit) final;
   std::vector<Row> rows() final;
   Id insert(const Row& row) final;
   void define(Id subscription, const std::string& definition) final;
@@ -56,12 +64,11 @@ class SqlSubscriptionTables : public ISubscriptionTables {
  private:
   [[nodiscard]] const std::string& event_table() { return open_.table().traits().name; }
   [[nodiscard]] Statement& named(std::string_view name) { return open_.rows().named(name); }
+  /// The number under which the queue table keeps that queue.
+  [[nodiscard]] Id queue_of(Id subscription);
   /// `visit` gets the statement with `key` and some of the ids added.
   template <class Key, class Visit>
   void among(std::string_view name, const Key& key, IdList ids, Visit visit);
-  /// `add` adds the places of one item.
-  template <class Item, class Add>
-  void put(std::string_view name, std::string_view places, std::span<const Item> items, Add add);
 
   OpenStore& open_;
 };

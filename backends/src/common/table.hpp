@@ -71,6 +71,9 @@ class Table {
   virtual void rolled_back() noexcept {}
   /// A number that changes when there may be events that are not in rows() yet.
   [[nodiscard]] virtual std::int64_t sign() { return 0; }
+  /// Where subscriptions know events by the table's own keys: the first few thousand unfinished rows that have no mark.
+  /// Otherwise nullopt, and rows() has the events that subscriptions can know.
+  [[nodiscard]] virtual std::optional<std::vector<std::int64_t>> unmarked_rows() { return std::nullopt; }
   /// Purge where there is no archive; how many.
   virtual std::size_t remove_finished(Timestamp /*before*/, std::size_t /*limit*/) { return 0; }
   /// How many of those there are, up to `most`.

@@ -149,6 +149,7 @@ void MemoryRepository::insert(std::vector<Event> rows) {
     const std::int64_t oldest = *table.waiting().begin();
     db_->ids.erase(table.at(oldest).event_no);
     table.erase(oldest);
+    db_->subscriptions.note_changed(oldest);
     ++db_->dropped;
   }
   db_->announce();
@@ -414,7 +415,9 @@ std::size_t MemoryRepository::run_on(const EventFilter& filter, const CommandInp
   std::size_t count = 0;
   for (const std::int64_t id : waiting) {
     if (count >= limit) break;
-    if (matches(filter, db_->table.at(id), command.now) && db_->table.run(id, command)) ++count;
+    if (!matches(filter, db_->table.at(id), command.now) || !db_->table.run(id, command)) continue;
+    if (command.command == Command::cancel) db_->subscriptions.note_changed(id);
+    ++count;
   }
   if (count > 0) db_->announce();
   return count;

@@ -33,6 +33,11 @@ struct MemorySubscriptionRows {
     });
   }
 
+  /// Lists an event that was cancelled or dropped, so that its deliveries follow.
+  void note_changed(Id event) {
+    if (!listed.empty()) deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event);
+  }
+
   std::map<Id, Listed> listed;
   Id last_id{0};
   std::map<Id, std::string> marks;

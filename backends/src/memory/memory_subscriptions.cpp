@@ -26,6 +26,11 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     seen_ = db_.changes;
   }
 
+  std::optional<std::int64_t> commits() override {
+    const std::lock_guard lock(db_.mutex);
+    return static_cast<std::int64_t>(db_.changes);
+  }
+
   std::string head() override {
     const auto found = db_.notes.find(kSubscriptionsNote);
     return found == db_.notes.end() ? std::string{} : found->second;
@@ -186,7 +191,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
   std::size_t restart_held(Id subscription, Timestamp ahead, Timestamp now) override {
     std::vector<Held> rows = held_by_time(subscription, Held::kNever, kAll);
-    std::erase_if(rows, [&](const Held& row) { return row.attempts == 0 || row.changed <= ahead; });
+    std::erase_if(rows, [&](const Held& row) { return row.changed <= ahead; });
     for (Held& row : rows) row.due -= std::exchange(row.changed, now) - now;
     put_held(subscription, rows);
     return rows.size();

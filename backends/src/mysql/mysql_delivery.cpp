@@ -9,6 +9,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "common/subscription_changes.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -64,6 +65,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   store.memory().signs.reset();
   if (store.memory().short_claim) store.memory().signs = store.signs();
   ClaimResult result = store.table().claim(request, [&] { return store.scanner().claim(request); });
+  backends::note_claimed(store.table(), result.events);
   store.memory().short_claim = result.events.size() < request.limit && !result.more;
   // The server's clock was set since it was last asked: retry times of these events must not be reckoned by the old
   // one.

@@ -52,6 +52,8 @@ class Store final : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   /// ISubscriptionTables::wait(): the server tells of no commit.
   void wait_for_commit(Duration timeout);
+  /// ISubscriptionTables::commits(). A server does not tell of them.
+  [[nodiscard]] static std::optional<std::int64_t> commits() { return std::nullopt; }
   void wake() noexcept;
 
   /// As write(), for work that can be looked up: after a lost COMMIT it throws LostCommit.

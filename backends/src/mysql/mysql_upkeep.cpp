@@ -2,6 +2,7 @@
 
 #include "common/books.hpp"
 #include "common/rollup.hpp"
+#include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "mysql/mysql_queries.hpp"
 #include "waybill/lifecycle.hpp"
@@ -43,6 +44,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
       count += rows.add_list(part).run();
     });
     store.table().show(ids);
+    if (!requeue) backends::note_cancelled(store.table(), ids);
     return count;
   });
 }

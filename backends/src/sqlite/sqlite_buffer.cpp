@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "common/books.hpp"
+#include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -14,19 +15,50 @@ namespace texts = sql::sqlite;
 
 constexpr std::int64_t kBatch = 10;  // rows removed at a time: few more than needed, and little for the WAL
 
-std::uint64_t drop_oldest(Statements& statements, std::int64_t count) {
-  const std::vector<std::int64_t> ids = integers(statements.get(texts::drop_candidates).add(count));
-  statements.remove(texts::delete_rows, ids);
-  if (!ids.empty()) add_to_counter(statements, "dropped", std::ssize(ids));
+using Ids = std::vector<std::int64_t>;
+
+void remove_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids) {
+  purge_rows(statements, table, counter(statements, "rollup_cursor"), ids);
+  add_to_counter(statements, "rollup_turn", 1);
+}
+
+/// Counts events that were removed undelivered. Their queued deliveries go too, or they would fill the buffer. Held
+/// ones are left to a relay, since others may stand behind them.
+std::uint64_t count_dropped(Statements& statements, const Ids& ids) {
+  if (ids.empty()) return 0;
+  add_to_counter(statements, "dropped", std::ssize(ids));
+  if (backends::has_subscriptions(statements, {}))
+    for (const std::string_view text : {texts::count_lost, texts::drop_queued})
+      statements.get(text).add_list(ids).run();
   return ids.size();
 }
 
-std::uint64_t forget_finished(Statements& statements, const std::string& unowed) {
-  Statement& finished = unless_owed(statements, texts::finished, unowed);
-  finished.add(std::numeric_limits<std::int64_t>::max(), kBatch);
-  const std::vector<std::int64_t> ids = integers(finished);
-  purge_finished(statements, backends::EventTable::main, ids);
-  return ids.size();
+std::uint64_t drop_oldest(Statements& statements, std::int64_t count) {
+  const Ids ids = integers(statements.get(texts::drop_candidates).add(count));
+  statements.remove(texts::delete_rows, ids);
+  backends::erase_marks(statements, ids);
+  return count_dropped(statements, ids);
+}
+
+Ids first_finished(Statements& statements, std::string_view text, const std::string& unowed = {}) {
+  return integers(unless_owed(statements, text, unowed).add(std::numeric_limits<std::int64_t>::max(), kBatch));
+}
+
+/// Purges a few events that nobody needs, archived ones first. Returns false when there is none.
+bool purge_unneeded(Statements& statements) {
+  Ids ids = first_finished(statements, texts::old_archived);
+  const auto table = ids.empty() ? backends::EventTable::main : backends::EventTable::archive;
+  if (ids.empty()) ids = first_finished(statements, texts::finished, unowed(statements));
+  purge_finished(statements, table, ids);
+  return !ids.empty();
+}
+
+/// Drops a few events: first those that only subscriptions still need, then the oldest unfinished ones.
+std::uint64_t drop_some(Statements& statements) {
+  const Ids owed = first_finished(statements, texts::finished);
+  if (owed.empty()) return drop_oldest(statements, kBatch);
+  remove_finished(statements, backends::EventTable::main, owed);
+  return count_dropped(statements, owed);
 }
 
 bool has_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming) {
@@ -41,19 +73,16 @@ bool has_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t i
 
 void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
-  purge_rows(statements, table, counter(statements, "rollup_cursor"), ids);
+  remove_finished(statements, table, ids);
   add_to_counter(statements, "purged", std::ssize(ids));
-  add_to_counter(statements, "rollup_turn", 1);
 }
 
 std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming) {
   if (bounds.max_bytes == 0) return 0;
   std::uint64_t dropped = 0;
   while (!has_byte_room(statements, bounds, incoming)) {
-    const std::string not_needed = unowed(statements);
-    if (forget_finished(statements, not_needed) != 0) continue;
-    if (bounds.on_full == OnFull::drop_oldest && !not_needed.empty() && forget_finished(statements, "") != 0) continue;
-    const std::uint64_t count = bounds.on_full == OnFull::drop_oldest ? drop_oldest(statements, kBatch) : 0;
+    if (purge_unneeded(statements)) continue;
+    const std::uint64_t count = bounds.on_full == OnFull::drop_oldest ? drop_some(statements) : 0;
     dropped += count;
     if (count == 0)
       throw BufferFull("max_bytes=" + std::to_string(bounds.max_bytes) +

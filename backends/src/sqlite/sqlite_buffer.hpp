@@ -24,9 +24,9 @@ inline constexpr std::uint64_t kPageSlack = 16 * 4096;
 /// The part of max_bytes that the WAL may take; the file has the rest.
 [[nodiscard]] constexpr std::uint64_t wal_share(std::uint64_t max_bytes) noexcept { return max_bytes / 4; }
 
-/// Within a write transaction, before `incoming` bytes are inserted: finished events go first (they are counted
-/// as purged), then, with drop_oldest, those that subscriptions still need and the oldest unfinished ones. Returns how
-/// many of those were dropped. Throws `full`.
+/// Within a write transaction, before `incoming` bytes are inserted: finished events go first, archived or not (they
+/// are counted as purged), then, with drop_oldest, those that subscriptions still need and the oldest unfinished ones.
+/// Returns how many of those were dropped. Throws `full`.
 std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming);
 /// Within a write transaction, after an insert: drops what is above max_events. Returns how many. Throws `full`.
 std::uint64_t enforce_max_events(Statements& statements, const Bounds& bounds);

@@ -6,6 +6,7 @@
 
 #include "common/books.hpp"
 #include "common/event_row.hpp"
+#include "common/subscription_changes.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "sqlite/sqlite_upkeep.hpp"
@@ -242,6 +243,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
     store.scanner().hint(result.events.front().id);
   }
   if (store.table().traits().other_writers) set_twins_aside(store, result);
+  backends::note_claimed(store.table(), result.events);
   result.at_rest = is_at_rest(store, result);
   // Nobody else can commit while we hold the write lock: what comes after this is new.
   store.session().seen_version = store.connection().data_version();

@@ -49,6 +49,10 @@ class Store final : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   /// ISubscriptionTables::wait().
   void wait_for_commit(Duration timeout);
+  /// ISubscriptionTables::commits().
+  [[nodiscard]] std::optional<std::int64_t> commits() {
+    return guarded("subscriptions", [&] { return connection().data_version(); });
+  }
   void wake() noexcept { wakeup_.wake(); }
 
   /// write() that may leave more room on the disk, or less, than Purpose::change.

@@ -5,6 +5,7 @@
 
 #include "common/books.hpp"
 #include "common/stored_ages.hpp"
+#include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "sqlite/sqlite_buffer.hpp"
 #include "sqlite/sqlite_queries.hpp"
@@ -96,6 +97,7 @@ std::size_t change_rows(Store& store, Command command, std::string_view reason, 
     count += row.run();
   }
   store.table().show(ids);
+  if (command == Command::cancel) backends::note_cancelled(store.table(), ids);
   return count;
 }
 

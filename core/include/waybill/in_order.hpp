@@ -26,7 +26,9 @@ template <class DeliverOne>
   std::vector<Outcome> outcomes;
   outcomes.reserve(events.size());
   StoppedAggregates stopped;
-  for (const Event& event : events) outcomes.push_back(deliver_in_turn(stopped, event, deliver_one));
+  for (const Event& event : events)
+    outcomes.push_back(is_delivery_paused() ? Outcome::not_attempted("its destination was paused")
+                                            : deliver_in_turn(stopped, event, deliver_one));
   return outcomes;
 }
 

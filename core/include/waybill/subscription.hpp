@@ -80,7 +80,7 @@ void require_valid(const Subscription& subscription);
 struct SubscriptionStart {
   enum class From { now, oldest, time };
   From from{From::now};
-  Timestamp time{};  ///< From::time: events created then or later
+  Timestamp time{};  ///< With From::time, it gets the existing events that were created then or later.
 };
 
 /// What became of one event for one subscription.
@@ -99,7 +99,7 @@ struct Delivery {
   std::int32_t attempts{0};  ///< that failed; known until it is finished
   std::optional<Timestamp> next_try{};
   std::optional<Timestamp> last_try{};
-  std::string reason{};  ///< of the last failure
+  std::string reason{};  ///< of the last failure, or why it was cancelled
   bool paused{false};    ///< its subscription is
 
   bool operator==(const Delivery&) const = default;

@@ -16,6 +16,12 @@ namespace waybill {
 /// The note of a store that has subscriptions. It is ISubscriptionTables::head().
 inline constexpr std::string_view kSubscriptionsNote = "subscriptions";
 
+/// Whether the mark with these `takers` shows that this event was offered to the subscriptions. It does not when it is
+/// the mark of an earlier event with the same id, or when the event was cancelled and has been restored since. Only the
+/// first kMarkPrefixBytes of `takers` are read. `with_time` is ISubscriptionTables::has_fixed_create_time().
+[[nodiscard]] bool is_offered(std::string_view takers, const Event& event, bool with_time);
+inline constexpr std::size_t kMarkPrefixBytes = 9;
+
 /// Thread rule and errors as of IEventRepository. Ids are in the order of the store's events.
 class ISubscriptionTables {
  public:
@@ -64,6 +70,16 @@ class ISubscriptionTables {
     bool backwards{false};
   };
 
+  /// Where a search among the pending events goes on.
+  struct PendingPlace {
+    std::optional<Timestamp> due{};  ///< Events without a time come first, then the delayed ones by their time.
+    std::optional<Id> after{};
+  };
+
+  /// The queue of this number belongs to no subscription. It lists events that have changed in a way that subscriptions
+  /// must follow. A store adds an event in the transaction that cancels it, or that claims it before it was offered.
+  static constexpr Id kChanged = 0;
+
   virtual ~ISubscriptionTables() = default;
 
   // Outside of a transaction:
@@ -77,6 +93,9 @@ class ISubscriptionTables {
   /// Until somebody may have committed since the last call, IDeliveryStore::wake() is called, or `timeout` has passed.
   virtual void wait(Duration timeout) = 0;
 
+  /// A number that changes when another connection commits; nullopt when the store can't tell.
+  [[nodiscard]] virtual std::optional<std::int64_t> commits() { return std::nullopt; }
+
   /// Empty: there is no subscription, and maybe no table; nothing else may be called then but set_head().
   [[nodiscard]] virtual std::string head() = 0;
   virtual void set_head(const std::string& head) = 0;
@@ -88,6 +107,21 @@ class ISubscriptionTables {
   [[nodiscard]] virtual Ids event_ids(const Walk& walk) = 0;
   /// Those of them from `first` to `last` that have no mark.
   [[nodiscard]] virtual Ids unmarked(Id first, Id last, std::size_t limit) = 0;
+
+  // The defaults of these four suit a store whose ids rise in the order of the commits and are never used again.
+
+  /// The order of ids in queues and marks.
+  [[nodiscard]] virtual bool is_before(Id a, Id b) { return a < b; }
+  /// Whether an event's `create_time` never changes, so that it helps to tell two events with one id apart.
+  [[nodiscard]] virtual bool has_fixed_create_time() { return false; }
+  /// Looks at about `limit` pending events from `place` on, and returns those that were not offered. `place` is empty
+  /// at the start of a search, and is left empty at its end.
+  [[nodiscard]] virtual Ids unoffered(std::optional<PendingPlace>& /*place*/, std::size_t /*limit*/) { return {}; }
+  /// The pending events that were not offered and stand right in front of one of these in its aggregate; of more than
+  /// `limit`, the first. It may return other events that were not offered, too. Called within write().
+  [[nodiscard]] virtual Ids unoffered_before(std::span<const Event* const> /*events*/, std::size_t /*limit*/) {
+    return {};
+  }
 
   // Subscriptions:
 
@@ -117,7 +151,7 @@ class ISubscriptionTables {
   [[nodiscard]] virtual Ids queued_among(Id subscription, IdList events) = 0;
   /// Since before then.
   [[nodiscard]] virtual Ids queued_before(Id subscription, Timestamp time, std::size_t limit) = 0;
-  /// None of them is queued or held.
+  /// One that is queued already stays as it is. None of them is held.
   virtual void enqueue(Id subscription, IdList events, Timestamp now) = 0;
   virtual void dequeue(Id subscription, IdList events) = 0;
 
@@ -136,7 +170,7 @@ class ISubscriptionTables {
   virtual void erase_held(Id subscription, IdList events) = 0;
   /// All that are behind another become due.
   virtual void free_held(Id subscription, Timestamp now) = 0;
-  /// Retries whose wait began after `ahead` begin it again now. How many.
+  /// Deliveries whose wait began after `ahead` begin it again now. How many.
   virtual std::size_t restart_held(Id subscription, Timestamp ahead, Timestamp now) = 0;
 };
 

@@ -27,7 +27,10 @@ class Subscriptions {
   /// By name. Counts what waits, so it takes time in proportion to that.
   [[nodiscard]] std::vector<SubscriptionStats> stats();
 
-  /// False: the name is taken. Makes the tables where they are missing. Throws ConfigError as require_valid().
+  /// Returns false when the name is taken. The subscription gets every event that is committed after the call, and of
+  /// the earlier ones those that `start` names. To tell them apart, the first subscription of a store marks all its
+  /// events, which takes time in proportion to their number. Makes the tables where they are missing. Throws
+  /// ConfigError as require_valid().
   [[nodiscard]] bool add(const Subscription& subscription, SubscriptionStart start = {});
   /// `edit` may be called more than once, and can't change the name. What is queued stays. False: there is none.
   [[nodiscard]] bool change(std::string_view name, const std::function<void(Subscription&)>& edit);
@@ -46,6 +49,10 @@ class Subscriptions {
   std::size_t requeue(std::string_view name, const EventFilter& filter);
   /// Unfinished deliveries that match: cancelled.
   std::size_t cancel(std::string_view name, const EventFilter& filter);
+  /// The same, with a reason that deliveries_of() and query() show.
+  std::size_t cancel(std::string_view name, const EventFilter& filter, std::string_view reason);
+  /// Queues new events, and cancels the deliveries of events that were cancelled. A running relay does this by itself.
+  void update();
   /// What has waited longer than its subscription's `max_age`. Relays do it once a minute.
   std::size_t expire();
 

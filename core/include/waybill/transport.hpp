@@ -60,6 +60,10 @@ class ITransport {
   [[nodiscard]] virtual std::string finished() const { return {}; }
 };
 
+/// Within ITransport::deliver(), on the thread that a relay has called it on: whether the batch's subscription has been
+/// paused, changed or removed. A transport should then begin no further event, and answer not_attempted for those.
+[[nodiscard]] bool is_delivery_paused();
+
 /// Remembers which aggregates of a batch have stopped; for implementing ITransport's ordering rule. The events must
 /// outlive it.
 class StoppedAggregates {

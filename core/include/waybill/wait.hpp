@@ -13,6 +13,14 @@ inline constexpr Duration kClockTolerance = std::chrono::seconds{1};
 /// A clock that says less was never set: machines without a battery start in 1970, 1980 or 2000.
 inline constexpr Timestamp kEarliestSetClock{std::chrono::sys_days{std::chrono::year{2010} / 1 / 1}};
 
+/// A step of the clock up to this size changes no age enough to matter.
+inline constexpr Duration kHarmlessClockStep = std::chrono::minutes{1};
+
+/// Whether a clock that says `now` can't be believed, because it was never set or `known` has come already.
+[[nodiscard]] constexpr bool is_behind(Timestamp now, Timestamp known) noexcept {
+  return now + kHarmlessClockStep < (known < kEarliestSetClock ? kEarliestSetClock : known);
+}
+
 /// What an unfinished event waits for, and when that was written.
 struct Wait {
   Status status{Status::pending};

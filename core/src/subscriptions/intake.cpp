@@ -1,231 +1,277 @@
 #include "intake.hpp"
 
 #include <algorithm>
-#include <iterator>
 #include <unordered_set>
 
 #include "queue.hpp"
 #include "waybill/byte_budget.hpp"
-#include "waybill/wait.hpp"
 
 namespace waybill::subscribed {
 namespace {
 
+// The bounds of one transaction, for which other writers may have to wait.
 constexpr std::size_t kIntakeEvents = 1000;
 constexpr std::size_t kIntakeBytes = 4U << 20;
-constexpr std::size_t kSweptIds = 2000;
-// Where ids leave gaps as a rule (Snowflakes, a cluster), neighbours are merged: the last 4,000 events are covered.
-constexpr std::size_t kGapsKeptApart = 8;
-constexpr std::size_t kMostGaps = 16;
-constexpr std::uint64_t kMostEventsInGap = 250;
-constexpr Duration kLongestGap = std::chrono::hours{1};
+constexpr std::size_t kIntakeDeliveries = 10'000;
+// Ids beyond so many are forgotten, and found again later.
+constexpr std::size_t kMostFound = 100'000;
 
-/// As MySQL counts: ids of 2^63 and more are negative here.
-Id moved(Id id, int by) { return static_cast<Id>(static_cast<std::uint64_t>(id) + static_cast<std::uint64_t>(by)); }
-
-/// Marks and queues that one transaction adds to.
+/// Collects the marks and the queued deliveries of one transaction, to write them with few statements.
 class Offer {
  public:
-  Offer(Ledger& ledger, Tables::IdList ids) : ledger_(ledger) {
-    for (Tables::Mark& mark : ledger.tables.marks(ids)) known_.emplace(mark.event, std::move(mark.takers));
-  }
+  explicit Offer(Ledger& ledger) : ledger_(ledger) {}
 
-  /// To all subscriptions, unless that was done. False: it was.
-  bool to_all(const Event& event) {
-    if (!pass_over(event.id)) return false;
-    ledger_.catalog.takers_of(event, takers_);
-    for (const Id subscription : takers_) {
-      Takers(changed_.back().takers).add(subscription);
-      queues_[subscription].push_back(event.id);
-    }
-    return true;
+  void mark(Id event, std::string takers) { marks_.push_back({event, std::move(takers)}); }
+  /// The age of a delayed event's delivery counts from its time.
+  void queue(Id subscription, const Event& event) {
+    queues_[{subscription, scheduled_for(event, ledger_.now).value_or(ledger_.now)}].push_back(event.id);
   }
-  /// Marks it for nobody, unless it has a mark.
-  bool pass_over(Id event) {
-    if (known_.contains(event)) return false;
-    changed_.push_back({event, {}});
-    return true;
+  /// For an event that was offered before.
+  void give(Id subscription, const Event& event, std::string takers) {
+    Takers(takers).set(subscription, Takers::Fate::given);
+    mark(event.id, std::move(takers));
+    queue(subscription, event);
   }
-  /// Behind to_all(), which has returned `fresh`.
-  [[nodiscard]] bool has(Id subscription, Id event, bool fresh) {
-    return Takers(fresh ? changed_.back().takers : known_[event]).find(subscription).has_value();
-  }
-  void to_one(Id subscription, Id event, bool fresh) {
-    if (!fresh) changed_.push_back({event, known_[event]});
-    Takers(changed_.back().takers).set(subscription, Takers::Fate::given);
-    queues_[subscription].push_back(event);
-  }
-  [[nodiscard]] bool was_wanted() const noexcept { return !takers_.empty(); }
 
   void save() {
-    if (changed_.empty()) return;
+    if (marks_.empty()) return;
     ledger_.changed = true;
-    ledger_.tables.put_marks(changed_);
-    for (const auto& [subscription, events] : queues_) {
-      ledger_.tables.enqueue(subscription, events, ledger_.now);
-      ledger_.given.insert(subscription);
+    ledger_.tables.put_marks(marks_);
+    for (const auto& [key, events] : queues_) {
+      ledger_.tables.enqueue(key.first, events, key.second);
+      ledger_.given.insert(key.first);
     }
   }
 
  private:
   Ledger& ledger_;
-  std::unordered_map<Id, std::string> known_;
-  std::vector<Tables::Mark> changed_;
-  std::map<Id, Ids> queues_;
-  Ids takers_;
+  std::vector<Tables::Mark> marks_;
+  std::map<std::pair<Id, Timestamp>, Ids> queues_;
 };
 
-/// Some may be deleted: those are marked, too.
-void offer_ids(Ledger& ledger, Tables::IdList ids) {
-  constexpr std::size_t kWithPayloads = 32;
-  const bool payloads = ledger.catalog.looks_into_events();
-  while (!ids.empty()) {
-    const Tables::IdList part = ids.first(payloads ? std::min(ids.size(), kWithPayloads) : ids.size());
-    ids = ids.subspan(part.size());
-    Offer offer(ledger, part);
-    std::unordered_set<Id> rest(part.begin(), part.end());
-    for (const Event& event : events_among(ledger.tables, {}, part, payloads)) {
-      offer.to_all(event);
-      rest.erase(event.id);
+/// One call of take_in().
+class Intake {
+ public:
+  Intake(Ledger& ledger, Ids& ids) : ledger_(ledger), tables_(ledger.tables), ids_(ids) {}
+
+  bool run() {
+    std::vector<Event> behind_tail = tables_.events({}, {kIntakeEvents, false, ledger_.head.tail, false});
+    const Ids tail = ids_in(behind_tail);
+    if (!ledger_.catalog.looks_into_events())
+      for (Event& event : behind_tail) read_.emplace(event.id, std::move(event));
+    add(tail);
+    read_changed();
+    if (ids_.empty()) return false;
+    std::size_t count = choose();
+    while ((ledger_.head.ordered || ledger_.catalog.has_ordered()) && add_predecessors(count)) count = choose();
+    const Tables::IdList done(ids_.data(), count);
+    apply(done);
+    move_on(done, tail);
+    ids_.erase(ids_.begin(), ids_.begin() + static_cast<std::ptrdiff_t>(count));
+    return !ids_.empty() || tail.size() == kIntakeEvents || changed_.size() == kIntakeEvents;
+  }
+
+ private:
+  /// What is known of an id.
+  struct Item {
+    std::optional<Event> event{};  ///< Without its payload.
+    std::string mark{};            ///< As it is to be.
+    Ids takers{};                  ///< The subscriptions that are to get the event now.
+    bool is_gone{false};           ///< The event that had this id before is, if there was any.
+    bool is_new{false};
+    bool is_restored{false};
+    bool has_predecessors_read{false};
+    std::size_t bytes{0};
+  };
+
+  void add(const Ids& ids) {
+    ids_.insert(ids_.end(), ids.begin(), ids.end());
+    std::sort(ids_.begin(), ids_.end(), ledger_.by_id());
+    ids_.erase(std::unique(ids_.begin(), ids_.end()), ids_.end());
+    ids_.resize(std::min(ids_.size(), kMostFound));
+  }
+
+  void read_changed() {
+    changed_ = events_of(tables_.queued(Tables::kChanged, {kIntakeEvents}));
+    if (!changed_.empty()) add(changed_);
+  }
+
+  /// Returns how many of the first ids fit into this transaction, and reads those.
+  std::size_t choose() {
+    constexpr std::size_t kFirstPart = 32;
+    const std::size_t most = std::min(ids_.size(), kIntakeEvents);
+    std::size_t count = 0;
+    for (std::size_t deliveries = 0, bytes = 0; count < most && deliveries < kIntakeDeliveries && bytes < kIntakeBytes;
+         ++count) {
+      const std::size_t part = ledger_.catalog.looks_into_events() ? kFirstPart : std::max(kFirstPart, 4 * count);
+      if (!items_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
+      const Item& item = items_.at(ids_[count]);
+      const bool concerns_all = item.is_gone || (item.event && is_withdrawn(*item.event));
+      deliveries += item.takers.size() + (concerns_all ? ledger_.catalog.all().size() : 0);
+      bytes += item.bytes;
     }
-    for (const Id id : rest) offer.pass_over(id);
+    return count;
+  }
+
+  void load(Tables::IdList ids) {
+    Ids unread;
+    for (const Id id : ids)
+      if (!read_.contains(id) && !items_.contains(id)) unread.push_back(id);
+    for (Event& event : events_among(tables_, {}, unread, ledger_.catalog.looks_into_events()))
+      read_.emplace(event.id, std::move(event));
+    Marks marks = marks_among(tables_, ids);
+    for (const Id id : ids) {
+      const auto [place, is_first] = items_.try_emplace(id);
+      if (!is_first) continue;
+      const auto event = read_.find(id);
+      const auto mark = marks.find(id);
+      if (event == read_.end())
+        place->second.is_gone = true;
+      else
+        compare(std::move(event->second), mark == marks.end() ? nullptr : &mark->second, place->second);
+    }
+  }
+
+  void compare(Event event, std::string* mark, Item& item) {
+    item.is_gone = mark != nullptr && !is_mark_of(*mark, event, with_time_);
+    item.is_new = mark == nullptr || item.is_gone;
+    item.is_restored = !item.is_new && !is_offered(*mark, event, with_time_);
+    if (item.is_new) {
+      item.mark = new_mark(event, with_time_);
+      ledger_.catalog.takers_of(event, item.takers);
+      for (const Id subscription : item.takers) Takers(item.mark).add(subscription);
+    } else if (item.is_restored) {
+      item.mark = std::move(*mark);
+      item.takers = Takers(item.mark).restore();
+    }
+    item.bytes = event.event_payload.size();
+    std::string().swap(event.event_payload);
+    item.event = std::move(event);
+  }
+
+  // An event that is visible was committed after the earlier ones of its aggregate, so those are visible too. Each is
+  // pending or in the list of changed events. A route moves it from the one to the other, so they are read in that
+  // order. Returns false when that was done for all the chosen events.
+  bool add_predecessors(std::size_t count) {
+    std::vector<const Event*> events;
+    for (const Id id : Tables::IdList(ids_.data(), count))
+      if (Item& item = items_.at(id); item.event && !item.takers.empty())
+        if (!std::exchange(item.has_predecessors_read, true)) events.push_back(&*item.event);
+    if (events.empty()) return false;
+    add(tables_.unoffered_before(events, kMostFound));
+    read_changed();
+    return true;
+  }
+
+  void apply(Tables::IdList ids) {
+    Ids gone;
+    Ids withdrawn;
+    Offer offer(ledger_);
+    for (const Id id : ids) {
+      Item& item = items_.at(id);
+      if (item.is_gone) gone.push_back(id);
+      if (!item.event) continue;
+      if (is_withdrawn(*item.event)) withdrawn.push_back(id);
+      if (item.is_new || item.is_restored) offer.mark(id, std::move(item.mark));
+      if (item.is_new && item.takers.empty()) ++ledger_.unwanted;
+      for (const Id subscription : item.takers) {
+        if (item.is_restored && !uncount_cancelled(subscription)) continue;
+        offer.queue(subscription, *item.event);
+      }
+    }
+    // Every subscription is asked, since a delivery may have outlived its mark.
+    for (std::size_t at = 0; !gone.empty() && at < ledger_.catalog.all().size(); ++at)
+      Queue(ledger_, ledger_.catalog.all()[at].id).lose(gone);
+    tables_.erase_marks(gone);
     offer.save();
+    for (std::size_t at = 0; !withdrawn.empty() && at < ledger_.catalog.all().size(); ++at)
+      Queue(ledger_, ledger_.catalog.all()[at].id).withdraw(withdrawn);
+    ledger_.changed = ledger_.changed || !gone.empty();
   }
-}
 
-void note_gap(Head& head, Id first, Id last, Timestamp now) {
-  const std::uint64_t missing = static_cast<std::uint64_t>(last) - static_cast<std::uint64_t>(first) + 1;
-  if (head.gaps.size() >= kGapsKeptApart && head.passed - head.gaps.back().passed <= kMostEventsInGap) {
-    Gap& gap = head.gaps.back();
-    gap = {gap.first, last, gap.missing + missing, gap.passed, now};
-    return;
+  /// Returns false when the subscription was removed.
+  bool uncount_cancelled(Id subscription) {
+    if (ledger_.progress(subscription) == nullptr) return false;
+    std::uint64_t& cancelled = ledger_.change_progress(subscription).cancelled;
+    cancelled -= std::min<std::uint64_t>(cancelled, 1);
+    return true;
   }
-  if (head.gaps.size() == kMostGaps) head.gaps.erase(head.gaps.begin());
-  head.gaps.push_back({first, last, missing, head.passed, now});
-}
 
-void move_tail(Head& head, const std::vector<Event>& events, Timestamp now) {
+  void move_on(Tables::IdList done, const Ids& tail) {
+    const auto is_left = [&](Id id) { return tables_.is_before(done.back(), id); };
+    const auto first_left = std::find_if(tail.begin(), tail.end(), is_left);
+    if (first_left != tail.begin()) ledger_.head.tail = *std::prev(first_left);
+    const Tables::IdList followed(changed_.begin(), std::find_if(changed_.begin(), changed_.end(), is_left));
+    tables_.dequeue(Tables::kChanged, followed);
+    ledger_.changed = ledger_.changed || first_left != tail.begin() || !followed.empty();
+  }
+
+  Ledger& ledger_;
+  Tables& tables_;
+  Ids& ids_;  ///< In order, and each once.
+  bool with_time_{tables_.has_fixed_create_time()};
+  Ids changed_;
+  std::unordered_map<Id, Event> read_;
+  std::unordered_map<Id, Item> items_;
+};
+
+/// The marks of those events that were offered. The ids of the others are added to `unoffered`.
+Marks marks_of_offered(Tables& tables, const std::vector<Event>& events, Ids& unoffered) {
+  Marks marks = marks_among(tables, ids_in(events));
+  const bool with_time = tables.has_fixed_create_time();
   for (const Event& event : events) {
-    const Id next = moved(head.tail.value_or(std::min<Id>(0, moved(event.id, -1))), 1);
-    if (event.id != next) note_gap(head, next, moved(event.id, -1), now);
-    head.tail = event.id;
-    ++head.passed;
+    const auto mark = marks.find(event.id);
+    if (mark != marks.end() && is_offered(mark->second, event, with_time)) continue;
+    marks.erase(event.id);
+    unoffered.push_back(event.id);
   }
-}
-
-bool is_open(const Gap& gap, Timestamp now) { return gap.missing > 0 && now - gap.since < kLongestGap; }
-
-// From the last to the first: what was committed before an event that is seen is seen, too. True: there may be more.
-bool fill_gaps(Ledger& ledger) {
-  bool more = false;
-  Ids late;
-  for (auto gap = ledger.head.gaps.rbegin(); gap != ledger.head.gaps.rend(); ++gap) {
-    const Ids found = ledger.tables.unmarked(gap->first, gap->last, kIntakeEvents);
-    if (found.size() == kIntakeEvents) {  // all behind them wait for the rest
-      more = true;
-      late.clear();
-    }
-    late.insert(late.begin(), found.begin(), found.end());
-  }
-  offer_ids(ledger, late);
-  for (Gap& gap : ledger.head.gaps) {
-    const auto inside =
-        std::count_if(late.begin(), late.end(), [&](Id id) { return id >= gap.first && id <= gap.last; });
-    gap.missing -= std::min(gap.missing, static_cast<std::uint64_t>(inside));
-  }
-  std::erase_if(ledger.head.gaps, [&](const Gap& gap) { return !is_open(gap, ledger.now); });
-  return more;
-}
-
-Page page_behind(std::optional<Id> after, const Catalog& catalog) {
-  return {kIntakeEvents, false, after, catalog.looks_into_events(), kIntakeBytes};
+  return marks;
 }
 
 }  // namespace
 
-std::vector<Event> events_among(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads) {
-  constexpr std::size_t kAtOnce = 500;
-  std::vector<Event> events;
-  while (!ids.empty()) {
-    const Tables::IdList part = ids.first(std::min(ids.size(), kAtOnce));
-    ids = ids.subspan(part.size());
-    filter.ids.emplace(part.begin(), part.end());
-    std::vector<Event> found = tables.events(filter, {part.size(), false, std::nullopt, payloads});
-    std::move(found.begin(), found.end(), std::back_inserter(events));
-  }
-  return events;
+bool has_news(Ledger& ledger) {
+  return !ledger.tables.events({}, {1, false, ledger.head.tail, false}).empty() ||
+         !ledger.tables.queued(Tables::kChanged, {1}).empty();
 }
 
-bool has_news_behind_tail(Ledger& ledger) {
-  return !ledger.tables.events({}, {1, false, ledger.head.tail, false}).empty();
-}
+bool take_in(Ledger& ledger, Ids& found) { return Intake(ledger, found).run(); }
 
-bool has_open_gaps(const Ledger& ledger) {
-  return std::any_of(ledger.head.gaps.begin(), ledger.head.gaps.end(),
-                     [&](const Gap& gap) { return is_open(gap, ledger.now); });
-}
-
-bool has_news_in_gaps(Ledger& ledger) {
-  return std::any_of(ledger.head.gaps.begin(), ledger.head.gaps.end(), [&](const Gap& gap) {
-    return is_open(gap, ledger.now) && !ledger.tables.unmarked(gap.first, gap.last, 1).empty();
-  });
-}
-
-std::map<Id, Tables::Counts> count_coming(Ledger& ledger) {
-  constexpr int kMostPages = 10;
-  std::map<Id, Tables::Counts> counts;
-  Page page = page_behind(ledger.head.tail, ledger.catalog);
-  Ids takers;
-  for (int pages = 0; pages < kMostPages; ++pages) {
-    const std::vector<Event> events = ledger.tables.events({}, page);
-    for (const Event& event : events) {
-      ledger.catalog.takers_of(event, takers);
-      for (const Id taker : takers)
-        if (Tables::Counts& one = counts[taker]; ++one.waiting == 1)
-          one.oldest = std::min(event.create_time, ledger.now);
-    }
-    if (!is_full(page, events)) break;
-    page.after_id = events.back().id;
-  }
-  return counts;
-}
-
-bool take_in(Ledger& ledger, bool gaps) {
-  const Page page = page_behind(ledger.head.tail, ledger.catalog);
-  const std::vector<Event> events = ledger.tables.events({}, page);
-  if ((gaps || !events.empty()) && fill_gaps(ledger)) return true;
-  if (events.empty()) return false;
-  Offer offer(ledger, ids_in(events));
-  for (const Event& event : events)
-    if (offer.to_all(event) && !offer.was_wanted()) ++ledger.unwanted;
-  offer.save();
-  move_tail(ledger.head, events, ledger.now);
-  ledger.changed = true;
-  return is_full(page, events);
+void note_changed(Ledger& ledger, Ids events) {
+  if (events.empty()) return;
+  for (const Id listed : ledger.tables.queued_among(Tables::kChanged, events)) std::erase(events, listed);
+  ledger.tables.enqueue(Tables::kChanged, events, ledger.now);
+  ledger.changed = ledger.has_noted_changes = true;
 }
 
 bool catch_up(Ledger& ledger, const Definition& definition) {
   const Progress* before = ledger.progress(definition.id);
   if (before == nullptr || !before->catch_up_to) return false;
-  const Id last = *before->catch_up_to;
-  Progress& progress = ledger.change_progress(definition.id);
+  ledger.given.insert(definition.id);
   EventFilter filter;
   if (definition.start.from == SubscriptionStart::From::time) filter.created_from = definition.start.time;
-  const Page page = page_behind(progress.caught, ledger.catalog);
+  const bool payloads =
+      definition.start.from != SubscriptionStart::From::now && !definition.subscription.wants.members.empty();
+  const Page page{kIntakeEvents, false, before->caught, payloads, kIntakeBytes};
   const std::vector<Event> events = ledger.tables.events(filter, page);
-  Offer offer(ledger, ids_in(events));
-  bool more = is_full(page, events);
+  Ids unoffered;
+  Marks marks = marks_of_offered(ledger.tables, events, unoffered);
+  if (!unoffered.empty()) {  // These go to all subscriptions first. The next call reads the page again.
+    (void)take_in(ledger, unoffered);
+    return true;
+  }
+  Offer offer(ledger);
   for (const Event& event : events) {
-    more = more && event.id < last;
-    if (event.id > last) break;
-    const bool fresh = offer.to_all(event);
-    if (!offer.has(definition.id, event.id, fresh) && definition.subscription.wants.wants(event))
-      offer.to_one(definition.id, event.id, fresh);
-    progress.caught = event.id;
+    std::string& mark = marks.at(event.id);
+    if (definition.starts_before(event) && !is_withdrawn(event) && !Takers(mark).find(definition.id) &&
+        definition.subscription.wants.wants(event))
+      offer.give(definition.id, event, std::move(mark));
   }
   offer.save();
-  if (!more) progress.catch_up_to = progress.caught = std::nullopt;
-  ledger.given.insert(definition.id);
+  Progress& progress = ledger.change_progress(definition.id);
+  const bool more = is_full(page, events);
+  progress.caught = more ? std::optional(events.back().id) : std::nullopt;
+  if (!more) progress.catch_up_to.reset();
   return more;
 }
 
@@ -237,50 +283,20 @@ std::size_t queue_again(Ledger& ledger, const Definition& definition, const std:
   for (const Held& one : dead) unfinished.insert(one.event);
   std::erase_if(dead, [](const Held& one) { return !one.dead; });
   Queue(ledger, definition.id).revive(dead);
-  Offer offer(ledger, ids);
+  Ids unoffered;
+  Marks marks = marks_of_offered(ledger.tables, events, unoffered);
+  note_changed(ledger, std::move(unoffered));
+  Offer offer(ledger);
   std::size_t count = 0;
   for (const Event& event : events) {
-    if (!definition.subscription.wants.wants(event)) continue;
+    const bool is_finished = !unfinished.contains(event.id);
+    if (!definition.subscription.wants.wants(event) || (is_finished && is_withdrawn(event))) continue;
     ++count;
-    if (unfinished.contains(event.id)) continue;
-    const bool fresh = offer.to_all(event);
-    if (!fresh || !offer.has(definition.id, event.id, fresh)) offer.to_one(definition.id, event.id, fresh);
+    if (const auto mark = marks.find(event.id); is_finished && mark != marks.end())
+      offer.give(definition.id, event, std::move(mark->second));
   }
   offer.save();
   return count;
-}
-
-bool Sweep::look(Ledger& ledger) {
-  // Marks first: an event that has one was committed before.
-  Ids marked = ledger.tables.marked({kSweptIds, after_});
-  Ids ids = ledger.tables.event_ids({kSweptIds, after_});
-  next_.reset();
-  if (marked.size() == kSweptIds) next_ = marked.back();
-  if (ids.size() == kSweptIds) next_ = std::min(ids.back(), next_.value_or(ids.back()));
-  at_end_ = !next_ || (ledger.head.tail && *next_ >= *ledger.head.tail);
-  const auto is_later = [&](Id id) { return !ledger.head.tail || id > *ledger.head.tail || (next_ && id > *next_); };
-  for (Ids* list : {&marked, &ids}) {
-    std::erase_if(*list, is_later);
-    std::sort(list->begin(), list->end());
-  }
-  unmarked_.clear();
-  orphans_.clear();
-  std::set_difference(ids.begin(), ids.end(), marked.begin(), marked.end(), std::back_inserter(unmarked_));
-  std::set_difference(marked.begin(), marked.end(), ids.begin(), ids.end(), std::back_inserter(orphans_));
-  return !unmarked_.empty() || !orphans_.empty();
-}
-
-void Sweep::mend(Ledger& ledger) const {
-  offer_ids(ledger, unmarked_);
-  Ids gone = orphans_;
-  for (const Event& event : events_among(ledger.tables, {}, orphans_, false)) std::erase(gone, event.id);
-  ledger.tables.erase_marks(gone);
-  ledger.changed = ledger.changed || !gone.empty();
-}
-
-bool Sweep::advance() noexcept {
-  after_ = at_end_ ? std::nullopt : next_;
-  return !at_end_;
 }
 
 }  // namespace waybill::subscribed

@@ -1,47 +1,31 @@
 #pragma once
-// How events come into the queues of the subscriptions that want them, each once.
+// How deliveries follow their events: one rule compares an event with its mark, and makes the queues agree.
 //
-// Nothing here depends on an event's status, so routes neither hold subscriptions up nor hide events from them. An
-// event is offered to all subscriptions in one transaction, which marks it. Unmarked ones are found in three ways:
-// behind the tail; in the gaps that the tail has left lately, in front of whatever came after them; and by a sweep over
-// all ids.
+//   the event has no mark            it is offered to all subscriptions, and marked
+//   it is gone, or is another one    its unfinished deliveries are lost, and its mark is erased
+//   it was cancelled                 its deliveries that have not begun are cancelled
+//   it is no longer cancelled        those are queued again
+//
+// The rule may be applied to any id at any time, so all that is needed besides is that no id is overlooked. A pending
+// event is found by its status (scans.hpp), and one that a route has claimed is in the list of changed events. The tail
+// only makes the usual case quick.
 
 #include "ledger.hpp"
 
 namespace waybill::subscribed {
 
-[[nodiscard]] bool has_news_behind_tail(Ledger& ledger);
-[[nodiscard]] bool has_open_gaps(const Ledger& ledger);
-[[nodiscard]] bool has_news_in_gaps(Ledger& ledger);
-/// By subscription, the events behind the tail that it will get; of very many, the first 10,000.
-[[nodiscard]] std::map<Id, Tables::Counts> count_coming(Ledger& ledger);
-/// Offers some new events. True: there are more. Gaps are looked into when the tail moves, or when asked.
-bool take_in(Ledger& ledger, bool gaps);
+/// Whether take_in() has work without being given any ids.
+[[nodiscard]] bool has_news(Ledger& ledger);
+/// Applies the rule to a bounded number of events: those behind the tail, the changed ones, and `found`, which keeps
+/// the ids that are left for the next call. Returns true when there may be more to do.
+bool take_in(Ledger& ledger, Ids& found);
+/// Puts events into the list of changed ones.
+void note_changed(Ledger& ledger, Ids events);
 
-/// Queues some past events for a new subscription. True: there are more.
+/// Queues some of the existing events for a new subscription. Returns true when there are more.
 bool catch_up(Ledger& ledger, const Definition& definition);
 
-/// Queues these for the subscription if it wants them, whether it had them or not. How many.
+/// Queues those of the events that the subscription wants, whether it had them or not. Returns how many.
 std::size_t queue_again(Ledger& ledger, const Definition& definition, const std::vector<Event>& events);
-
-/// Finds events without a mark, and marks without an event.
-class Sweep {
- public:
-  /// Of some ids, in read(). True: mend() has work.
-  bool look(Ledger& ledger);
-  void mend(Ledger& ledger) const;
-  /// Goes on behind those. False: that was the end, and the next look begins again.
-  bool advance() noexcept;
-
- private:
-  std::optional<Id> after_;
-  std::optional<Id> next_;
-  bool at_end_{false};
-  Ids unmarked_;
-  Ids orphans_;
-};
-
-/// Those of the ids that are events, in order.
-[[nodiscard]] std::vector<Event> events_among(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads);
 
 }  // namespace waybill::subscribed

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "waybill/subscriptions.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::subscribed {
@@ -29,8 +30,6 @@ class OpenedOnDemand final : public ITransport {
   std::unique_ptr<ITransport> transport_;
 };
 
-}  // namespace
-
 Subscription without_secrets(Subscription subscription) {
   subscription.to = redact_url(subscription.to);
   subscription.secret.clear();
@@ -39,15 +38,44 @@ Subscription without_secrets(Subscription subscription) {
   return subscription;
 }
 
+}  // namespace
+
+void store_configured(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
+                      const LogSink& log) {
+  const Subscription listed = without_secrets(subscription);
+  bool was_stored = false;
+  const auto restate = [&](Subscription& stored) {
+    was_stored = !stored.configured;
+    if (was_stored && stored.to != kUnknownDestination && redact_url(stored.to) != listed.to)
+      throw ConfigError("subscription '" + listed.name + "': the store has one of that name that goes to " +
+                        redact_url(stored.to) + ". Give the one in the configuration another name, or hand the " +
+                        "backlog over with `waybill subscriptions change " + listed.name + " --to URL`");
+    std::optional<Subscription::Pause> pause = std::move(stored.paused);
+    stored = listed;
+    stored.paused = std::move(pause);
+  };
+  Subscriptions subscriptions(store);
+  while (!subscriptions.change(listed.name, restate) && !subscriptions.add(listed, start)) continue;
+  if (was_stored && log)
+    log(LogLevel::warning, "subscription '" + listed.name +
+                               "': the configuration replaces the stored one of that name, and takes over its backlog");
+}
+
+Lane::~Lane() {
+  if (gate_ != nullptr) gate_->set_paused(true);
+}
+
 void Lane::follow(const Subscription& stored, Timestamp now) {
   const auto& configured = setting_.options.configured;
   const auto own = std::find_if(configured.begin(), configured.end(),
                                 [&](const auto& one) { return one.first.name == stored.name; });
-  Subscription next = own != configured.end() ? own->first : stored;
-  next.configured = own != configured.end();
+  const bool is_own = own != configured.end() && stored.configured;
+  Subscription next = is_own ? own->first : stored;
+  next.configured = is_own;
   next.paused.reset();
   const bool was_served = std::exchange(served_, !stored.paused && (next.configured || !stored.configured));
   if (gate_ == nullptr || next != subscription_) {
+    if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
     gate_ = std::make_shared<Gate>(next.breaker.empty() ? BreakerOptions{} : BreakerOptions::parse(next.breaker),
                                    next.rate.empty() ? RateLimit{} : RateLimit::parse(next.rate));
     courier_.reset();
@@ -57,6 +85,7 @@ void Lane::follow(const Subscription& stored, Timestamp now) {
     gate_->try_now(now);
     work_at = Timestamp{};
   }
+  gate_->set_paused(!served_);
 }
 
 void Lane::open(Timestamp now) { make_courier(setting_.options.open(subscription_, now), now); }
@@ -95,6 +124,7 @@ void Lane::make_courier(std::unique_ptr<ITransport> transport, Timestamp now) {
   secrets_ = one.secrets(now).size();
   courier_ = std::make_shared<Courier>(std::move(routes), std::move(options), setting_.random, setting_.telemetry,
                                        setting_.log);
+  courier_->let_pause_end_batch();
 }
 
 }  // namespace waybill::subscribed

@@ -19,6 +19,10 @@ struct LaneSetting {
 class Lane {
  public:
   explicit Lane(const LaneSetting& setting) : setting_(setting) {}
+  /// A batch that is under way begins no further event.
+  ~Lane();
+  Lane(const Lane&) = delete;
+  Lane& operator=(const Lane&) = delete;
 
   /// The courier is made anew when more has changed than the pause.
   void follow(const Subscription& stored, Timestamp now);
@@ -50,7 +54,9 @@ class Lane {
   std::shared_ptr<Courier> courier_;
 };
 
-/// As the store keeps one of the configuration.
-[[nodiscard]] Subscription without_secrets(Subscription subscription);
+/// Puts a subscription of the relay's configuration into the store, without its secrets. Throws ConfigError when the
+/// store has one of that name which was added by hand and goes elsewhere: its events are not this destination's.
+void store_configured(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
+                      const LogSink& log);
 
 }  // namespace waybill::subscribed

@@ -17,6 +17,8 @@ bool Catalog::refresh(Tables& tables, const Head& head) {
   by_kind_.clear();
   looks_into_events_ = std::any_of(all_.begin(), all_.end(),
                                    [](const Definition& one) { return !one.subscription.wants.members.empty(); });
+  has_ordered_ = std::any_of(all_.begin(), all_.end(),
+                             [](const Definition& one) { return one.subscription.order == Ordering::aggregate; });
   return true;
 }
 
@@ -69,18 +71,33 @@ Tables& tables_of(IEventRepository& store) {
   throw StorageError(ErrorCode::invalid, "this kind of store keeps no subscriptions");
 }
 
-bool read_ledger(IEventRepository& store, Catalog& catalog, const Work& work) {
+namespace {
+
+/// Empty when the store has no subscription, unless `first` is set.
+std::optional<Ledger> open_ledger(Tables& tables, Catalog& catalog, Timestamp now, bool first) {
+  std::optional<Head> head = Head::parse(tables.head());
+  const bool is_empty = !head;
+  if (is_empty && !first) return std::nullopt;
+  if (is_empty) {
+    const Ids newest = tables.event_ids({1, std::nullopt, true});
+    head = Head{1, 0, newest.empty() ? std::nullopt : std::optional(newest.front())};
+  }
+  catalog.refresh(tables, *head);
+  head->see(now);
+  return Ledger{.tables = tables, .catalog = catalog, .head = *head, .now = now, .emptied = is_empty};
+}
+
+}  // namespace
+
+bool read_ledger(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
   Tables* tables = store.subscription_tables();
   if (tables == nullptr) return false;
   const Timestamp now = store.now();
   bool any = false;
   tables->read([&] {
-    std::optional<Head> head = Head::parse(tables->head());
-    any = head.has_value();
-    if (!head) return;
-    catalog.refresh(*tables, *head);
-    Ledger ledger{*tables, catalog, std::move(*head), now};
-    work(ledger);
+    std::optional<Ledger> ledger = open_ledger(*tables, catalog, now, first);
+    any = ledger.has_value();
+    if (ledger) work(*ledger);
   });
   return any;
 }
@@ -90,15 +107,10 @@ bool write_ledger(IEventRepository& store, Catalog& catalog, const Work& work, b
   const Timestamp now = store.now();
   bool any = false;
   tables.write([&] {
-    std::optional<Head> head = Head::parse(tables.head());
-    any = head || first;
-    if (!any) return;
-    if (!head) {
-      const Ids newest = tables.event_ids({1, std::nullopt, true});
-      head = Head{1, 0, newest.empty() ? std::nullopt : std::optional(newest.front())};
-    }
-    catalog.refresh(tables, *head);
-    Ledger ledger{tables, catalog, std::move(*head), now};
+    std::optional<Ledger> opened = open_ledger(tables, catalog, now, first);
+    any = opened.has_value();
+    if (!opened) return;
+    Ledger& ledger = *opened;
     work(ledger);
     if (!ledger.changed) return;
     for (const Id one : ledger.progressed) ledger.change_progress(one).save(tables, one);
@@ -106,6 +118,11 @@ bool write_ledger(IEventRepository& store, Catalog& catalog, const Work& work, b
     tables.set_head(ledger.emptied ? std::string{} : ledger.head.text());
   });
   return any;
+}
+
+void write_in_steps(IEventRepository& store, Catalog& catalog, const std::function<bool(Ledger&)>& step) {
+  for (bool more = true; more;)
+    if (!write_ledger(store, catalog, [&](Ledger& ledger) { more = step(ledger); })) return;
 }
 
 }  // namespace waybill::subscribed

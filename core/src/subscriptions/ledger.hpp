@@ -20,6 +20,8 @@ class Catalog {
   /// Throws StorageError `invalid`.
   [[nodiscard]] const Definition& get(std::string_view name) const;
   [[nodiscard]] bool looks_into_events() const noexcept { return looks_into_events_; }
+  /// Whether a subscription asks for order by itself.
+  [[nodiscard]] bool has_ordered() const noexcept { return has_ordered_; }
   /// Those that want the event and reach back to it.
   void takers_of(const Event& event, Ids& takers);
 
@@ -27,6 +29,7 @@ class Catalog {
   std::optional<std::int64_t> revision_;
   std::vector<Definition> all_;  ///< by name
   bool looks_into_events_{false};
+  bool has_ordered_{false};
   /// Places in all_, so that an event costs no more with a thousand subscriptions than with ten.
   std::unordered_map<std::string, std::vector<std::size_t>> by_kind_;
   std::string kind_;
@@ -37,9 +40,15 @@ struct Ledger {
   Catalog& catalog;
   Head head;
   Timestamp now;
-  bool changed{false};      ///< whoever writes says so
-  std::set<Id> given{};     ///< subscriptions that have got something to deliver
-  std::size_t unwanted{0};  ///< new events that none took
+  bool changed{false};            ///< whoever writes says so
+  std::set<Id> given{};           ///< subscriptions that have got something to deliver
+  std::size_t unwanted{0};        ///< new events that none took
+  bool has_noted_changes{false};  ///< The list of changed events has grown, so take_in() has work.
+
+  /// A comparison of event ids, in the order of the queues.
+  [[nodiscard]] auto by_id() const {
+    return [&order = tables](Id a, Id b) { return order.is_before(a, b); };
+  }
 
   /// Each is read once, and saved at the end when it has changed. nullptr: the subscription is gone.
   [[nodiscard]] const Progress* progress(Id subscription);
@@ -47,7 +56,7 @@ struct Ledger {
 
   std::map<Id, std::optional<Progress>> progresses{};
   std::set<Id> progressed{};
-  bool emptied{false};  ///< the last subscription is gone
+  bool emptied{false};  ///< The store has no subscription at the end of this transaction.
 };
 
 /// Throws StorageError `invalid` for a store that can keep no subscriptions.
@@ -55,8 +64,10 @@ struct Ledger {
 
 using Work = std::function<void(Ledger&)>;
 /// False, and `work` is not called: the store has no subscription. It may be called more than once.
-bool read_ledger(IEventRepository& store, Catalog& catalog, const Work& work);
 /// With `first`, it is called for such a store too.
+bool read_ledger(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
 bool write_ledger(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
+/// Runs `step` in one write transaction after the other, until it returns false.
+void write_in_steps(IEventRepository& store, Catalog& catalog, const std::function<bool(Ledger&)>& step);
 
 }  // namespace waybill::subscribed

@@ -1,8 +1,9 @@
 #include "queue.hpp"
 
 #include <algorithm>
-#include <unordered_set>
 
+#include "../courier.hpp"
+#include "intake.hpp"
 #include "waybill/byte_budget.hpp"
 
 namespace waybill::subscribed {
@@ -12,26 +13,24 @@ constexpr std::string_view kUnordered = "none";
 constexpr std::string_view kBlocking = "block";
 constexpr std::string_view kSkipping = "skip";
 
-bool is_untried(const Event& event) { return event.retry_count == 0 && !event.last_publish_time; }
-
-/// A route's `on_dead` or an operator who gives up on a route says nothing about subscriptions.
-bool is_withdrawn(const Event& event) { return event.publish_status == Status::cancelled && event.retry_count == 0; }
-
-/// The time that its producer has set, if that is yet to come.
-std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) {
-  const bool waits = event.publish_status == Status::pending && is_untried(event) && !is_due(event, now);
-  return waits ? event.next_retry_time : std::nullopt;
-}
-
 bool is_behind(const Held& row) { return !row.dead && row.due == Held::kNever; }
 
-DeliveryState claimed_state(const Held& row, std::int32_t most_attempts, Timestamp now) {
+/// Adds the event to the claim, with the state of this delivery in place of its own.
+void take(Claim& claim, const Event& stored, Held row, bool held, std::optional<std::int32_t> attempts) {
   DeliveryState state;
   state.publish_status = Status::in_progress;
   state.retry_count = row.attempts;
-  state.max_retry_count = most_attempts;
-  state.last_publish_time = now;
-  return state;
+  state.max_retry_count = attempts.value_or(stored.max_retry_count);
+  state.last_publish_time = claim.time;
+  static_cast<DeliveryState&>(claim.events.emplace_back(stored)) = std::move(state);
+  claim.rows.push_back(std::move(row));
+  claim.held.push_back(held);
+}
+
+/// Whether another crash of its relay would make it dead. It then goes in a batch of its own, so that an event which
+/// kills relays takes no other with it.
+bool is_suspect(const Held& row, std::int32_t most_attempts) {
+  return row.reason == kLeaseExpired && row.attempts > 0 && row.attempts + 1 >= most_attempts;
 }
 
 }  // namespace
@@ -53,11 +52,17 @@ std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_byte
       if (!events_.contains(ids[at])) asked.push_back(ids[at]);
     EventFilter filter;
     filter.ids = asked;
-    const Page page{asked.size(), false, std::nullopt, true, most_bytes};
+    const Page page{asked.size(), false, std::nullopt, payloads_, most_bytes};
     std::vector<Event> events = tables_.events(filter, page);
-    if (is_full(page, events)) asked.erase(std::find(asked.begin(), asked.end(), events.back().id), asked.end());
-    for (const Id id : asked) events_.try_emplace(id);
-    for (Event& event : events) events_[event.id] = std::move(event);
+    if (!is_full(page, events))  // Else those that are missing may not have fitted.
+      for (const Id id : asked) events_.try_emplace(id);
+    const Marks marks = marks_among(tables_, ids_in(events));
+    const bool with_time = tables_.has_fixed_create_time();
+    for (Event& event : events) {
+      const auto mark = marks.find(event.id);
+      std::optional<Event>& kept = events_[event.id];
+      if (mark != marks.end() && is_offered(mark->second, event, with_time)) kept = std::move(event);
+    }
   }
   return found;
 }
@@ -99,7 +104,7 @@ std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector
       }
       taken.push_back(std::move(row));
     }
-    if (blocker->second.value_or(one.event) < one.event) demoted.emplace_back(one).due = Held::kNever;
+    if (tables_.is_before(blocker->second.value_or(one.event), one.event)) demoted.emplace_back(one).due = Held::kNever;
   }
   hold(demoted, {});
   return taken;
@@ -139,103 +144,129 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::ui
   for (const Tables::Queued& one : queued)
     candidates.push_back({{.event = one.event, .queued = one.since, .changed = now}, false});
   std::sort(candidates.begin(), candidates.end(),
-            [](const auto& a, const auto& b) { return a.row.event < b.row.event; });
+            [&](const auto& a, const auto& b) { return tables_.is_before(a.row.event, b.row.event); });
   // With order the earliest go: one that is held may follow one that is queued.
   candidates.resize(std::min(candidates.size(), request.limit));
   return candidates;
 }
 
-Claim Queue::claim(const ClaimRequest& request, EventCache& cache, std::uint64_t turn) {
-  adopt_terms(request);
-  const bool ordered = request.ordering == Ordering::aggregate;
-  const Timestamp now = ledger_.now;
-  Claim claim;
-  std::vector<Candidate> candidates = choose(request, turn, claim);
+/// The events of the first candidates: as many as fit the claim's bytes, and none from the first that has changed.
+std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const ClaimRequest& request,
+                                      EventCache& cache) {
   Ids ids;
   ids.reserve(candidates.size());
   for (const Candidate& one : candidates) ids.push_back(one.row.event);
-  const std::vector<const Event*> events = cache.read(ids, request.max_bytes);
+  std::vector<const Event*> events = cache.read(ids, request.max_bytes);
+  Ids changed;
+  std::size_t unchanged = events.size();
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    if (!has_changed(events[at], candidates[at].row)) {
+      candidates[at].row.aggregate = aggregate_of(*events[at]);
+      continue;
+    }
+    changed.push_back(ids[at]);
+    unchanged = std::min(unchanged, at);
+  }
+  note_changed(ledger_, std::move(changed));
+  events.resize(unchanged);
+  return events;
+}
+
+Claim Queue::claim(const ClaimRequest& request, std::optional<std::int32_t> attempts, EventCache& cache,
+                   std::uint64_t turn) {
+  adopt_terms(request);
+  const bool ordered = request.ordering == Ordering::aggregate;
+  Claim claim{.time = ledger_.now};
+  if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
+  std::vector<Candidate> candidates = choose(request, turn, claim);
+  const std::vector<const Event*> events = read(candidates, request, cache);
 
   std::vector<Held> fresh;
-  for (std::size_t at = 0; ordered && at < events.size(); ++at) {
-    if (events[at] == nullptr || candidates[at].held) continue;
-    candidates[at].row.aggregate = aggregate_of(*events[at]);
-    fresh.push_back(candidates[at].row);
-  }
+  for (std::size_t at = 0; ordered && at < events.size(); ++at)
+    if (!candidates[at].held) fresh.push_back(candidates[at].row);
   const std::unordered_map<Id, Id> first_held = blockers(request, fresh);
 
-  struct Group {
-    Ids queued;
-    std::vector<Held> held;
-    void add(Candidate& one) { one.held ? held.push_back(std::move(one.row)) : queued.push_back(one.row.event); }
-  } gone, withdrawn;
   std::vector<Held> waiting;
   Ids leaving;
   std::unordered_set<Id> stopped;  // aggregates of which one of this claim waits
   claim.events.reserve(events.size());
   for (std::size_t at = 0; at < events.size(); ++at) {
     Candidate& one = candidates[at];
-    if (events[at] == nullptr || is_withdrawn(*events[at])) {
-      (events[at] == nullptr ? gone : withdrawn).add(one);
-      continue;
-    }
-    if (!ordered) one.row.aggregate = aggregate_of(*events[at]);
     const auto blocker = one.held ? first_held.end() : first_held.find(one.row.aggregate);
-    const bool behind =
-        stopped.contains(one.row.aggregate) || (blocker != first_held.end() && blocker->second < one.row.event);
-    const std::optional<Timestamp> scheduled = scheduled_for(*events[at], now);
+    const bool behind = stopped.contains(one.row.aggregate) ||
+                        (blocker != first_held.end() && tables_.is_before(blocker->second, one.row.event));
+    const std::optional<Timestamp> scheduled = scheduled_for(*events[at], ledger_.now);
     if (behind || scheduled) {
-      one.row.due = behind ? Held::kNever : scheduled.value_or(now);
+      one.row.due = behind ? Held::kNever : scheduled.value_or(ledger_.now);
       if (ordered) stopped.insert(one.row.aggregate);
       if (!one.held) leaving.push_back(one.row.event);
       waiting.push_back(std::move(one.row));
       continue;
     }
-    Event& event = claim.events.emplace_back(*events[at]);
-    static_cast<DeliveryState&>(event) = claimed_state(one.row, event.max_retry_count, now);
-    claim.rows.push_back(std::move(one.row));
-    claim.held.push_back(one.held);
+    const bool alone = is_suspect(one.row, attempts.value_or(events[at]->max_retry_count));
+    if (!alone || claim.events.empty()) take(claim, *events[at], std::move(one.row), one.held, attempts);
+    if (alone) break;
   }
   hold(waiting, leaving);
-  give_up(withdrawn.queued, withdrawn.held, Takers::Fate::cancelled);
-  remove(gone.queued, gone.held);
-  if (const std::size_t lost = gone.queued.size() + gone.held.size(); lost != 0)
-    ledger_.change_progress(id_).lost += lost;
-  claim.more = claim.more || claim.events.size() < ids.size();
+  claim.more = claim.more || claim.events.size() < candidates.size();
   return claim;
 }
 
-std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settlement> settlements) {
-  // An operator may have cancelled some meanwhile: a failure must not bring those back.
-  Ids failed;
-  for (const Settlement& one : settlements)
-    if (is_failure(one.command) || one.next_retry_time) failed.push_back(one.token.id);
-  std::unordered_set<Id> unfinished;
-  for (const Id id : tables_.queued_among(id_, failed)) unfinished.insert(id);
-  const std::unordered_set<Id> in_queue = unfinished;
-  for (const Held& row : tables_.held_among(id_, failed)) unfinished.insert(row.event);
+Claim Queue::claim_of(const Ids& batch, std::optional<std::int32_t> attempts) {
+  std::unordered_map<Id, Candidate> unfinished;
+  for (const Tables::Queued& one : queued_among(tables_, id_, batch))
+    unfinished[one.event] = {{.event = one.event, .queued = one.since}, false};
+  for (const Held& row : tables_.held_among(id_, batch)) unfinished[row.event] = {row, true};
+  Claim claim{.time = ledger_.now};
+  if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
+  EventCache cache(tables_, false);
+  for (const Event* event : cache.read(batch, 0)) {
+    const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
+    if (one == unfinished.end()) continue;
+    one->second.row.aggregate = aggregate_of(*event);
+    take(claim, *event, one->second.row, one->second.held, attempts);
+  }
+  return claim;
+}
 
-  Ids done_queued;
+/// The events whose deliveries are still the claim's. One may have been cancelled, expired or lost
+/// meanwhile: a failure must not bring it back, and a success must not finish another event with the same id.
+std::unordered_set<Id> Queue::still_claimed(const Claim& claim) {
+  const Progress* progress = ledger_.progress(id_);
+  if (progress == nullptr) return {};
+  if (progress->given_up() == claim.given_up) return {progress->batch.begin(), progress->batch.end()};
+  // A full buffer removes queued deliveries without a look at the batch.
+  const Ids queued = tables_.queued_among(id_, progress->batch);
+  std::unordered_set<Id> unfinished(queued.begin(), queued.end());
+  for (const Held& row : tables_.held_among(id_, progress->batch)) unfinished.insert(row.event);
+  return unfinished;
+}
+
+std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settlement> settlements) {
+  const std::unordered_set<Id> claimed = still_claimed(claim);
+  struct Group {
+    Ids queued;
+    std::vector<Held> held;
+  } done;
   Ids leaving;
-  Ids cancelled_queued;
-  std::vector<Held> done_held;
   std::vector<Held> waiting;
-  std::vector<Held> cancelled_held;
   std::set<Id> moved;  // aggregates
   std::vector<std::size_t> died;
   for (std::size_t place = 0; place < settlements.size(); ++place) {
     const Settlement& one = settlements[place];
-    const auto found = std::partition_point(claim.rows.begin(), claim.rows.end(),
-                                            [&](const Held& row) { return row.event < one.token.id; });
+    if (!claimed.contains(one.token.id) || (one.command == Command::release && !one.next_retry_time)) continue;
+    const auto found = std::partition_point(claim.rows.begin(), claim.rows.end(), [&](const Held& row) {
+      return tables_.is_before(row.event, one.token.id);
+    });
+    const bool is_held = claim.held[static_cast<std::size_t>(found - claim.rows.begin())];
     if (one.command == Command::succeed) {
-      claim.held[static_cast<std::size_t>(found - claim.rows.begin())] ? done_held.push_back(*found)
-                                                                       : done_queued.push_back(found->event);
+      is_held ? done.held.push_back(*found) : done.queued.push_back(found->event);
       continue;
     }
-    if (!unfinished.contains(one.token.id)) continue;
     Held row = *found;
     row.due = one.next_retry_time.value_or(Held::kNever);
-    row.changed = ledger_.now;
+    // If the clock was set back meanwhile, the due time is of the old clock, and so must be the start of the wait.
+    row.changed = std::max(ledger_.now, claim.time);
     if (is_failure(one.command)) {
       ++row.attempts;
       row.reason = clip_reason(one.reason);
@@ -243,18 +274,18 @@ std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settl
     }
     if (row.dead) died.push_back(place);
     if (row.dead && one.cancel_if_dead) {
-      in_queue.contains(row.event) ? cancelled_queued.push_back(row.event) : cancelled_held.push_back(row);
+      is_held ? give_up({}, {row}, Takers::Fate::cancelled, row.reason)
+              : give_up({row.event}, {}, Takers::Fate::cancelled, row.reason);
       continue;
     }
     if (row.dead) moved.insert(row.aggregate);
-    if (in_queue.contains(row.event)) leaving.push_back(row.event);
+    if (!is_held) leaving.push_back(row.event);
     waiting.push_back(std::move(row));
   }
   hold(waiting, leaving);
-  give_up(cancelled_queued, cancelled_held, Takers::Fate::cancelled);
-  remove(done_queued, done_held);
+  remove(done.queued, done.held);
   promote(moved);
-  if (const std::size_t delivered = done_queued.size() + done_held.size(); delivered != 0) {
+  if (const std::size_t delivered = done.queued.size() + done.held.size(); delivered != 0) {
     Progress& progress = ledger_.change_progress(id_);
     progress.delivered += delivered;
     progress.last_delivery = ledger_.now;
@@ -268,16 +299,36 @@ void Queue::revive(std::vector<Held> rows) {
   hold(rows, {});
 }
 
-void Queue::give_up(const Ids& queued, const std::vector<Held>& held, Takers::Fate fate) {
-  Ids ids = events_of(held);
-  ids.insert(ids.end(), queued.begin(), queued.end());
+void Queue::give_up(const Ids& queued, const std::vector<Held>& held, Takers::Fate fate, std::string_view reason) {
+  const Ids ids = take_out(queued, held);
   if (ids.empty()) return;
-  remove(queued, held);
   std::vector<Tables::Mark> marks = tables_.marks(ids);
-  for (Tables::Mark& mark : marks) Takers(mark.takers).set(id_, fate);
+  for (Tables::Mark& mark : marks) Takers(mark.takers).set(id_, fate, reason);
   tables_.put_marks(marks);
   Progress& progress = ledger_.change_progress(id_);
   (fate == Takers::Fate::expired ? progress.expired : progress.cancelled) += ids.size();
+}
+
+void Queue::withdraw(const Ids& events) {
+  std::vector<Held> held = tables_.held_among(id_, events);
+  std::erase_if(held, has_begun);
+  give_up(tables_.queued_among(id_, events), held, Takers::Fate::withdrawn);
+}
+
+void Queue::lose(const Ids& events) {
+  const Ids ids = take_out(tables_.queued_among(id_, events), tables_.held_among(id_, events));
+  if (!ids.empty()) ledger_.change_progress(id_).lost += ids.size();
+}
+
+/// Removes deliveries that have not arrived, also from a batch that is under way. Returns their events.
+Ids Queue::take_out(const Ids& queued, const std::vector<Held>& held) {
+  Ids ids = events_of(held);
+  ids.insert(ids.end(), queued.begin(), queued.end());
+  if (ids.empty()) return ids;
+  remove(queued, held);
+  const std::unordered_set<Id> removed(ids.begin(), ids.end());
+  std::erase_if(ledger_.change_progress(id_).batch, [&](Id id) { return removed.contains(id); });
+  return ids;
 }
 
 void Queue::remove(const Ids& queued, const std::vector<Held>& held) {
@@ -305,7 +356,11 @@ void Queue::promote(const std::set<Id>& aggregates) {
   std::vector<Held> heads;
   for (const Id aggregate : aggregates)
     for (Held& row : tables_.held_of(id_, aggregate, dead_head(), 1))
-      if (is_behind(row)) heads.emplace_back(std::move(row)).due = ledger_.now;
+      if (is_behind(row)) heads.push_back(std::move(row));
+  for (Held& row : heads) {
+    row.due = ledger_.now;
+    if (row.attempts == 0) row.changed = ledger_.now;  // Its wait has no length, should the clock be set back.
+  }
   hold(heads, {});
 }
 

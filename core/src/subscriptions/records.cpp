@@ -1,6 +1,8 @@
 #include "records.hpp"
 
+#include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <nlohmann/json.hpp>
 
 #include "waybill/wait.hpp"
@@ -72,13 +74,15 @@ auto reading(const std::string& what, Read read) {
   }
 }
 
-template <class Member, class Record, class Numbers>
-void head_members(Member& member, Record& head, Numbers& gaps) {
+template <class Member, class Record>
+void head_members(Member& member, Record& head) {
   member("turn", head.turn);
   member("revision", head.revision);
   member("tail", head.tail);
-  member("passed", head.passed);
-  member("gaps", gaps);
+  member("ordered", head.ordered);
+  member("latest", head.latest);
+  member("wrong_until", head.wrong_until);
+  member("corrected", head.corrected);
 }
 
 template <class Member, class Record, class Texts, class Pause>
@@ -131,7 +135,28 @@ void progress_members(Member& member, Record& progress) {
   member("error", progress.error);
 }
 
-using GapNumbers = std::vector<std::array<std::int64_t, 5>>;
+// The state is written with each batch, so its ids are kept short: each as its distance from the one before.
+std::string packed(const Ids& ids) {
+  std::string text;
+  std::uint64_t before = 0;
+  for (const Id id : ids) {
+    text.append(std::to_string(static_cast<std::uint64_t>(id) - before)) += ' ';
+    before = static_cast<std::uint64_t>(id);
+  }
+  return text;
+}
+
+Ids unpacked(const std::string& text) {
+  Ids ids;
+  std::uint64_t id = 0;
+  const char* const end = text.data() + text.size();
+  for (const char* at = text.data(); at < end; ++at) {
+    std::uint64_t distance = 0;
+    at = std::from_chars(at, end, distance).ptr;
+    ids.push_back(static_cast<Id>(id += distance));
+  }
+  return ids;
+}
 
 }  // namespace
 
@@ -139,31 +164,47 @@ std::optional<Head> Head::parse(const std::string& text) {
   if (text.empty()) return std::nullopt;
   return reading("the note of the subscriptions", [&] {
     Head head;
-    GapNumbers numbers;
     const Reader reader(text);
-    head_members(reader, head, numbers);
-    for (const auto& [first, last, missing, before, since] : numbers)
-      head.gaps.push_back({first, last, static_cast<std::uint64_t>(missing), static_cast<std::uint64_t>(before),
-                           Timestamp{Duration{since}}});
+    head_members(reader, head);
     return head;
   });
 }
 
 std::string Head::text() const {
-  GapNumbers numbers;
-  for (const Gap& gap : gaps)
-    numbers.push_back({gap.first, gap.last, static_cast<std::int64_t>(gap.missing),
-                       static_cast<std::int64_t>(gap.passed), gap.since.time_since_epoch().count()});
   Writer writer;
-  head_members(writer, *this, numbers);
+  head_members(writer, *this);
   return writer.text();
 }
 
+void Head::see(Timestamp now) {
+  if (waybill::is_behind(now, latest)) {
+    wrong_until = std::max(corrected ? now : wrong_until.value_or(now), now) + Duration{1};
+    corrected.reset();
+    return;
+  }
+  if (wrong_until && !corrected) corrected = now;
+  latest = std::max(latest, now);
+}
+
+bool Head::see_step(Timestamp before, Timestamp now) {
+  if (now - before <= kHarmlessClockStep) return false;
+  wrong_until = before + kHarmlessClockStep;
+  corrected = latest = now;
+  return true;
+}
+
+Timestamp Head::age_start(Timestamp queued, Timestamp now) const {
+  if (corrected && queued < wrong_until) return std::max(queued, *corrected);
+  return queued < kEarliestSetClock && now >= kEarliestSetClock ? now : queued;
+}
+
 bool Definition::reaches(const Event& event) const noexcept {
-  if (start.from == SubscriptionStart::From::oldest) return true;
-  if (start.from == SubscriptionStart::From::time) return event.create_time >= start.time;
-  // By id what an event says of its time does not matter; by time, that ids need not rise.
-  return !newest || event.id > *newest || event.create_time > created;
+  return !newest || event.id > *newest || event.create_time > created || starts_before(event);
+}
+
+bool Definition::starts_before(const Event& event) const noexcept {
+  return start.from == SubscriptionStart::From::oldest ||
+         (start.from == SubscriptionStart::From::time && event.create_time >= start.time);
 }
 
 Definition Definition::parse_or_pause(const Tables::Row& row) {
@@ -182,7 +223,8 @@ Definition Definition::parse_or_pause(const Tables::Row& row) {
       return definition;
     });
   } catch (const StorageError& error) {
-    return {row.id, {.name = row.name, .to = "unknown:", .paused = Subscription::Pause{{}, "waybill", error.what()}}};
+    const Subscription::Pause pause{{}, "waybill", error.what()};
+    return {row.id, {.name = row.name, .to = std::string(kUnknownDestination), .paused = pause}};
   }
 }
 
@@ -197,8 +239,10 @@ std::string Definition::text() const {
   return writer.text();
 }
 
-bool Progress::is_leased(Timestamp now) const noexcept {
-  return !owner.empty() && now < lease_end && !is_ahead(leased, now);
+void Progress::end_lease() noexcept {
+  owner.clear();
+  batch.clear();
+  leased = lease_end = Timestamp{};
 }
 
 Progress Progress::parse(const std::string& text) {
@@ -207,6 +251,9 @@ Progress Progress::parse(const std::string& text) {
     Progress progress;
     const Reader reader(text);
     progress_members(reader, progress);
+    std::string ids;
+    reader("batch", ids);
+    progress.batch = unpacked(ids);
     return progress;
   });
 }
@@ -214,29 +261,8 @@ Progress Progress::parse(const std::string& text) {
 void Progress::save(Tables& tables, Id subscription) const {
   Writer writer;
   progress_members(writer, *this);
+  writer("batch", packed(batch));
   tables.set_state(subscription, writer.text(), catch_up_to.has_value());
-}
-
-std::size_t Takers::place_of(Id subscription) const {
-  const char* const end = text_.data() + text_.size();
-  for (const char* at = text_.data(); at < end; ++at) {
-    Id one = 0;
-    at = std::from_chars(at, end, one).ptr;
-    if (one == subscription && at < end) return static_cast<std::size_t>(at - text_.data());
-  }
-  return std::string::npos;
-}
-
-std::optional<Takers::Fate> Takers::find(Id subscription) const {
-  const std::size_t place = place_of(subscription);
-  return place == std::string::npos ? std::nullopt : std::optional(static_cast<Fate>(text_[place]));
-}
-
-void Takers::add(Id subscription) { text_.append(std::to_string(subscription)) += static_cast<char>(Fate::given); }
-
-void Takers::set(Id subscription, Fate fate) {
-  if (!find(subscription)) add(subscription);
-  text_[place_of(subscription)] = static_cast<char>(fate);
 }
 
 Ids ids_in(const std::vector<Event>& events) {
@@ -253,19 +279,65 @@ Ids events_of(const std::vector<Held>& rows) {
   return ids;
 }
 
+Ids events_of(const std::vector<Tables::Queued>& rows) {
+  Ids ids;
+  ids.reserve(rows.size());
+  for (const Tables::Queued& row : rows) ids.push_back(row.event);
+  return ids;
+}
+
+// The port gives times only with a walk. The ids are mostly neighbours, so one walk finds many of them.
+std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events) {
+  Ids ids = tables.queued_among(subscription, events);
+  std::sort(ids.begin(), ids.end(), [&](Id a, Id b) { return tables.is_before(a, b); });
+  std::vector<Tables::Queued> rows;
+  while (rows.size() < ids.size()) {
+    const std::size_t before = rows.size();
+    const std::vector<Tables::Queued> earlier = tables.queued(subscription, {1, ids[before], true});
+    const Tables::Walk walk{ids.size() - before, earlier.empty() ? std::nullopt : std::optional(earlier.front().event)};
+    for (const Tables::Queued& one : tables.queued(subscription, walk))
+      if (rows.size() < ids.size() && one.event == ids[rows.size()]) rows.push_back(one);
+    if (rows.size() == before) break;
+  }
+  return rows;
+}
+
+std::vector<Event> events_among(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads) {
+  constexpr std::size_t kAtOnce = 500;
+  std::vector<Event> events;
+  while (!ids.empty()) {
+    const Tables::IdList part = ids.first(std::min(ids.size(), kAtOnce));
+    ids = ids.subspan(part.size());
+    filter.ids.emplace(part.begin(), part.end());
+    std::vector<Event> found = tables.events(filter, {part.size(), false, std::nullopt, payloads});
+    std::move(found.begin(), found.end(), std::back_inserter(events));
+  }
+  return events;
+}
+
+std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept {
+  const bool is_untried = event.retry_count == 0 && !event.last_publish_time;
+  const bool waits = event.publish_status == Status::pending && is_untried && !is_due(event, now);
+  return waits ? event.next_retry_time : std::nullopt;
+}
+
 std::optional<std::int32_t> attempts_of(const Subscription& subscription) noexcept {
   constexpr std::int32_t kWebhookAttempts = 12;
   return !subscription.attempts && subscription.is_webhook() ? kWebhookAttempts : subscription.attempts;
 }
 
-Id aggregate_of(const EventContent& event) noexcept {
-  constexpr std::uint64_t kPrime = 0x100000001b3;  // FNV-1a
+std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept {
+  constexpr std::uint64_t kPrime = 0x100000001b3;
   std::uint64_t hash = 0xcbf29ce484222325;
-  for (const std::string* part : {&event.aggregate_type, &event.aggregate_id}) {
-    for (const char c : *part) hash = (hash ^ static_cast<unsigned char>(c)) * kPrime;
+  for (const std::string_view part : parts) {
+    for (const char c : part) hash = (hash ^ static_cast<unsigned char>(c)) * kPrime;
     hash *= kPrime;
   }
-  return static_cast<Id>(hash >> 1);  // the same with and without a sign
+  return hash;
+}
+
+Id aggregate_of(const EventContent& event) noexcept {
+  return static_cast<Id>(hash_of({event.aggregate_type, event.aggregate_id}) >> 1);  // the same with and without a sign
 }
 
 }  // namespace waybill::subscribed

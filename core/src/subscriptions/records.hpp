@@ -15,22 +15,24 @@ using Id = Tables::Id;
 using Ids = Tables::Ids;
 using Held = Tables::Held;
 
-/// Ids in front of the tail that no event had when it passed them: a transaction that was open may still commit one.
-struct Gap {
-  Id first{0};
-  Id last{0};
-  std::uint64_t missing{0};  ///< ids; gaps that are merged have events between them
-  std::uint64_t passed{0};   ///< Head::passed at `first`
-  Timestamp since{};
-};
-
 /// Of all subscriptions of a store.
 struct Head {
   std::int64_t turn{0};      ///< one more with each transaction
   std::int64_t revision{0};  ///< changes with the definitions
-  std::optional<Id> tail{};  ///< new events are looked for behind it
-  std::uint64_t passed{0};   ///< events that the tail has passed
-  std::vector<Gap> gaps{};
+  std::optional<Id> tail{};  ///< Most new events have a higher id. It is a hint: no event depends on it.
+  bool ordered{false};       ///< A relay has delivered in order by default.
+  Timestamp latest{};        ///< The latest time that the store's clock has shown.
+  /// Times before this may be readings of a clock that was behind.
+  std::optional<Timestamp> wrong_until{};
+  std::optional<Timestamp> corrected{};  ///< When that clock was found to be right again.
+
+  /// Notes a reading of the store's clock.
+  void see(Timestamp now);
+  /// Notes that the clock was set forward from `before` to `now`. Returns false when the step is too small to matter.
+  bool see_step(Timestamp before, Timestamp now);
+  /// From when the age of a delivery counts. Nobody knows how old one is that was queued under a clock that was behind,
+  /// so it begins to age when the clock is corrected, as finished events do (docs/clocks.md).
+  [[nodiscard]] Timestamp age_start(Timestamp queued, Timestamp now) const;
 
   /// nullopt: the store has no subscription.
   [[nodiscard]] static std::optional<Head> parse(const std::string& text);
@@ -42,10 +44,14 @@ struct Definition {
   Subscription subscription{};
   Timestamp created{};
   SubscriptionStart start{};
-  std::optional<Id> newest{};  ///< event, when it was created
+  /// Only earlier releases write this: the highest id when the subscription was added. They did not mark the existing
+  /// events at that moment, so the id has to tell old events from new ones until upgrade() has marked them.
+  std::optional<Id> newest{};
 
-  /// Whether the event is not from before its start.
+  /// Whether it gets an event that is offered for the first time, if it wants that. Always, unless `newest` is set.
   [[nodiscard]] bool reaches(const Event& event) const noexcept;
+  /// Whether its start names this event, which existed when it was added.
+  [[nodiscard]] bool starts_before(const Event& event) const noexcept;
   /// One that was spoilt by hand wants everything and is paused: it loses nothing, and holds up no other.
   [[nodiscard]] static Definition parse_or_pause(const Tables::Row& row);
   [[nodiscard]] std::string text() const;
@@ -57,8 +63,9 @@ struct Progress {
   std::string owner{};      ///< empty: not leased
   Timestamp leased{};
   Timestamp lease_end{};
+  Ids batch{};          ///< The events under that lease. Each spends an attempt if the lease runs out.
   std::string terms{};  ///< of order, under which what is held was sorted out
-  /// Past events are being queued: behind `caught`, up to this one.
+  /// Set while the events that existed at its start are being queued. `caught` is the last one that was looked at.
   std::optional<Id> catch_up_to{};
   std::optional<Id> caught{};
   std::uint64_t delivered{0};
@@ -70,34 +77,40 @@ struct Progress {
   std::optional<Timestamp> error_time{};
   std::string error{};
 
-  [[nodiscard]] bool is_leased(Timestamp now) const noexcept;
+  [[nodiscard]] bool is_leased(Timestamp now) const noexcept { return !owner.empty() && now < lease_end; }
+  void end_lease() noexcept;
+  /// How many deliveries have ended in another way than by arriving.
+  [[nodiscard]] std::uint64_t given_up() const noexcept { return cancelled + expired + lost; }
   [[nodiscard]] static Progress parse(const std::string& text);
   void save(Tables& tables, Id subscription) const;
 };
 
-/// Tables::Mark::takers: the subscriptions that were given an event. One that is neither queued nor held was delivered,
-/// unless this says otherwise.
-class Takers {
- public:
-  enum class Fate : char { given = ',', cancelled = 'c', expired = 'x' };
+/// The destination of a definition that can't be read.
+inline constexpr std::string_view kUnknownDestination = "unknown:";
 
-  explicit Takers(std::string& text) : text_(text) {}
-  [[nodiscard]] std::optional<Fate> find(Id subscription) const;
-  /// Of one that is not among them.
-  void add(Id subscription);
-  void set(Id subscription, Fate fate);
-
- private:
-  [[nodiscard]] std::size_t place_of(Id subscription) const;
-
-  std::string& text_;  ///< each id, then its fate
-};
-
+/// FNV-1a. Its values are stored, so it must never change.
+[[nodiscard]] std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept;
 /// Held::aggregate. Two aggregates with one hash wait for each other, no more.
 [[nodiscard]] Id aggregate_of(const EventContent& event) noexcept;
 
 [[nodiscard]] Ids ids_in(const std::vector<Event>& events);
 [[nodiscard]] Ids events_of(const std::vector<Held>& rows);
+[[nodiscard]] Ids events_of(const std::vector<Tables::Queued>& rows);
+
+/// Those of the events that are in the subscription's queue, with their times.
+[[nodiscard]] std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events);
+/// Those of the ids that are events and fit the filter, in the store's order.
+[[nodiscard]] std::vector<Event> events_among(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads);
+
+/// Whether somebody has taken the event back. A route's `on_dead`, or an operator who gives up on a route that fails,
+/// says nothing about subscriptions.
+[[nodiscard]] inline bool is_withdrawn(const Event& event) noexcept {
+  return event.publish_status == Status::cancelled && event.retry_count == 0;
+}
+/// Whether the delivery was attempted. Such a one goes on when its event is withdrawn.
+[[nodiscard]] inline bool has_begun(const Held& row) noexcept { return row.attempts > 0 || !row.reason.empty(); }
+/// The time that its producer has set, if that is yet to come.
+[[nodiscard]] std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept;
 
 /// What a webhook gets unless it says otherwise: twelve attempts in about five days.
 inline constexpr std::string_view kWebhookRetry = "5s,1m,5m,30m,2h,5h,10h,24h";

@@ -4,9 +4,12 @@
 #include <mutex>
 
 #include "../running.hpp"
+#include "expiry.hpp"
 #include "intake.hpp"
 #include "lane.hpp"
+#include "pacing.hpp"
 #include "queue.hpp"
+#include "scans.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/wait.hpp"
 
@@ -14,14 +17,9 @@ namespace waybill::subscribed {
 namespace {
 
 constexpr std::size_t kClaimsAtOnce = 32;  // so that a transaction stays short
-constexpr Duration kBetweenGapLooks = std::chrono::milliseconds{200};
 constexpr Duration kBetweenSurveys = std::chrono::milliseconds{50};
 constexpr Duration kBetweenChores = std::chrono::minutes{1};
-constexpr Duration kBetweenSweeps = std::chrono::seconds{10};
-// Times as long as the work took:
-constexpr int kRestPerSurvey = 10;
-constexpr int kRestPerSweepStep = 10;
-constexpr int kRestPerSweep = 50;
+constexpr int kRestPerSurvey = 10;  // times as long as it took
 
 struct Batch {
   Id subscription{0};
@@ -39,6 +37,8 @@ struct Exchange {
   std::vector<std::pair<Id, Timestamp>> work_at{};
   std::vector<std::pair<const Batch*, std::size_t>> died{};
   std::vector<const Batch*> fenced{};
+  Batches recovered{};  ///< Their leases had run out.
+  Ids found{};          ///< What take_in() has left.
   std::size_t unwanted{0};
   std::int64_t turn{0};
   Id last_served{0};
@@ -51,18 +51,6 @@ std::function<double()> one_at_a_time(std::function<double()> random) {
     return random();
   };
 }
-
-/// The timers of a relay, by the stopwatch.
-class Timer {
- public:
-  [[nodiscard]] bool is_due(Duration time) const noexcept { return time >= at_; }
-  [[nodiscard]] Duration left(Duration time) const noexcept { return is_due(time) ? Duration{0} : at_ - time; }
-  void set(Duration at) noexcept { at_ = at; }
-  void ring() noexcept { at_ = Duration::min(); }
-
- private:
-  Duration at_{Duration::min()};
-};
 
 }  // namespace
 }  // namespace waybill::subscribed
@@ -82,9 +70,8 @@ class SubscriptionRelay::Impl {
   void open();
   Step step(std::size_t room, bool works);
   void look_everywhere() {
-    sweep_ = {};
-    hurries_ = news_since_sweep_ = true;
-    for (subscribed::Timer* timer : {&sweep_timer_, &survey_timer_, &gap_timer_}) timer->ring();
+    for_each_scan([](auto& scan) { scan.hurry(); });
+    survey_timer_.ring();
   }
   [[nodiscard]] std::size_t under_way() const noexcept { return under_way_; }
   [[nodiscard]] bool is_any_down() const {
@@ -95,16 +82,24 @@ class SubscriptionRelay::Impl {
 
  private:
   [[nodiscard]] Duration time() const { return setting_.options.relay.stopwatch(); }
+  template <class Visit>
+  void for_each_scan(Visit visit) {
+    visit(pending_scan_);
+    visit(delivery_scan_);
+    visit(table_scan_);
+  }
+  void follow_clock();
   void follow(Ledger& ledger);
   void survey(Ledger& ledger);
   [[nodiscard]] bool is_ready(const Lane& lane, Timestamp now) const;
   [[nodiscard]] bool look(std::size_t room);
   void exchange(Ledger& ledger, Exchange& done, std::size_t room, bool works);
   void settle(Ledger& ledger, const Batch& batch, Exchange& done);
+  [[nodiscard]] bool take_over(Ledger& ledger, Id id, Lane& lane, Exchange& done);
   void claim(Ledger& ledger, Id id, Lane& lane, subscribed::EventCache& cache, Exchange& done);
   void account(Exchange& done, Step& step);
   [[nodiscard]] std::function<void()> delivery_of(std::shared_ptr<Batch> batch);
-  void sweep();
+  void scan();
   void do_chores();
   void say_when(StepResult& result, std::size_t room);
 
@@ -122,38 +117,41 @@ class SubscriptionRelay::Impl {
   bool has_any_{false};
   bool is_stale_{false};     ///< others have written since the last survey
   bool more_events_{false};  ///< to take in
-  bool late_events_{false};  ///< in gaps
-  bool has_gaps_{false};
-  subscribed::Sweep sweep_;
-  bool news_since_sweep_{true};
-  bool is_sweeping_{false};
-  bool hurries_{false};
-  Duration sweep_took_{0};
-  subscribed::Timer gap_timer_;
+  subscribed::Ids found_;    ///< by scans, for take_in()
+  std::optional<std::int64_t> commits_;
+  subscribed::Paced<subscribed::PendingScan> pending_scan_{std::chrono::milliseconds{100}, 10};
+  subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{std::chrono::milliseconds{500}, 20};
+  subscribed::Paced<subscribed::TableScan> table_scan_{std::chrono::seconds{10}, 50};
   subscribed::Timer survey_timer_;
-  subscribed::Timer sweep_timer_;
   subscribed::Timer chore_timer_;
   Timestamp last_time_{};
+  std::optional<Duration> last_time_at_;  ///< By the stopwatch.
 };
 
 void SubscriptionRelay::Impl::open() {
-  Subscriptions subscriptions(store_);
-  for (const auto& [subscription, start] : setting_.options.configured) {
-    const Subscription listed = subscribed::without_secrets(subscription);
-    const auto restate = [&](Subscription& stored) {
-      std::optional<Subscription::Pause> pause = std::move(stored.paused);
-      stored = listed;
-      stored.paused = std::move(pause);
-    };
-    while (!subscriptions.change(listed.name, restate) && !subscriptions.add(listed, start)) continue;
-  }
-  read_ledger(store_, catalog_, [&](Ledger& ledger) { follow(ledger); });
+  for (const auto& [subscription, start] : setting_.options.configured)
+    subscribed::store_configured(store_, subscription, start, setting_.log);
+  has_any_ = read_ledger(store_, catalog_, [&](Ledger& ledger) { follow(ledger); });
   for (auto& [id, lane] : lanes_)
     if (lane.subscription().configured) lane.open(store_.now());
 }
 
+// The rules are those of docs/clocks.md. After a step back the chores restart the waits that began in the future.
+void SubscriptionRelay::Impl::follow_clock() {
+  const Timestamp now = store_.now();
+  const Duration at = time();
+  const Timestamp expected = last_time_ + (at - last_time_at_.value_or(at));
+  if (is_ahead(last_time_, now)) {
+    chore_timer_.ring();
+    for (auto& [id, lane] : lanes_) lane.work_at = Timestamp{};
+  } else if (has_any_ && last_time_at_ && is_ahead(now, expected)) {
+    write_ledger(store_, catalog_, [&](Ledger& ledger) { subscribed::follow_step_forward(ledger, expected); });
+  }
+  last_time_ = now;
+  last_time_at_ = at;
+}
+
 void SubscriptionRelay::Impl::follow(Ledger& ledger) {
-  has_gaps_ = subscribed::has_open_gaps(ledger);
   is_stale_ = is_stale_ || turn_ != ledger.head.turn;
   turn_ = ledger.head.turn;
   if (std::exchange(followed_, ledger.head.revision) == ledger.head.revision) return;
@@ -186,13 +184,8 @@ bool SubscriptionRelay::Impl::look(std::size_t room) {
   has_any_ = read_ledger(store_, catalog_, [&](Ledger& ledger) {
     follow(ledger);
     survey(ledger);
-    if (has_gaps_ && gap_timer_.is_due(time())) {
-      late_events_ = subscribed::has_news_in_gaps(ledger);
-      gap_timer_.set(time() + subscribed::kBetweenGapLooks);
-    }
     const auto can_go = [&](const auto& one) { return !one.second.busy && is_ready(one.second, ledger.now); };
-    work = late_events_ || (room > 0 && std::any_of(lanes_.begin(), lanes_.end(), can_go)) ||
-           subscribed::has_news_behind_tail(ledger);
+    work = (room > 0 && std::any_of(lanes_.begin(), lanes_.end(), can_go)) || subscribed::has_news(ledger);
   });
   return work;
 }
@@ -203,17 +196,13 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     unsettled_.insert(unsettled_.end(), returned_.begin(), returned_.end());
     returned_.clear();
   }
-  const Timestamp now = store_.now();
-  if (is_ahead(std::exchange(last_time_, now), now)) {  // the clock was set back
-    chore_timer_.ring();
-    for (auto& [id, lane] : lanes_) lane.work_at = Timestamp{};
-  }
+  follow_clock();
   if (works && has_any_) {
     do_chores();
-    sweep();
+    scan();
   }
   Step step;
-  if (!unsettled_.empty() || (works && (more_events_ || look(room)))) {
+  if (!unsettled_.empty() || (works && (more_events_ || !found_.empty() || look(room)))) {
     Exchange done;
     has_any_ = write_ledger(store_, catalog_, [&](Ledger& ledger) { exchange(ledger, done = {}, room, works); });
     account(done, step);
@@ -221,7 +210,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   if (!has_any_) {
     lanes_.clear();
     followed_.reset();
-    hurries_ = false;
+    found_.clear();
   }
   if (works && has_any_) say_when(step.result, room - step.deliveries.size());
   return step;
@@ -235,9 +224,11 @@ void SubscriptionRelay::Impl::exchange(Ledger& ledger, Exchange& done, std::size
     back.insert(batch->subscription);
   }
   done.last_served = last_served_;
+  done.found = found_;
   if (works) {
     survey(ledger);
-    done.more_events = subscribed::take_in(ledger, late_events_);
+    ledger.head.ordered = ledger.head.ordered || setting_.options.relay.claim.ordering == Ordering::aggregate;
+    done.more_events = subscribed::take_in(ledger, done.found);
     for (const std::set<Id>* ids : {&ledger.given, &back})
       for (const Id id : *ids)
         if (const auto lane = lanes_.find(id); lane != lanes_.end()) lane->second.work_at = Timestamp{};
@@ -254,6 +245,7 @@ void SubscriptionRelay::Impl::exchange(Ledger& ledger, Exchange& done, std::size
       ++tried;
     }
   }
+  done.more_events = done.more_events || ledger.has_noted_changes;
   done.unwanted = ledger.unwanted;
   done.turn = ledger.head.turn + (ledger.changed ? 1 : 0);
 }
@@ -269,8 +261,8 @@ void SubscriptionRelay::Impl::settle(Ledger& ledger, const Batch& batch, Exchang
        subscribed::Queue(ledger, batch.subscription).settle(batch.claim, batch.done.settlements))
     done.died.emplace_back(&batch, place);
   subscribed::Progress& progress = ledger.change_progress(batch.subscription);
-  progress.owner.clear();
-  progress.leased = progress.lease_end = Timestamp{};
+  progress.end_lease();
+  if (is_ahead(batch.claim.time, ledger.now)) chore_timer_.ring();
   const DestinationState state = batch.courier->routes().front().gate->state();
   progress.down_since = state.down_since && progress.down_since ? progress.down_since : state.down_since;
   if (state.last_error_time <= progress.error_time) return;
@@ -278,28 +270,51 @@ void SubscriptionRelay::Impl::settle(Ledger& ledger, const Batch& batch, Exchang
   progress.error_time = state.last_error_time;
 }
 
+// Returns false while another relay's lease holds. One that has run out is treated as a route's is.
+bool SubscriptionRelay::Impl::take_over(Ledger& ledger, Id id, Lane& lane, Exchange& done) {
+  const subscribed::Progress* known = ledger.progress(id);
+  if (known == nullptr) return false;
+  // A lease of its own that no batch has: the answer to its COMMIT was lost.
+  if (known->owner.empty() || known->owner == setting_.options.relay.claim.owner) return true;
+  if (const auto length = length_if_ahead(Wait{Status::in_progress, known->lease_end, known->leased, {}}, ledger.now)) {
+    subscribed::Progress& progress = ledger.change_progress(id);
+    progress.leased = ledger.now;
+    progress.lease_end = ledger.now + *length;
+  }
+  if (known->is_leased(ledger.now)) {
+    done.work_at.emplace_back(id, known->lease_end);
+    return false;
+  }
+  Batch& batch = *done.recovered.emplace_back(std::make_shared<Batch>(Batch{id, 0, lane.courier(ledger.now)}));
+  subscribed::Queue queue(ledger, id);
+  batch.claim = queue.claim_of(known->batch, subscribed::attempts_of(lane.subscription()));
+  for (const Event& event : batch.claim.events)
+    batch.courier->expire({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
+                           event.publish_channel, event.topic},
+                          ledger.now, batch.done);
+  for (const std::size_t place : queue.settle(batch.claim, batch.done.settlements))
+    done.died.emplace_back(&batch, place);
+  ledger.change_progress(id).end_lease();
+  return true;
+}
+
 void SubscriptionRelay::Impl::claim(Ledger& ledger, Id id, Lane& lane, subscribed::EventCache& cache, Exchange& done) {
   const ClaimRequest& own = setting_.options.relay.claim;
+  if (!take_over(ledger, id, lane, done)) return;
   const subscribed::Progress* known = ledger.progress(id);
-  if (known == nullptr) return;
-  // A lease of its own that no batch has: the answer to its COMMIT was lost.
-  if (known->is_leased(ledger.now) && known->owner != own.owner) {
-    done.work_at.emplace_back(id, known->lease_end);
-    return;
-  }
   if (known->catch_up_to && subscribed::catch_up(ledger, catalog_.get(lane.subscription().name))) return;
   auto batch = std::make_shared<Batch>(Batch{id, known->version + 1, lane.courier(ledger.now)});
   ClaimRequest request = batch->courier->options().claim;
   batch->passes = batch->courier->admit(request, ledger.now);
   if (request.limit == 0) return;
-  batch->claim = subscribed::Queue(ledger, id).claim(request, cache, lane.turn++);
+  batch->claim =
+      subscribed::Queue(ledger, id).claim(request, subscribed::attempts_of(lane.subscription()), cache, lane.turn++);
   done.work_at.emplace_back(id, batch->claim.more ? Timestamp{} : batch->claim.next_due.value_or(Lane::kNoWork));
   if (batch->claim.events.empty()) return;
-  if (const std::optional<std::int32_t> attempts = subscribed::attempts_of(lane.subscription()))
-    for (Event& event : batch->claim.events) event.max_retry_count = *attempts;
   subscribed::Progress& progress = ledger.change_progress(id);
   progress.version = batch->version;
   progress.owner = own.owner;
+  progress.batch = subscribed::events_of(batch->claim.rows);
   progress.leased = ledger.now;
   progress.lease_end = ledger.now + own.lease;
   done.claimed.push_back(std::move(batch));
@@ -311,6 +326,7 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   for (const auto& [batch, place] : done.died)
     telemetry.count("events_dead_total", {batch->courier->name_of(0), batch->done.origins[place].event_type}, 1);
   result.dead = done.died.size();
+  for (const auto& batch : done.recovered) result.recovered += batch->claim.events.size();
   for (const Batch* batch : done.fenced) {
     const std::size_t count = batch->done.settlements.size();
     result.fenced += count;
@@ -334,15 +350,14 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
     ++under_way_;
     step.deliveries.push_back(delivery_of(std::move(batch)));
   }
-  news_since_sweep_ = news_since_sweep_ || turn_ != done.turn;
   turn_ = done.turn;
   last_served_ = done.last_served;
   more_events_ = done.more_events;
-  late_events_ = late_events_ && more_events_;
+  found_ = std::move(done.found);
 }
 
 std::function<void()> SubscriptionRelay::Impl::delivery_of(std::shared_ptr<Batch> batch) {
-  const Timestamp claimed = batch->claim.events.front().last_publish_time.value_or(last_time_);
+  const Timestamp claimed = batch->claim.time;
   return [this, batch = std::move(batch), claimed, begun = time()]() mutable {
     batch->courier->deliver(
         std::move(batch->claim.events), batch->passes, [&] { return claimed + (time() - begun); }, batch->done);
@@ -352,48 +367,43 @@ std::function<void()> SubscriptionRelay::Impl::delivery_of(std::shared_ptr<Batch
   };
 }
 
-// An idle store is swept once after its last change.
-void SubscriptionRelay::Impl::sweep() {
-  const Duration begun = time();
-  if (!sweep_timer_.is_due(begun) || !(is_sweeping_ || news_since_sweep_)) return;
-  if (!is_sweeping_) news_since_sweep_ = false;
-  is_sweeping_ = true;
-  bool work = false;
-  read_ledger(store_, catalog_, [&](Ledger& ledger) { work = sweep_.look(ledger); });
-  if (work) write_ledger(store_, catalog_, [&](Ledger& ledger) { sweep_.mend(ledger); });
-  const Duration took = time() - begun;
-  sweep_took_ += took;
-  is_sweeping_ = sweep_.advance();
-  if (is_sweeping_) {
-    sweep_timer_.set(time() + (hurries_ ? 0 : subscribed::kRestPerSweepStep) * took);
-    return;
-  }
-  sweep_timer_.set(time() + subscribed::kBetweenSweeps + subscribed::kRestPerSweep * std::exchange(sweep_took_, {}));
-  if (std::exchange(hurries_, false)) survey_timer_.ring();
+// Scans wait while take_in() has work enough, since they would mostly find what it is about to find itself.
+void SubscriptionRelay::Impl::scan() {
+  if (more_events_) return;
+  commits_ = subscribed::tables_of(store_).commits();
+  for_each_scan([&](auto& scan) {
+    if (found_.empty()) scan.step_if_due(store_, catalog_, commits_, setting_.options.relay.stopwatch, found_);
+  });
 }
 
 void SubscriptionRelay::Impl::do_chores() {
   if (!chore_timer_.is_due(time())) return;
   chore_timer_.set(time() + subscribed::kBetweenChores);
   for (auto& [id, lane] : lanes_) lane.close_if_unused();
+  subscribed::upgrade(store_, catalog_);
   if (const std::size_t expired = Subscriptions(store_).expire(); expired != 0 && setting_.log)
     setting_.log(LogLevel::warning, std::to_string(expired) +
                                         " deliveries to subscriptions have expired: they waited longer than max_age");
   write_ledger(store_, catalog_, [&](Ledger& ledger) {
     for (const auto& [id, when] : ledger.tables.next_times())
       if (when > ledger.now && lanes_.contains(id) &&
-          ledger.tables.restart_held(id, ledger.now + kClockTolerance, ledger.now) != 0)
+          ledger.tables.restart_held(id, ledger.now + kClockTolerance, ledger.now) != 0) {
         ledger.changed = true;
+        lanes_.at(id).work_at = Timestamp{};
+      }
   });
 }
 
 void SubscriptionRelay::Impl::say_when(StepResult& result, std::size_t room) {
   const Timestamp now = store_.now();
   Timestamp next = now + chore_timer_.left(time());
-  if (is_sweeping_ || news_since_sweep_) next = std::min(next, now + sweep_timer_.left(time()));
   if (is_stale_) next = std::min(next, now + survey_timer_.left(time()));
-  if (has_gaps_) next = std::min(next, now + std::max(gap_timer_.left(time()), subscribed::kBetweenSurveys));
-  result.more = more_events_ || hurries_;
+  result.more = more_events_;
+  for_each_scan([&](const auto& scan) {
+    const std::optional<Duration> left = scan.left(commits_, time());
+    if (left) next = std::min(next, now + *left);
+    result.more = result.more || scan.is_hurrying();
+  });
   result.limited = is_stale_;
   for (const auto& [id, lane] : lanes_) {
     if (lane.busy || !lane.is_served() || lane.work_at == Lane::kNoWork) continue;

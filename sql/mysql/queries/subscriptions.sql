@@ -3,7 +3,8 @@
 
 -- name: create_subscription_tables
 -- No migration: a store without them is current, and gets them from `init` or with its first subscription.
--- event_table is empty for biz_outbox_event, else a table of the user's.
+-- event_table is empty for biz_outbox_event, else a table of the user's. A queue whose number is 0 or negative belongs
+-- to no subscription: it lists the changed events of one table.
 CREATE TABLE IF NOT EXISTS waybill_subscription (
     id BIGINT NOT NULL AUTO_INCREMENT,
     event_table VARCHAR(64) COLLATE {exact} NOT NULL,
@@ -80,6 +81,23 @@ WHERE id >= ? AND id <= ?
   AND (SELECT 1 FROM waybill_subscription_mark WHERE event_table = ? AND event_id = (id | 0)) IS NULL
 ORDER BY id LIMIT ?
 
+-- name: pending_marks
+-- ? event table, ? the time of {due}, ? from this id, ? limit. Pending events, each with the start of its mark.
+-- retry_count stands before the id in the seed's index. An event that was tried has been claimed, and so was listed.
+SELECT id, (SELECT substr(takers, 1, 9) FROM waybill_subscription_mark WHERE event_table = ? AND event_id = id),
+       event_no, aggregate_id, event_type, create_time, next_retry_time
+FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 0 AND next_retry_time {due} AND retry_count = 0 AND deleted = 0 AND id >= ?
+ORDER BY {order} LIMIT ?
+
+-- name: pending_marks_before
+-- ? event table, ? ? aggregate, ? from this id backwards, ? limit. The same within one aggregate.
+SELECT id, (SELECT substr(takers, 1, 9) FROM waybill_subscription_mark WHERE event_table = ? AND event_id = id),
+       event_no, aggregate_id, event_type, create_time, next_retry_time
+FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+WHERE aggregate_type = ? AND aggregate_id = ? AND publish_status = 0 AND deleted = 0 AND id <= ?
+ORDER BY id DESC LIMIT ?
+
 -- name: marks_among
 -- ? event table, ids.
 SELECT event_id, takers FROM waybill_subscription_mark FORCE INDEX (PRIMARY)
@@ -112,7 +130,7 @@ SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND queue
 SELECT COUNT(*), MIN(queued) FROM waybill_subscription_queue WHERE subscription = ?
 
 -- name: queue_put
-INSERT INTO waybill_subscription_queue (subscription, event_id, queued) VALUES {rows}
+INSERT IGNORE INTO waybill_subscription_queue (subscription, event_id, queued) VALUES {rows}
 
 -- name: queue_erase
 DELETE FROM waybill_subscription_queue WHERE subscription = ? AND event_id IN ({list})
@@ -168,13 +186,16 @@ UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? 
 -- name: held_restart
 -- ? ? now, ? subscription, ? never, ? ahead.
 UPDATE waybill_subscription_held SET due = due - changed + ?, changed = ?
-WHERE subscription = ? AND due < ? AND attempts > 0 AND changed > ?
+WHERE subscription = ? AND due < ? AND changed > ?
 
 -- name: unowed
 -- A condition: no subscription needs the event any more. Queues have no index by event, so each that is not empty
 -- is asked. Subqueries that give a value are run as they are written.
-(SELECT 1 FROM waybill_subscription_mark AS mark
- WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}) IS NOT NULL
+({event_deleted} <> 0
+ OR (SELECT 1 FROM waybill_subscription_mark AS mark
+     WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}) IS NOT NULL)
+AND (SELECT 1 FROM waybill_subscription_queue AS listed
+     WHERE listed.subscription = {changed_queue} AND listed.event_id = {event_id}) IS NULL
 AND (SELECT 1 FROM waybill_subscription AS one
      WHERE one.event_table = {event_table} AND one.catching_up = 1 LIMIT 1) IS NULL
 AND (SELECT 1 FROM waybill_subscription_held AS held STRAIGHT_JOIN waybill_subscription AS one

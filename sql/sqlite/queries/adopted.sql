@@ -124,5 +124,13 @@ WHERE ((d.publish_status = 0 AND d.deleted = 0 AND d.next_retry_time > 0)
                               AND (d.retry_count >= d.max_retry_count OR d.next_retry_time IS NULL))))){unowed}
 LIMIT ?1
 
+-- name: adopted_unmarked
+-- ? event table, ? limit. Unfinished rows that were not offered to the subscriptions, where the key is the id.
+SELECT {kept_key} FROM {source} AS t{by_status}
+WHERE {open} AND {visible} AND {has_key}
+  AND (SELECT 1 FROM waybill_subscription_mark AS mark
+       WHERE mark.event_table = ? AND mark.event_id = {kept_key}) IS NULL
+ORDER BY 1 LIMIT ?
+
 -- name: adopted_unknown_status
 SELECT {status} FROM {source} AS t WHERE NOT ({known}) LIMIT 1

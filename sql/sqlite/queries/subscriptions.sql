@@ -3,7 +3,8 @@
 
 -- name: create_subscription_tables
 -- No migration: a store without them is current, and gets them from `init` or with its first subscription.
--- event_table is empty for biz_outbox_event, else a table of the user's.
+-- event_table is empty for biz_outbox_event, else a table of the user's. A queue whose number is 0 or negative belongs
+-- to no subscription: it lists the changed events of one table.
 CREATE TABLE IF NOT EXISTS waybill_subscription (
     id          INTEGER PRIMARY KEY AUTOINCREMENT,
     event_table TEXT    NOT NULL,
@@ -79,6 +80,24 @@ WHERE id >= ? AND id <= ?
   AND (SELECT 1 FROM waybill_subscription_mark WHERE event_table = ? AND event_id = id) IS NULL
 ORDER BY id LIMIT ?
 
+-- name: pending_marks
+-- ? event table, ? the time of {due}, ? from this id, ? limit. Pending events, each with the start of its mark.
+SELECT id, (SELECT substr(takers, 1, 9) FROM waybill_subscription_mark WHERE event_table = ? AND event_id = id),
+       event_no, aggregate_id, event_type, create_time, next_retry_time
+FROM biz_outbox_event INDEXED BY idx_outbox_new
+WHERE publish_status = 0 AND deleted = 0 AND next_retry_time {due} AND id >= ?
+ORDER BY {order} LIMIT ?
+
+-- name: pending_marks_before
+-- ? event table, ? ? aggregate, ? from this id backwards, ? limit. The same within one aggregate, of all that is
+-- unfinished: the index has those in one order.
+SELECT id, (SELECT substr(takers, 1, 9) FROM waybill_subscription_mark WHERE event_table = ? AND event_id = id),
+       event_no, aggregate_id, event_type, create_time, next_retry_time
+FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type = ? AND aggregate_id = ? AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND id <= ?
+ORDER BY id DESC LIMIT ?
+
 -- name: marks_among
 -- ? event table, ids.
 SELECT event_id, takers FROM waybill_subscription_mark
@@ -111,10 +130,27 @@ SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND queue
 SELECT COUNT(*), MIN(queued) FROM waybill_subscription_queue WHERE subscription = ?
 
 -- name: queue_put
-INSERT INTO waybill_subscription_queue (subscription, event_id, queued) VALUES {rows}
+INSERT OR IGNORE INTO waybill_subscription_queue (subscription, event_id, queued) VALUES {rows}
 
 -- name: queue_erase
 DELETE FROM waybill_subscription_queue WHERE subscription = ? AND event_id IN (SELECT value FROM json_each(?))
+
+-- name: count_lost
+-- ?1 ids of biz_outbox_event as JSON. Counts their queued deliveries in the state of each subscription.
+UPDATE waybill_subscription
+SET state = iif(json_valid(state),
+                json_set(state, '$.lost', coalesce(json_extract(state, '$.lost'), 0) + gone.deliveries), state)
+FROM (SELECT subscription, count(*) AS deliveries FROM waybill_subscription_queue
+      WHERE subscription IN (SELECT id FROM waybill_subscription WHERE event_table = '')
+        AND event_id IN (SELECT value FROM json_each(?1))
+      GROUP BY subscription) AS gone
+WHERE id = gone.subscription
+
+-- name: drop_queued
+-- ?1 ids of biz_outbox_event as JSON. Removes them from the queues, and from the list of changed events.
+DELETE FROM waybill_subscription_queue
+WHERE subscription IN (SELECT id FROM waybill_subscription WHERE event_table = '' UNION ALL SELECT 0)
+  AND event_id IN (SELECT value FROM json_each(?1))
 
 -- name: held_walk
 -- ? subscription, ? from this id, ? limit.
@@ -168,13 +204,16 @@ UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? 
 -- name: held_restart
 -- ? ? now, ? subscription, ? never, ? ahead.
 UPDATE waybill_subscription_held SET due = due - changed + ?, changed = ?
-WHERE subscription = ? AND due < ? AND attempts > 0 AND changed > ?
+WHERE subscription = ? AND due < ? AND changed > ?
 
 -- name: unowed
 -- A condition: no subscription needs the event any more. Queues have no index by event, so each that is not empty
 -- is asked.
-(SELECT 1 FROM waybill_subscription_mark AS mark
- WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}) IS NOT NULL
+({event_deleted} <> 0
+ OR (SELECT 1 FROM waybill_subscription_mark AS mark
+     WHERE mark.event_table = {event_table} AND mark.event_id = {event_id}) IS NOT NULL)
+AND (SELECT 1 FROM waybill_subscription_queue AS listed
+     WHERE listed.subscription = {changed_queue} AND listed.event_id = {event_id}) IS NULL
 AND (SELECT 1 FROM waybill_subscription AS one
      WHERE one.event_table = {event_table} AND one.catching_up = 1 LIMIT 1) IS NULL
 AND (SELECT 1 FROM waybill_subscription_held AS held CROSS JOIN waybill_subscription AS one

@@ -57,10 +57,12 @@ void change(ManualChange manual, const Choice& choice, Outcome& outcome) {
     else
       outcome.refused.push_back({{"event_no", number}, {"reason", why}});
   }
-  if (!choice.numbers.empty()) return;
-  outcome.changed =
-      manual.matching(choice.search, kMostChanges, [&outcome](std::size_t changed) { outcome.changed = changed; });
-  outcome.more = outcome.changed == kMostChanges;
+  if (choice.numbers.empty()) {
+    outcome.changed =
+        manual.matching(choice.search, kMostChanges, [&outcome](std::size_t changed) { outcome.changed = changed; });
+    outcome.more = outcome.changed == kMostChanges;
+  }
+  manual.finish();
 }
 
 HttpResponse change_by_hand(const Context& context, const Call& call, Command command,

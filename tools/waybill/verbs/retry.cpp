@@ -126,6 +126,7 @@ int ManualJob::run() {
   else if (!options_.filter.subscription.empty())
     (void)options_.filter.search(*repository_);  // refuses a name that is not known
   for (const std::string& number : options_.numbers) by_number(number);
+  change_.finish();
   if (session_.common.json) {
     print_line(
         nlohmann::ordered_json{{manual_.done, changed_}, {"failed", failed_}, {"dry_run", options_.dry_run}}.dump());

@@ -3,6 +3,8 @@
 #include <string>
 #include <unordered_map>
 
+#include "waybill/transport.hpp"
+
 namespace waybill::transports {
 
 AggregateWindow::AggregateWindow(std::span<const Event> events, std::size_t width)
@@ -23,7 +25,7 @@ AggregateWindow::AggregateWindow(std::span<const Event> events, std::size_t widt
 std::optional<std::size_t> AggregateWindow::next() {
   const bool single = alone_ || !loners_.empty();
   Queue& queue = single ? loners_ : waiting_;
-  if (queue.empty() || flying_ >= (single ? 1 : width_)) return std::nullopt;
+  if (queue.empty() || flying_ >= (single ? 1 : width_) || is_delivery_paused()) return std::nullopt;
   const std::size_t at = queue.top();
   queue.pop();
   alone_ = single;

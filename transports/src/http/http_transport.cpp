@@ -181,7 +181,7 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
     tried.push_back(at);
     texts.emplace_back(objects[at]);
   }
-  if (tried.empty()) return;
+  if (tried.empty() || is_delivery_paused()) return;
   Verdict verdict;
   if (const auto time = time_for_one(batch, tried.front(), verdict.outcome)) {
     client_.start(tried.front(), writer_.write_batch(batch.events[tried.front()], texts, wall_clock()), *time);

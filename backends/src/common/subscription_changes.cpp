@@ -1,0 +1,78 @@
+#include "common/subscription_changes.hpp"
+
+#include <unordered_map>
+
+#include "common/books.hpp"
+#include "waybill/subscription_tables.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// A database user who has rights on the events alone can still deliver and purge them. The subscriptions then learn of
+/// it later, by their search through the whole table.
+template <class Tell>
+void if_subscribed(Statements& statements, const std::string& event_table, Tell tell) {
+  try {
+    if (has_subscriptions(statements, event_table)) tell();
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied) throw;
+  }
+}
+
+}  // namespace
+
+bool has_subscriptions(Statements& statements, const std::string& event_table) {
+  const std::string name = note_name(statements, event_table, kSubscriptionsNote);
+  return !first_text(statements.named("note").add(name)).value_or("").empty();
+}
+
+// The number is stored, so this must never change.
+std::int64_t changed_queue(const std::string& event_table) {
+  constexpr std::uint64_t kPrime = 0x100000001b3;
+  std::uint64_t hash = 0;
+  for (const char c : event_table) hash = (hash ^ static_cast<unsigned char>(c)) * kPrime;
+  return -static_cast<std::int64_t>(hash >> 1U);
+}
+
+void put_queued(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids, Timestamp since) {
+  put_rows(statements, "queue_put", "(?, ?, ?)", ids,
+           [&](Statement& row, std::int64_t id) { row.add(queue).add_id(id).add(since.time_since_epoch().count()); });
+}
+
+void note_claimed(Table& table, std::span<const Event> events) {
+  if (events.empty()) return;
+  Statements& statements = table.rows();
+  const std::string& name = table.traits().name;
+  if_subscribed(statements, name, [&] {
+    std::vector<std::int64_t> unoffered;
+    in_parts(events, [&](std::span<const Event> part) {
+      std::unordered_map<std::int64_t, std::string> marks;
+      Statement& look = statements.get_list(statements.text("marks_among"), part.size());
+      for (const Query row(look.add(name).add_list(part, std::mem_fn(&Event::id))); row->next();)
+        marks.emplace(row->integer(0), row->text(1).substr(0, kMarkPrefixBytes));
+      for (const Event& event : part)
+        if (const auto mark = marks.find(event.id);
+            mark == marks.end() || !is_offered(mark->second, event, has_fixed_create_time(table)))
+          unoffered.push_back(event.id);
+    });
+    put_queued(statements, changed_queue(name), unoffered, Timestamp{});
+  });
+}
+
+void note_cancelled(Table& table, std::span<const std::int64_t> ids) {
+  if (ids.empty()) return;
+  const std::string& name = table.traits().name;
+  if_subscribed(table.rows(), name, [&] { put_queued(table.rows(), changed_queue(name), ids, Timestamp{}); });
+}
+
+void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {
+  if (ids.empty()) return;
+  const std::string name = statements.texts().is_outbox() ? std::string{} : statements.texts().table;
+  if_subscribed(statements, name, [&] {
+    in_parts(ids, [&](auto part) {
+      statements.get_list(statements.text("marks_erase"), part.size()).add(name).add_list(part).run();
+    });
+  });
+}
+
+}  // namespace waybill::backends

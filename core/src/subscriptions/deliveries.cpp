@@ -1,0 +1,192 @@
+#include "deliveries.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+#include "queue.hpp"
+#include "scans.hpp"
+
+namespace waybill::subscribed {
+namespace {
+
+Delivery delivery_of(const Held& row) {
+  using State = Delivery::State;
+  Delivery delivery{.attempts = row.attempts, .reason = row.reason};
+  if (row.due != Held::kNever) delivery.next_try = row.due;
+  if (row.attempts > 0) delivery.last_try = row.changed;
+  delivery.state = row.dead             ? State::dead
+                   : !delivery.next_try ? State::behind
+                   : row.attempts > 0   ? State::retrying
+                                        : State::waiting;
+  return delivery;
+}
+
+bool may_be(const EventFilter& filter, Status status) {
+  if (status != Status::failed && (filter.dead == true || filter.min_retry_count > 0)) return false;
+  if (is_final(status) && filter.due) return false;
+  return filter.statuses.empty() ||
+         std::find(filter.statuses.begin(), filter.statuses.end(), status) != filter.statuses.end();
+}
+
+/// Whether the subscription will get an event that it has not been given. The event's payload need not be there.
+bool is_coming(Ledger& ledger, const Definition& definition, const Event& event, bool is_new) {
+  const Interest& wants = definition.subscription.wants;
+  if (!wants.wants_kind(event)) return false;
+  const Progress* progress = is_new ? nullptr : ledger.progress(definition.id);
+  const bool is_caught_up_with =
+      progress != nullptr && progress->catch_up_to && definition.starts_before(event) && !is_withdrawn(event);
+  if (is_new ? !definition.reaches(event) : !is_caught_up_with) return false;
+  if (wants.members.empty() || !event.event_payload.empty()) return wants.wants(event);
+  const std::vector<Event> whole = events_among(ledger.tables, {}, std::span(&event.id, 1), true);
+  return !whole.empty() && wants.wants(whole.front());
+}
+
+}  // namespace
+
+std::unordered_map<Id, Delivery> deliveries_among(Ledger& ledger, const Definition& definition,
+                                                  std::span<const Event> events, Marks& marks) {
+  using State = Delivery::State;
+  Tables& tables = ledger.tables;
+  std::unordered_map<Id, Delivery> found;
+  Ids given;
+  for (const Event& event : events) {
+    const auto mark = marks.find(event.id);
+    const bool is_new = mark == marks.end() || !is_mark_of(mark->second, event, tables.has_fixed_create_time());
+    const std::optional<Takers::Fate> fate = is_new ? std::nullopt : Takers(mark->second).find(definition.id);
+    if (!fate && !is_coming(ledger, definition, event, is_new)) continue;
+    Delivery& delivery = found[event.id];
+    if (!fate || fate == Takers::Fate::withdrawn) continue;
+    delivery.state = fate == Takers::Fate::given     ? State::delivered
+                     : fate == Takers::Fate::expired ? State::expired
+                                                     : State::cancelled;
+    delivery.reason = Takers(mark->second).reason(definition.id);
+    given.push_back(event.id);
+  }
+  // The queue first: on a server a delivery may move on between two questions.
+  for (const Id event : tables.queued_among(definition.id, given)) found[event] = {};
+  for (const Held& row : tables.held_among(definition.id, given)) found[row.event] = delivery_of(row);
+  // A delivery is cancelled with its event, whether a relay has seen that yet or not.
+  for (const Event& event : events) {
+    const auto one = is_withdrawn(event) ? found.find(event.id) : found.end();
+    if (one == found.end() || !one->second.reason.empty()) continue;
+    if (one->second.state == State::waiting || one->second.state == State::behind)
+      one->second = {.state = State::cancelled, .reason = event.fail_reason.value_or("")};
+  }
+  return found;
+}
+
+std::map<Id, Tables::Counts> count_coming(Ledger& ledger) {
+  const bool payloads = ledger.catalog.looks_into_events();
+  const std::size_t at_once = payloads ? 32 : kRowsAtOnce;
+  const Ids coming = coming_events(ledger);
+  std::map<Id, Tables::Counts> counts;
+  Ids takers;
+  for (Tables::IdList rest(coming); !rest.empty(); rest = rest.subspan(std::min(at_once, rest.size()))) {
+    const Tables::IdList part = rest.first(std::min(at_once, rest.size()));
+    const Marks marks = marks_among(ledger.tables, part);
+    for (const Event& event : events_among(ledger.tables, {}, part, payloads)) {
+      const auto mark = marks.find(event.id);
+      if (mark != marks.end() && is_mark_of(mark->second, event, ledger.tables.has_fixed_create_time())) continue;
+      if (is_withdrawn(event)) continue;
+      ledger.catalog.takers_of(event, takers);
+      // A create_time east of UTC lies ahead for hours, but a route's claim has the store's own time.
+      const Timestamp since = std::min({event.create_time, event.last_publish_time.value_or(ledger.now), ledger.now});
+      for (const Id taker : takers) {
+        Tables::Counts& one = counts[taker];
+        ++one.waiting;
+        one.oldest = std::min(since, one.oldest.value_or(since));
+      }
+    }
+  }
+  return counts;
+}
+
+void show_delivery(Event& event, const Delivery& delivery, const Subscription& subscription) {
+  using State = Delivery::State;
+  DeliveryState state;
+  switch (delivery.state) {
+    case State::waiting:
+    case State::behind:
+      break;
+    case State::retrying:
+    case State::dead:
+      state.publish_status = Status::failed;
+      break;
+    case State::delivered:
+      state.publish_status = Status::succeeded;
+      break;
+    case State::cancelled:
+    case State::expired:
+      state.publish_status = Status::cancelled;
+  }
+  state.retry_count = delivery.attempts;
+  state.max_retry_count = std::max(attempts_of(subscription).value_or(event.max_retry_count),
+                                   delivery.attempts + (delivery.next_try ? 1 : 0));
+  state.next_retry_time = delivery.next_try;
+  state.last_publish_time = delivery.last_try;
+  if (!delivery.reason.empty()) state.fail_reason = delivery.reason;
+  if (delivery.state == State::expired) state.fail_reason = "expired: it waited longer than max_age";
+  static_cast<DeliveryState&>(event) = std::move(state);
+}
+
+bool fits_state(const EventFilter& filter, const Event& event, Timestamp now) {
+  const auto& statuses = filter.statuses;
+  return (statuses.empty() || std::find(statuses.begin(), statuses.end(), event.publish_status) != statuses.end()) &&
+         filter.dead.value_or(is_dead(event)) == is_dead(event) && (!filter.due || is_claimable(event, now)) &&
+         !filter.lease_expired && event.retry_count >= filter.min_retry_count.value_or(0);
+}
+
+bool asks_for_state(const EventFilter& filter) {
+  return !filter.statuses.empty() || filter.dead == true || filter.due || filter.lease_expired ||
+         filter.min_retry_count > 0;
+}
+
+EventFilter content_of(EventFilter filter) {
+  filter.statuses.clear();
+  filter.dead.reset();
+  filter.due = filter.lease_expired = false;
+  filter.min_retry_count.reset();
+  return filter;
+}
+
+// Unfinished ones are few, mostly, and found by their own rows.
+Found find_some(Ledger& ledger, const Definition& definition, const EventFilter& filter, const Page& page,
+                std::optional<Ids>& coming) {
+  Tables& tables = ledger.tables;
+  Found found;
+  const bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
+                        may_be(filter, Status::succeeded) || may_be(filter, Status::cancelled);
+  if (by_event) {
+    found.events = tables.events(content_of(filter), {kRowsAtOnce, page.newest_first, page.after_id, false});
+    if (found.events.size() == kRowsAtOnce) found.next = found.events.back().id;
+  } else {
+    const Tables::Walk walk{kRowsAtOnce, page.after_id, page.newest_first};
+    const auto in_order = [&](Id a, Id b) {
+      return page.newest_first ? tables.is_before(b, a) : tables.is_before(a, b);
+    };
+    Ids ids = events_of(tables.held(definition.id, walk));
+    if (may_be(filter, Status::pending)) {
+      for (const Tables::Queued& one : tables.queued(definition.id, walk)) ids.push_back(one.event);
+      if (!coming) coming = coming_events(ledger);
+      std::copy_if(coming->begin(), coming->end(), std::back_inserter(ids),
+                   [&](Id id) { return !page.after_id || in_order(*page.after_id, id); });
+    }
+    std::sort(ids.begin(), ids.end(), in_order);
+    ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+    ids.resize(std::min(ids.size(), kRowsAtOnce));
+    if (ids.size() == kRowsAtOnce) found.next = ids.back();
+    found.events = events_among(tables, content_of(filter), ids, false);
+    if (page.newest_first) std::reverse(found.events.begin(), found.events.end());
+  }
+  Marks marks = marks_among(tables, ids_in(found.events));
+  const auto deliveries = deliveries_among(ledger, definition, found.events, marks);
+  for (Event& event : found.events)
+    if (const auto one = deliveries.find(event.id); one != deliveries.end())
+      show_delivery(event, one->second, definition.subscription);
+  std::erase_if(found.events, [&](const Event& event) {
+    return !deliveries.contains(event.id) || !fits_state(filter, event, ledger.now);
+  });
+  return found;
+}
+
+}  // namespace waybill::subscribed

@@ -1,0 +1,94 @@
+#include "expiry.hpp"
+
+#include <algorithm>
+
+#include "deliveries.hpp"
+#include "queue.hpp"
+#include "waybill/subscriptions.hpp"
+#include "waybill/wait.hpp"
+
+namespace waybill::subscribed {
+namespace {
+
+/// Of the first deliveries that were queued longer than `max_age` ago, each expires, or is given the later time from
+/// which its age really counts. Returns how many have expired.
+std::size_t expire_some(Ledger& ledger, Id subscription, Duration max_age, const Ids& queued, const Ids& held) {
+  Tables& tables = ledger.tables;
+  const Timestamp before = ledger.now - max_age;
+  Ids ids = queued;
+  ids.insert(ids.end(), held.begin(), held.end());
+  std::unordered_map<Id, Timestamp> scheduled;
+  for (const Event& event : events_among(tables, {}, ids, false))
+    if (const std::optional<Timestamp> time = scheduled_for(event, before)) scheduled.emplace(event.id, *time);
+  const auto age_start = [&](Id event, Timestamp since) {
+    const auto time = scheduled.find(event);
+    return std::max(ledger.head.age_start(since, ledger.now), time == scheduled.end() ? since : time->second);
+  };
+
+  Ids expired_queued;
+  std::map<Timestamp, Ids> younger_queued;
+  for (const Tables::Queued& one : queued_among(tables, subscription, queued)) {
+    const Timestamp start = age_start(one.event, one.since);
+    (start < before ? expired_queued : younger_queued[start]).push_back(one.event);
+  }
+  for (const auto& [start, events] : younger_queued) {
+    tables.dequeue(subscription, events);
+    tables.enqueue(subscription, events, start);
+  }
+  std::vector<Held> expired_held;
+  std::vector<Held> younger_held;
+  for (Held& row : tables.held_among(subscription, held)) {
+    row.queued = age_start(row.event, row.queued);
+    (row.queued < before ? expired_held : younger_held).push_back(std::move(row));
+  }
+  tables.put_held(subscription, younger_held);
+  ledger.changed = ledger.changed || !younger_queued.empty() || !younger_held.empty();
+  Queue(ledger, subscription).give_up(expired_queued, expired_held, Takers::Fate::expired);
+  return expired_queued.size() + expired_held.size();
+}
+
+}  // namespace
+
+void follow_step_forward(Ledger& ledger, Timestamp before) {
+  for (const Definition& one : ledger.catalog.all()) {
+    const Progress* known = ledger.progress(one.id);
+    // Another relay may have seen the step first, and moved the lease already.
+    if (known == nullptr || !known->is_leased(before) || is_ahead(known->leased, before)) continue;
+    Progress& progress = ledger.change_progress(one.id);
+    progress.leased += ledger.now - before;
+    progress.lease_end += ledger.now - before;
+  }
+  ledger.changed = ledger.head.see_step(before, ledger.now) || ledger.changed;
+}
+
+}  // namespace waybill::subscribed
+
+namespace waybill {
+
+std::size_t Subscriptions::expire() {
+  using namespace subscribed;
+  Catalog catalog;
+  read_ledger(store_, catalog, [](Ledger&) {});
+  std::size_t count = 0;
+  for (const Definition& one : std::vector(catalog.all())) {
+    if (!one.subscription.max_age) continue;
+    const Duration max_age = *one.subscription.max_age;
+    for (;;) {
+      Ids queued;
+      Ids held;
+      // Searched without the lock: mostly none is so old.
+      read_ledger(store_, catalog, [&](Ledger& ledger) {
+        queued = ledger.tables.queued_before(one.id, ledger.now - max_age, kRowsAtOnce);
+        held = events_of(ledger.tables.held_before(one.id, ledger.now - max_age, kRowsAtOnce));
+      });
+      if (queued.empty() && held.empty()) break;
+      std::size_t expired = 0;
+      write_ledger(store_, catalog,
+                   [&](Ledger& ledger) { expired = expire_some(ledger, one.id, max_age, queued, held); });
+      count += expired;
+    }
+  }
+  return count;
+}
+
+}  // namespace waybill

@@ -1,0 +1,102 @@
+#include "marks.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace waybill::subscribed {
+namespace {
+
+constexpr char kWithdrawnFlag = '~';
+constexpr char kReasonBegin = '\2';
+constexpr char kReasonEnd = '\3';
+constexpr std::size_t kFingerprintBytes = kMarkPrefixBytes - 1;
+
+}  // namespace
+
+// Letters only: earlier releases look for digits in a mark, and pass over all else.
+std::string new_mark(const Event& event, bool with_time) {
+  constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+  const auto time = static_cast<std::uint64_t>(with_time ? event.create_time.time_since_epoch().count() : 0);
+  std::uint64_t hash = hash_of({event.event_no, event.aggregate_id, event.event_type}) + time;
+  std::string text(kFingerprintBytes, ' ');
+  for (char& letter : text) {
+    letter = kLetters[static_cast<std::size_t>(hash % kLetters.size())];
+    hash /= kLetters.size();
+  }
+  return text;
+}
+
+bool is_mark_of(std::string_view takers, const Event& event, bool with_time) {
+  if (takers.starts_with(kWithdrawnFlag)) takers.remove_prefix(1);
+  const bool has_fingerprint = !takers.empty() && takers.front() > '9';
+  return !has_fingerprint || takers.starts_with(new_mark(event, with_time));
+}
+
+Marks marks_among(Tables& tables, Tables::IdList events) {
+  Marks marks(events.size());
+  for (Tables::Mark& mark : tables.marks(events)) marks.emplace(mark.event, std::move(mark.takers));
+  return marks;
+}
+
+std::optional<Takers::Entry> Takers::entry_from(std::size_t place) const {
+  while (place < text_.size() && (text_[place] < '0' || text_[place] > '9')) ++place;
+  Entry entry;
+  const char* const behind = std::from_chars(text_.data() + place, text_.data() + text_.size(), entry.subscription).ptr;
+  entry.fate = static_cast<std::size_t>(behind - text_.data());
+  if (entry.fate >= text_.size()) return std::nullopt;
+  entry.end = entry.fate + 1;
+  if (entry.end < text_.size() && text_[entry.end] == kReasonBegin)
+    entry.end = std::min(text_.find(kReasonEnd, entry.end), text_.size() - 1) + 1;
+  return entry;
+}
+
+std::optional<Takers::Entry> Takers::entry_of(Id subscription) const {
+  std::optional<Entry> entry = entry_from(0);
+  while (entry && entry->subscription != subscription) entry = entry_from(entry->end);
+  return entry;
+}
+
+std::optional<Takers::Fate> Takers::find(Id subscription) const {
+  const std::optional<Entry> entry = entry_of(subscription);
+  return entry ? std::optional(static_cast<Fate>(text_[entry->fate])) : std::nullopt;
+}
+
+std::string Takers::reason(Id subscription) const {
+  const std::optional<Entry> entry = entry_of(subscription);
+  return entry && entry->end > entry->fate + 3 ? text_.substr(entry->fate + 2, entry->end - entry->fate - 3) : "";
+}
+
+void Takers::add(Id subscription) { text_.append(std::to_string(subscription)) += static_cast<char>(Fate::given); }
+
+void Takers::set(Id subscription, Fate fate, std::string_view reason) {
+  if (!find(subscription)) add(subscription);
+  std::string said = clip_reason(reason);
+  std::erase(said, kReasonEnd);
+  if (!said.empty()) said = kReasonBegin + said + kReasonEnd;
+  if (const std::optional<Entry> entry = entry_of(subscription))
+    text_.replace(entry->fate, entry->end - entry->fate, static_cast<char>(fate) + said);
+  if (fate == Fate::withdrawn && !text_.starts_with(kWithdrawnFlag)) text_.insert(0, 1, kWithdrawnFlag);
+}
+
+Ids Takers::restore() {
+  Ids restored;
+  if (!text_.starts_with(kWithdrawnFlag)) return restored;
+  text_.erase(0, 1);
+  for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end)) {
+    if (text_[entry->fate] != static_cast<char>(Fate::withdrawn)) continue;
+    text_[entry->fate] = static_cast<char>(Fate::given);
+    restored.push_back(entry->subscription);
+  }
+  return restored;
+}
+
+}  // namespace waybill::subscribed
+
+namespace waybill {
+
+bool is_offered(std::string_view takers, const Event& event, bool with_time) {
+  const bool is_restored = takers.starts_with(subscribed::kWithdrawnFlag) && event.publish_status != Status::cancelled;
+  return !is_restored && subscribed::is_mark_of(takers, event, with_time);
+}
+
+}  // namespace waybill

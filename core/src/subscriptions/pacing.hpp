@@ -1,0 +1,63 @@
+#pragma once
+// When a relay does the work that no event calls for. All times are the stopwatch's.
+
+#include "scans.hpp"
+
+namespace waybill::subscribed {
+
+class Timer {
+ public:
+  [[nodiscard]] bool is_due(Duration time) const noexcept { return time >= at_; }
+  [[nodiscard]] Duration left(Duration time) const noexcept { return is_due(time) ? Duration{0} : at_ - time; }
+  void set(Duration at) noexcept { at_ = at; }
+  void ring() noexcept { at_ = Duration::min(); }
+
+ private:
+  Duration at_{Duration::min()};
+};
+
+/// Repeats a scan in a fixed share of the relay's time. Where the store can tell that nobody has committed since a scan
+/// began, no further one follows, so an idle relay comes to rest.
+template <class Scan>
+class Paced {
+ public:
+  using Commits = std::optional<std::int64_t>;
+
+  /// It rests `between` two scans, and after each step `rest_factor` times as long as that took.
+  Paced(Duration between, int rest_factor) : between_(between), rest_factor_(rest_factor) {}
+
+  /// Begins again, and takes no rest until it has reached the end.
+  void hurry() {
+    scan_ = {};
+    is_midway_ = is_hurrying_ = true;
+    timer_.ring();
+  }
+  [[nodiscard]] bool is_hurrying() const noexcept { return is_hurrying_; }
+
+  /// How long until its next step; nullopt when only a commit calls for one.
+  [[nodiscard]] std::optional<Duration> left(Commits commits, Duration time) const {
+    return is_midway_ || !commits || commits != begun_at_ ? std::optional(timer_.left(time)) : std::nullopt;
+  }
+
+  void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits,
+                   const std::function<Duration()>& stopwatch, Ids& found) {
+    const Duration begun = stopwatch();
+    if (left(commits, begun) != Duration{0}) return;
+    if (!std::exchange(is_midway_, true)) begun_at_ = commits;
+    is_midway_ = scan_step(store, catalog, scan_, found);
+    is_hurrying_ = is_hurrying_ && is_midway_;
+    const Duration ended = stopwatch();
+    if (!is_hurrying_) timer_.set(ended + rest_factor_ * (ended - begun) + (is_midway_ ? Duration{0} : between_));
+  }
+
+ private:
+  Scan scan_;
+  Duration between_;
+  int rest_factor_;
+  Timer timer_;
+  Commits begun_at_;
+  bool is_midway_{false};
+  bool is_hurrying_{false};
+};
+
+}  // namespace waybill::subscribed

@@ -1,0 +1,143 @@
+#include "scans.hpp"
+
+#include <algorithm>
+#include <unordered_set>
+
+#include "intake.hpp"
+#include "queue.hpp"
+
+namespace waybill::subscribed {
+namespace {
+
+constexpr std::size_t kScannedRows = 1000;
+constexpr std::size_t kScannedIds = 2000;
+constexpr std::size_t kScannedSubscriptions = 32;
+
+void take_in_found(IEventRepository& store, Catalog& catalog, Ids& found, bool first) {
+  while (!found.empty()) {
+    Ids left;
+    const auto step = [&](Ledger& ledger) { (void)take_in(ledger, left = found); };
+    write_ledger(store, catalog, step, first);
+    found = std::move(left);
+  }
+}
+
+template <class Scan>
+void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
+  Scan scan;
+  for (bool more = true; more;) {
+    Ids found;
+    more = scan_step(store, catalog, scan, found, first);
+    take_in_found(store, catalog, found, first);
+  }
+}
+
+bool has_newest(const Definition& definition) { return definition.newest.has_value(); }
+
+}  // namespace
+
+bool PendingScan::step(Ledger& ledger, Ids& found) {
+  const Ids ids = ledger.tables.unoffered(place_, kScannedRows);
+  found.insert(found.end(), ids.begin(), ids.end());
+  return place_.has_value();
+}
+
+bool DeliveryScan::step(Ledger& ledger, Ids& found) {
+  const std::vector<Definition>& all = ledger.catalog.all();
+  std::vector<Held> rows;
+  for (std::size_t asked = 0; subscription_ < all.size() && asked < kScannedSubscriptions && rows.empty(); ++asked) {
+    const Definition& one = all[subscription_];
+    const Tables::Walk walk{kScannedRows, after_};
+    if (!in_queue_) {
+      rows = ledger.tables.held(one.id, walk);
+    } else if (const Progress* progress = ledger.progress(one.id);
+               one.subscription.paused || (progress != nullptr && progress->down_since)) {
+      for (const Tables::Queued& queued : ledger.tables.queued(one.id, walk)) rows.push_back({.event = queued.event});
+    }
+    after_ = rows.size() == kScannedRows ? std::optional(rows.back().event) : std::nullopt;
+    if (after_) continue;
+    if (in_queue_) ++subscription_;
+    in_queue_ = !in_queue_;
+  }
+  const Ids ids = events_of(rows);
+  EventCache cache(ledger.tables, false);
+  const std::vector<const Event*> events = cache.read(ids, 0);
+  for (std::size_t at = 0; at < events.size(); ++at)
+    if (has_changed(events[at], rows[at])) found.push_back(ids[at]);
+  if (subscription_ < all.size()) return true;
+  *this = {};
+  return false;
+}
+
+bool TableScan::step(Ledger& ledger, Ids& found) {
+  Tables& tables = ledger.tables;
+  const Tables::Walk walk{kScannedIds, after_};
+  const Ids ids = in_marks_ ? tables.marked(walk) : tables.event_ids(walk);
+  if (!ids.empty() && in_marks_) {
+    const Ids rows = tables.event_ids(walk);
+    std::unordered_set<Id> orphans(ids.begin(), ids.end());
+    for (const Id id : rows) orphans.erase(id);
+    for (const Event& event : events_among(tables, {}, Ids(orphans.begin(), orphans.end()), false))
+      orphans.erase(event.id);
+    found.insert(found.end(), orphans.begin(), orphans.end());
+  } else if (!ids.empty()) {
+    // A row that is marked as deleted is no event, and gets no mark: it is offered if it is ever restored.
+    for (const Event& event : events_among(tables, {}, tables.unmarked(ids.front(), ids.back(), kScannedIds), false))
+      found.push_back(event.id);
+  }
+  after_ = ids.size() == kScannedIds ? std::optional(ids.back()) : std::nullopt;
+  if (!after_) in_marks_ = !in_marks_;
+  return after_ || in_marks_;
+}
+
+void take_in_all(IEventRepository& store, Catalog& catalog) {
+  if (!read_ledger(store, catalog, [](Ledger&) {})) return;
+  upgrade(store, catalog);
+  scan_all<PendingScan>(store, catalog);
+  bool more = false;
+  read_ledger(store, catalog, [&](Ledger& ledger) { more = has_news(ledger); });
+  for (Ids found; more;) {
+    Ids left;
+    if (!write_ledger(store, catalog, [&](Ledger& ledger) { more = take_in(ledger, left = found); })) return;
+    found = std::move(left);
+  }
+}
+
+void mark_existing(IEventRepository& store) {
+  Catalog catalog;
+  scan_all<TableScan>(store, catalog, true);
+}
+
+// Relays of those releases marked the old events in the order of their ids. So all are marked if the newest one is.
+void upgrade(IEventRepository& store, Catalog& catalog) {
+  if (std::none_of(catalog.all().begin(), catalog.all().end(), has_newest)) return;
+  bool are_marked = true;
+  read_ledger(store, catalog, [&](Ledger& ledger) {
+    are_marked = std::all_of(catalog.all().begin(), catalog.all().end(), [&](const Definition& one) {
+      return !one.newest || ledger.tables.unmarked(*one.newest, *one.newest, 1).empty();
+    });
+  });
+  if (!are_marked) scan_all<TableScan>(store, catalog);
+  write_ledger(store, catalog, [&](Ledger& ledger) {
+    for (Definition one : catalog.all())
+      if (std::exchange(one.newest, std::nullopt)) ledger.tables.define(one.id, one.text());
+    ++ledger.head.revision;
+    ledger.changed = true;
+  });
+}
+
+Ids coming_events(Ledger& ledger) {
+  constexpr std::size_t kMostSteps = 10;
+  constexpr std::size_t kMost = kMostSteps * kScannedRows;
+  Ids ids = events_of(ledger.tables.queued(Tables::kChanged, {kMost}));
+  const Ids behind_tail = ledger.tables.event_ids({kMost, ledger.head.tail});
+  ids.insert(ids.end(), behind_tail.begin(), behind_tail.end());
+  PendingScan scan;
+  for (std::size_t steps = 1; scan.step(ledger, ids) && steps < kMostSteps; ++steps) continue;
+  std::sort(ids.begin(), ids.end(), ledger.by_id());
+  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+  ids.resize(std::min(ids.size(), kMost));
+  return ids;
+}
+
+}  // namespace waybill::subscribed
