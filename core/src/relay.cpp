@@ -64,6 +64,7 @@ struct Relay::State {
   bool quick{false};           ///< the last delivery was, and nothing came back from it untried
   unsigned steps_in_turn{0};   ///< before it claims ahead again
   unsigned next_in_turn{1};
+  std::uint64_t full_scans{0};  ///< how many were asked for
 };
 
 Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptions options,
@@ -81,6 +82,7 @@ Relay::~Relay() = default;
 const std::vector<Route>& Relay::routes() const noexcept { return state_->courier.routes(); }
 bool Relay::settled() const noexcept { return state_->unsettled.settlements.empty() && state_->ahead.events.empty(); }
 void Relay::request_stop() noexcept { state_->courier.request_stop(); }
+void Relay::look_everywhere() noexcept { ++state_->full_scans; }
 
 StepResult Relay::step() {
   State& state = *state_;
@@ -102,6 +104,7 @@ StepResult Relay::step() {
 
 ClaimRequest Relay::next_request() const {
   ClaimRequest request = options_.claim;
+  request.full_scan = state_->full_scans;
   if (options_.partitions) request.partitions = options_.partitions();
   if (request.partitions.bits == 0) request.limit = 0;
   return request;
@@ -251,6 +254,7 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
   result.looked = request.limit > 0;
   result.more = exchanged.claimed.more;
   result.at_rest = exchanged.claimed.at_rest;
+  result.rescan_in = exchanged.claimed.rescan_in;
   result.next_due = exchanged.claimed.next_due;
 }
 

@@ -55,6 +55,7 @@ class RelayRunner::Worker {
   Relay relay;
   Duration backoff{kFirstBackoff};
   std::optional<std::uint64_t> idle_at{};  ///< drain: nothing to do, as of this progress
+  std::uint64_t full_scan_at{0};           ///< drain: the runner's, when this one last began a full scan
   std::atomic<bool> ended{false};
   steady_clock::time_point stepped{};  ///< when its last step ended; under the runner's mutex
   std::string problem;                 ///< why that step failed; under the runner's mutex
@@ -269,6 +270,7 @@ bool RelayRunner::step(Worker& worker) {
   worker.at_rest = result.at_rest || (options_.trust_wakeups && !result.looked);
   const bool will_be_woken = shares_looks() && (result.looked || result.next_due || is_paused_by_hand(worker.relay));
   Duration wait = will_be_woken ? kLongestSleep : look_interval(worker);
+  wait = std::min(wait, result.rescan_in.value_or(wait));
   if (result.next_due) wait = std::clamp(*result.next_due - worker.repository->now(), Duration{0}, wait);
   const auto until = steady_clock::now() + wait;
   // Each commit is news to all workers, and for most of them in vain: together they must not take the store's time from
@@ -374,19 +376,25 @@ void RelayRunner::call_workers() {
 }
 
 // A drain is over when all workers have looked and found nothing since anybody last moved an event: with order by
-// aggregate, what one route delivers may be what another one's events wait for. False: it is over.
+// aggregate, what one route delivers may be what another one's events wait for. An ordinary look may put a costly scan
+// off, so the last round is one of full scans. False: it is over.
 bool RelayRunner::others_may_bring_work(Worker& worker, std::uint64_t seen) {
   std::unique_lock lock(mutex_);
   worker.idle_at = seen;
   changed_.notify_all();
   const auto is_idle = [](const auto& one) { return one->ended || one->idle_at; };
   const auto has_seen_all = [&](const auto& one) { return one->ended || one->idle_at == progress_; };
-  const auto over = [&] { return stopping() || std::all_of(workers_.begin(), workers_.end(), has_seen_all); };
+  const auto round_ended = [&] { return stopping() || std::all_of(workers_.begin(), workers_.end(), has_seen_all); };
   const auto nobody_works = [&] { return std::all_of(workers_.begin(), workers_.end(), is_idle); };
   do {  // beside others that work it looks now and then
-    changed_.wait_for(lock, kIdleLook, [&] { return over() || (progress_ != seen && nobody_works()); });
-  } while (!over() && progress_ == seen);
-  if (over()) return false;
+    changed_.wait_for(lock, kIdleLook, [&] { return round_ended() || (progress_ != seen && nobody_works()); });
+  } while (!round_ended() && progress_ == seen);
+  if (round_ended()) {
+    if (stopping() || (full_scan_at_ != 0 && full_scan_at_ == progress_)) return false;
+    full_scan_at_ = ++progress_;  // so that no worker has seen all
+    changed_.notify_all();
+  }
+  if (std::exchange(worker.full_scan_at, full_scan_at_) != full_scan_at_) worker.relay.look_everywhere();
   worker.idle_at.reset();
   return true;
 }

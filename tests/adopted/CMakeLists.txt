@@ -7,6 +7,7 @@ waybill_test(adopted LIBS waybill::core waybill::backends SQLiteCpp nlohmann_jso
   ../crash/audit.cpp
   ../support/process.cpp
   bad_rows_test.cpp
+  awake_test.cpp
   by_hand_test.cpp
   cli_test.cpp
   delivery_test.cpp

@@ -22,6 +22,7 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   query_test.cpp
   random_commands.cpp
   registry_test.cpp
+  rescan_test.cpp
   rollup_test.cpp
   scan_test.cpp
   settle_test.cpp

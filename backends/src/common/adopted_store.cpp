@@ -170,10 +170,15 @@ std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
 }
 
 ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
+  if (std::exchange(full_scan_, request.full_scan) != request.full_scan) rest_until_ = {};
   const bool more = bring_in(request.limit, request.ordering == Ordering::aggregate);
   std::vector<Event> dead = std::exchange(registered_, false) ? give_up_flawed() : std::vector<Event>{};
   ClaimResult result = finished(scan(), more);
   result.dead = std::move(dead);
+  if (may_have_missed_) {
+    const Duration rest = std::max(Duration{0}, std::chrono::ceil<Duration>(rest_until_ - steady_clock::now()));
+    result.rescan_in = std::min(rest, result.rescan_in.value_or(rest));
+  }
   return result;
 }
 
@@ -209,6 +214,7 @@ bool AdoptedStore::look_at_all(std::size_t most) {
     chunk_ = std::min(kMost, 2 * chunk_);
     return true;
   }
+  may_have_missed_ = false;
   newest_ = newest;
   chunk_ = std::max(kFewest, 4 * most);
   const auto took = steady_clock::now() - begun;

@@ -19,7 +19,8 @@ namespace waybill::backends {
 /// Rows behind the newest known key are looked at with every claim; all rows that say they are not finished, every so
 /// often: a late commit carries a smaller key, and a person may have set an old row to pending again. Such a look takes
 /// time in proportion to what is unfinished, so the next one waits ten times as long as it took. Where order counts,
-/// whatever is new is looked for among all: a late commit may be what comes before it.
+/// whatever is new is looked for among all: a late commit may be what comes before it. After note_commit(), claims say
+/// when the next look at all rows is due, so that a relay does not sleep beyond it.
 class AdoptedStore : public Table {
  public:
   /// Throws StorageError `denied` when it is to be `writable` and the user may not write to the table.
@@ -50,6 +51,7 @@ class AdoptedStore : public Table {
     complete_ = false;
     chunk_ = (chunk_ + 3) / 4;  // the disk may have had no room for so many
   }
+  void note_commit() noexcept final { may_have_missed_ = true; }
   std::string schema() final { return table_.render_delivery(rows_.text("create_delivery_table")); }
   /// Itself, when it is one of waybill's, its delivery, its archive and counts, and subscriptions.
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
@@ -93,10 +95,12 @@ class AdoptedStore : public Table {
   Statements rows_;
   Statements upkeep_;
   std::map<View, Statements> views_;
-  bool registered_{false};  ///< the running claim has brought rows in
-  bool complete_{false};    ///< everything up to newest_ was registered once
-  std::int64_t newest_{0};  ///< only where the key is the events' id: others do not rise
+  bool registered_{false};       ///< the running claim has brought rows in
+  bool complete_{false};         ///< everything up to newest_ was registered once
+  std::int64_t newest_{0};       ///< only where the key is the events' id: others do not rise
+  bool may_have_missed_{false};  ///< there was a commit since the last look at all rows
   std::size_t chunk_{0};
+  std::uint64_t full_scan_{0};  ///< of the last claim
   std::chrono::steady_clock::time_point rest_until_{};
 };
 

@@ -9,6 +9,7 @@ namespace {
 
 constexpr Duration kRestPerRow{30};  // ten times what walking a row takes
 constexpr Duration kLongestSweepRest = std::chrono::seconds{60};
+constexpr int kHalvingsAfterFind = 4;  // each sweep in vain takes one back
 constexpr std::size_t kMostHints = 10000;
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
@@ -18,7 +19,13 @@ void NewEventCursor::start_over() noexcept {
   tail_ = sweep_ = 0;
   sweep_walked_ = sweep_unrested_ = 0;
   sweep_rest_until_ = Timestamp{};
+  sweep_was_asked_ = sweep_found_ = false;
   hints_.clear();
+}
+
+std::optional<Duration> NewEventCursor::sweep_due_in(Timestamp now) const noexcept {
+  if (!changed_ || !engaged()) return std::nullopt;
+  return std::clamp(sweep_rest_until_ - now, Duration{0}, kLongestSweepRest);
 }
 
 void NewEventCursor::hint(std::int64_t event_id) {
@@ -36,7 +43,10 @@ bool NewEventCursor::take(Rows& rows, Timestamp now, std::size_t most) {
   const bool set_back = now < std::exchange(last_time_, now) - std::chrono::seconds{1};
   if (set_back) sweep_rest_until_ = Timestamp{};
   if (tail_ != 0) most -= take_hinted(rows, most);
-  if (sweep_ == 0 && std::exchange(sweep_again_, false)) sweep_rest_until_ = Timestamp{};
+  if (sweep_ == 0 && std::exchange(sweep_again_, false)) {
+    sweep_rest_until_ = Timestamp{};
+    sweep_was_asked_ = tail_ != 0;
+  }
   if (tail_ != 0) most -= sweep(rows, now, most);
   take_tail(rows, now, most);
   return more_ || sweep_again_;
@@ -45,6 +55,7 @@ bool NewEventCursor::take(Rows& rows, Timestamp now, std::size_t most) {
 void NewEventCursor::take_tail(Rows& rows, Timestamp now, std::size_t most) {
   tail_fills_claims_ = false;
   if (most == 0) return;
+  if (tail_ == 0) changed_ = false;
   const Walk walk = rows.walk(tail_, kNoEnd, most);
   tail_fills_claims_ = walk.taken == most;
   if (walk.walked < kQuantum) return;
@@ -60,7 +71,9 @@ std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
     more_ = more_ || midway;
     return 0;
   }
+  if (!midway) changed_ = false;
   const Walk walk = rows.walk(sweep_, tail_, most);
+  sweep_found_ = sweep_found_ || walk.taken != 0;
   sweep_ = walk.last_id;
   sweep_walked_ += walk.walked;
   sweep_unrested_ += walk.walked;
@@ -69,16 +82,25 @@ std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
     if (tail_fills_claims_ && walk.taken == 0) rest(now);
     return walk.taken;
   }
+  end_sweep(now);
+  return walk.taken;
+}
+
+void NewEventCursor::end_sweep(Timestamp now) {
+  const bool found = std::exchange(sweep_found_, false);
+  rest_halvings_ = found ? kHalvingsAfterFind : std::max(rest_halvings_ - 1, 0);
+  // What it took may have been rolled back, and would then be behind it.
+  if (std::exchange(sweep_was_asked_, false) && found) sweep_again_ = true;
   rest(now);
   if (sweep_walked_ < kQuantum) tail_ = 0;
   sweep_ = 0;
   sweep_walked_ = 0;
-  return walk.taken;
 }
 
 void NewEventCursor::rest(Timestamp now) {
   const auto rows = static_cast<int>(std::min<std::size_t>(std::exchange(sweep_unrested_, 0), 1U << 24));
-  sweep_rest_until_ = now + std::min(kLongestSweepRest, kRestPerRow * rows);
+  const int halvings = tail_fills_claims_ ? 0 : rest_halvings_;  // sweeps must not take the time of a busy tail
+  sweep_rest_until_ = now + std::min(kLongestSweepRest, kRestPerRow * rows) / (1 << halvings);
 }
 
 // The run of events in front of the cursor that became free by what we settled.

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "waybill/time.hpp"
@@ -18,7 +19,9 @@ namespace waybill::backends {
 ///  - events that this instance's own settlements set free are found through hints (their aggregates);
 ///  - a sweep walks the rows in front again, kQuantum at a time, for what others set free; it rests in proportion to
 ///    what it walked, in between while the tail keeps claims full, else at its end; and when little is left in front,
-///    the cursor is given up again.
+///    the cursor is given up again;
+///  - a sweep that finds something shortens the next few rests: where an aggregate's events alternate between workers,
+///    each of them is found by a sweep.
 class NewEventCursor {
  public:
   static constexpr std::size_t kQuantum = 1000;  ///< rows a claim passes over per walk: about 3 ms
@@ -52,12 +55,18 @@ class NewEventCursor {
   void hint(std::int64_t event_id);
   /// Something in front may have changed (a requeue, say): look again from the start.
   void start_over() noexcept;
-  /// The same for what may happen all the time: the tail keeps its place, and a whole sweep follows without a rest.
+  /// The same for what may happen all the time: the tail keeps its place, and whole sweeps follow without a rest until
+  /// one finds nothing.
   void sweep_again() noexcept { sweep_again_ = true; }
+  /// Any row may have changed since the last take(). Only for a store that knows; others must be polled.
+  void note_change() noexcept { changed_ = true; }
+  /// How long until the sweep that note_change() has made necessary; nothing when none is.
+  [[nodiscard]] std::optional<Duration> sweep_due_in(Timestamp now) const noexcept;
 
  private:
   std::size_t take_hinted(Rows& rows, std::size_t most);
   std::size_t sweep(Rows& rows, Timestamp now, std::size_t most);
+  void end_sweep(Timestamp now);
   void rest(Timestamp now);
   void take_tail(Rows& rows, Timestamp now, std::size_t most);
 
@@ -72,6 +81,10 @@ class NewEventCursor {
   std::vector<std::int64_t> hints_;  ///< ids of settled events whose aggregates may move
   bool more_{false};
   bool sweep_again_{false};
+  bool sweep_was_asked_{false};  ///< the running one, by sweep_again()
+  bool sweep_found_{false};      ///< the running one has taken an event
+  int rest_halvings_{0};
+  bool changed_{false};  ///< since the last walk from the first row began
 };
 
 }  // namespace waybill::backends

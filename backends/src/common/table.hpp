@@ -69,6 +69,8 @@ class Table {
   virtual void show(std::span<const std::int64_t> /*ids*/) {}
   virtual void show_settled(std::span<const Settlement> /*settlements*/, std::span<const SettleStatus> /*statuses*/) {}
   virtual void rolled_back() noexcept {}
+  /// Another connection has committed since the last claim. Only a store that knows says so; others must be polled.
+  virtual void note_commit() noexcept {}
   /// A number that changes when there may be events that are not in rows() yet.
   [[nodiscard]] virtual std::int64_t sign() { return 0; }
   /// Purge where there is no archive; how many.

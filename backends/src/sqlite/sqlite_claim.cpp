@@ -37,6 +37,17 @@ void ClaimScanner::start_over() noexcept {
   cursor_.start_over();
 }
 
+void ClaimScanner::note_change() noexcept {
+  cursor_.note_change();
+  if (retries_.place.id != 0 || scheduled_.place.id != 0) timed_changed_ = true;
+}
+
+// A walk takes several claims, and no wake-up tells of a commit that came between two of them.
+std::optional<Duration> ClaimScanner::rescan_in() {
+  if (result_.more) return std::nullopt;
+  return std::exchange(timed_changed_, false) ? Duration{0} : cursor_.sweep_due_in(now_);
+}
+
 void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
   request_ = &request;
   now_ = now;
@@ -48,6 +59,7 @@ void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
   constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !request.partitions.all();
   if (terms_.changed(request)) start_over();
   if (terms_.widened(request)) cursor_.sweep_again();
+  if (terms_.allows_new_probe(request)) note_change();
   quota_ = EndpointQuota(request.routes);
   budget_ = ClaimBudget(request);
 }
@@ -67,6 +79,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool
   take_timed(Source::retries, left());
   take_timed(Source::scheduled, left());
   if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
+  result_.rescan_in = rescan_in();
   if (left() > 0) result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
   std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
   return std::move(result_);

@@ -33,6 +33,8 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   void hint(std::int64_t event_id) {
     if (cursor_.engaged() && terms_.ordering() == Ordering::aggregate) cursor_.hint(event_id);
   }
+  /// Any row may have changed since the last claim, also among those that it has passed over.
+  void note_change() noexcept;
   /// Something in front of the cursors may have changed (a requeue, say): look again from the start.
   void start_over() noexcept;
   [[nodiscard]] backends::NewEventCursor& cursor() noexcept { return cursor_; }
@@ -57,6 +59,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   };
 
   void begin(const ClaimRequest& request, Timestamp now);
+  [[nodiscard]] std::optional<Duration> rescan_in();
   void take_timed(Source source, std::size_t most);
   void take_timed_fast(Statement& scan, std::size_t most);
   void take_new(std::size_t most);
@@ -92,6 +95,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   backends::ClaimTerms terms_;
   Timed retries_;
   Timed scheduled_;
+  bool timed_changed_{false};  ///< rows may have changed behind a walk over retries or scheduled events
   backends::NewEventCursor cursor_;
 };
 

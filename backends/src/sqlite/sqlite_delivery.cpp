@@ -1,5 +1,7 @@
 #include "sqlite/sqlite_delivery.hpp"
 
+#include <sqlite3.h>
+
 #include <algorithm>
 #include <array>
 #include <thread>
@@ -228,23 +230,30 @@ void set_twins_aside(Store& store, ClaimResult& claimed) {
 
 /// After a claim. Searches and sweeps come again after a while.
 bool is_at_rest(Store& store, const ClaimResult& claimed) {
-  return claimed.events.empty() && !claimed.more && !claimed.next_due && is_written_directly(store) &&
-         !store.scanner().has_passed_rows() &&
+  return claimed.events.empty() && !claimed.more && !claimed.next_due && !claimed.rescan_in &&
+         is_written_directly(store) && !store.scanner().has_passed_rows() &&
          !first_integer(store.rows().get(texts::expired).add(Timestamp::max(), 1));
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   const bool writes = !(request.probe && request.limit == 1 && is_written_directly(store) && may_lose_claims(store));
-  ClaimResult result =
-      store.table().claim(request, [&] { return store.scanner().claim(request, store.now(), writes); });
+  // Nobody else can commit while we hold the write lock: what comes after this is new.
+  const std::int64_t version = store.connection().data_version();
+  const bool has_news = version != store.session().seen_version;
+  if (has_news) store.table().note_commit();
+  ClaimResult result = store.table().claim(request, [&] {
+    // Only here: the rows that an adopted table has just registered count too.
+    const int changes = sqlite3_total_changes(store.connection().handle());
+    if (std::exchange(store.session().seen_changes, changes) != changes || has_news) store.scanner().note_change();
+    return store.scanner().claim(request, store.now(), writes);
+  });
   if (!writes && !result.events.empty()) {
     store.session().thrift.probe = Thrift::Probe{token_of(result.events.front()), result.events.front()};
     store.scanner().hint(result.events.front().id);
   }
   if (store.table().traits().other_writers) set_twins_aside(store, result);
   result.at_rest = is_at_rest(store, result);
-  // Nobody else can commit while we hold the write lock: what comes after this is new.
-  store.session().seen_version = store.connection().data_version();
+  store.session().seen_version = version;
   return result;
 }
 

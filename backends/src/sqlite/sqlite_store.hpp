@@ -28,6 +28,7 @@ class Store final : public backends::OpenStore {
     std::unique_ptr<backends::Table> table;
     ClaimScanner scanner;
     std::int64_t seen_version{-1};     ///< data_version at the last claim
+    int seen_changes{0};               ///< rows that this connection had changed by then
     std::size_t claim_room{SIZE_MAX};  ///< events; on a full disk, a little more than fitted last time
     bool order_index{false};           ///< known to be there
     bool published_index{false};       ///< known to be there

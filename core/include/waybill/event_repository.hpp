@@ -60,6 +60,9 @@ struct ClaimRequest {
   std::size_t max_bytes{0};  ///< of its events, as ClaimBudget (byte_budget.hpp) counts; 0: no bound
   bool probe{false};  ///< one event for a destination that is down: a store may write it down only when it gets through
   Partitions partitions{};  ///< only events of these; a store that does not heed it loses speed, nothing else
+  /// A number other than in the claim before asks for a full scan: the store puts nothing off (see
+  /// ClaimResult::rescan_in), and says `more` until it has seen every event.
+  std::uint64_t full_scan{0};
 };
 
 /// How many places of a claim are kept for due retries and for due scheduled events. A claim looks at retries up to
@@ -78,6 +81,8 @@ struct ClaimResult {
   /// Unfit rows of an adopted table that this claim made dead: only id, number, type, channel, topic and reason.
   std::vector<Event> dead{};
   bool at_rest{false};  ///< no event is leased or waits for a time, and wait_for_work() will tell of any change
+  /// The store has put off a costly scan that may find events: claim again after so long, even if nothing else happens.
+  std::optional<Duration> rescan_in{};
 };
 
 /// The outcome of a claimed event.

@@ -79,6 +79,7 @@ struct StepResult {
   std::optional<Timestamp> next_due;  ///< when something will be due or a probe may run
   std::string finished;               ///< a destination is gone for good: stop, and say this
   bool at_rest{false};  ///< time alone brings no work, but for next_due: no step is needed until the store has news
+  std::optional<Duration> rescan_in{};  ///< as in ClaimResult: step again after so long, news or not
 };
 
 /// Thread-confined. The repository must outlive it.
@@ -95,6 +96,8 @@ class Relay {
   [[nodiscard]] StepResult step();
   /// Settles what was delivered and gives back what was claimed and not delivered; claims nothing. No attempt counted.
   StepResult finish();
+  /// For a drain: the next steps look wherever an event may have been overlooked, and say `more` until they have.
+  void look_everywhere() noexcept;
 
   [[nodiscard]] InFlight& in_flight() noexcept { return in_flight_; }
   [[nodiscard]] const std::vector<Route>& routes() const noexcept;

@@ -121,6 +121,7 @@ class RelayRunner {
   RunSummary summary_;
   std::size_t running_{0};
   std::uint64_t progress_{0};             ///< steps of all workers that claimed or settled something
+  std::uint64_t full_scan_at_{0};         ///< the progress at which a drain last asked for full scans; 0: never
   Moment give_up_{Moment::max()};         ///< on the deliveries under way
   bool leasing_{false};                   ///< events may be in flight: the heartbeat is needed
   Worker* sentry_{nullptr};               ///< the resting worker that watches the store for all
