@@ -11,6 +11,28 @@ constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
 
 }  // namespace
 
+/// All but the pause.
+struct Gate::Shared {
+  Shared(BreakerOptions options, RateLimit limit) : breaker(options), rate(limit), endpoints(options) {}
+
+  std::mutex mutex;
+  Breaker breaker;
+  RateLimit rate;
+  EndpointBreakers endpoints;
+  std::uint64_t outages{0};  ///< failed trials included; what was sent before the last one says nothing new
+  Timestamp trial_until{};   ///< somebody tries whether it takes events again; others wait, but not for ever
+  Timestamp latest{};
+  DestinationState state;
+};
+
+Gate::Gate(BreakerOptions breaker, RateLimit rate) : shared_(std::make_shared<Shared>(breaker, rate)) {}
+
+std::shared_ptr<Gate> Gate::with_own_pause() const {
+  auto gate = std::make_shared<Gate>();
+  gate->shared_ = shared_;
+  return gate;
+}
+
 Gate::Pass& Gate::Pass::operator=(Pass&& other) noexcept {
   std::swap(gate_, other.gate_);
   std::swap(events_, other.events_);
@@ -28,20 +50,20 @@ void Gate::Pass::reduce(std::size_t events) noexcept {
 }
 
 Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(shared_->mutex);
   if (paused_) return {};
   now = steadied(now);
   Pass pass;
-  const std::size_t allowance = breaker_.allowance(now);
+  const std::size_t allowance = shared_->breaker.allowance(now);
   pass.trial_ = allowance != Breaker::kAll;
   if (pass.trial_ && on_trial(now)) return {};
-  pass.events_ = std::min({most, allowance, rate_.available(now)});
+  pass.events_ = std::min({most, allowance, shared_->rate.available(now)});
   if (pass.events_ == 0) return {};
-  pass.endpoints_ = endpoints_.limits(pass.events_, now);
+  pass.endpoints_ = shared_->endpoints.limits(pass.events_, now);
   pass.gate_ = this;
-  pass.outage_ = outages_;
-  rate_.take(pass.events_);
-  if (pass.trial_) trial_until_ = now + kLongestTrial;
+  pass.outage_ = shared_->outages;
+  shared_->rate.take(pass.events_);
+  if (pass.trial_) shared_->trial_until = now + kLongestTrial;
   return pass;
 }
 
@@ -50,9 +72,9 @@ Gate::News Gate::report(Pass& pass, std::span<const Outcome> outcomes, Timestamp
 }
 
 Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(shared_->mutex);
   now = steadied(now);
-  Report report{News::none, endpoints_.report(events, outcomes, now)};
+  Report report{News::none, shared_->endpoints.report(events, outcomes, now)};
   std::optional<Duration> down_for;  // the longest wish
   if (report.endpoints.all_down) down_for = Duration{0};
   for (const Outcome& outcome : outcomes) {
@@ -61,98 +83,95 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
     if (outcome.kind == Outcome::Kind::delivered) continue;
     if (outcome.kind == Outcome::Kind::unavailable && !outcome.endpoint.any())
       down_for = std::max(down_for.value_or(Duration{0}), outcome.retry_after.value_or(Duration{0}));
-    state_.last_error = outcome.reason;
-    state_.last_error_time = now;
+    shared_->state.last_error = outcome.reason;
+    shared_->state.last_error_time = now;
   }
   if (down_for || report.endpoints.answered) report.destination = conclude(pass, down_for, now);
   return report;
 }
 
 Gate::News Gate::conclude(Pass& pass, std::optional<Duration> down_for, Timestamp now) {
-  if (pass.outage_ != outages_) {  // another worker has reported the outage, but it may not have heard this wish
-    if (down_for && state_.down_since) {
-      breaker_.prolong(now, *down_for);
-      state_.next_try = breaker_.probe_time();
+  if (pass.outage_ !=
+      shared_->outages) {  // another worker has reported the outage, but it may not have heard this wish
+    if (down_for && shared_->state.down_since) {
+      shared_->breaker.prolong(now, *down_for);
+      shared_->state.next_try = shared_->breaker.probe_time();
     }
     return News::none;
   }
-  if (std::exchange(pass.trial_, false)) trial_until_ = Timestamp{};
+  if (std::exchange(pass.trial_, false)) shared_->trial_until = Timestamp{};
   if (down_for) {
-    ++outages_;
-    breaker_.unavailable(now, *down_for);
-    if (!state_.down_since) state_.down_since = now;
-    state_.next_try = breaker_.probe_time();
+    ++shared_->outages;
+    shared_->breaker.unavailable(now, *down_for);
+    if (!shared_->state.down_since) shared_->state.down_since = now;
+    shared_->state.next_try = shared_->breaker.probe_time();
     return News::down;
   }
-  breaker_.succeeded();
-  state_.next_try.reset();
-  return std::exchange(state_.down_since, std::nullopt) ? News::back : News::none;
+  shared_->breaker.succeeded();
+  shared_->state.next_try.reset();
+  return std::exchange(shared_->state.down_since, std::nullopt) ? News::back : News::none;
 }
 
 void Gate::give_back(const Pass& pass, std::size_t events) noexcept {
-  const std::lock_guard lock(mutex_);
-  rate_.give_back(events);
-  if (events == pass.events_ && pass.trial_ && pass.outage_ == outages_) trial_until_ = Timestamp{};
+  const std::lock_guard lock(shared_->mutex);
+  shared_->rate.give_back(events);
+  if (events == pass.events_ && pass.trial_ && pass.outage_ == shared_->outages) shared_->trial_until = Timestamp{};
 }
 
 Timestamp Gate::steadied(Timestamp now) noexcept {
-  if (now > latest_ || latest_ - now > kWorkersDiffer) latest_ = now;
-  return latest_;
+  if (now > shared_->latest || shared_->latest - now > kWorkersDiffer) shared_->latest = now;
+  return shared_->latest;
 }
 
-bool Gate::on_trial(Timestamp now) const noexcept { return now < trial_until_ && trial_until_ - now <= kLongestTrial; }
-
-void Gate::set_paused(bool paused) {
-  const std::lock_guard lock(mutex_);
-  paused_ = paused;
+bool Gate::on_trial(Timestamp now) const noexcept {
+  return now < shared_->trial_until && shared_->trial_until - now <= kLongestTrial;
 }
 
-bool Gate::is_paused() const {
-  const std::lock_guard lock(mutex_);
-  return paused_;
-}
+void Gate::set_paused(bool paused) { paused_ = paused; }
+
+bool Gate::is_paused() const { return paused_; }
 
 void Gate::try_now(Timestamp now) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(shared_->mutex);
   now = steadied(now);
-  breaker_.end_pause(now);
-  endpoints_.end_pauses(now);
-  if (state_.next_try) state_.next_try = breaker_.probe_time();
+  shared_->breaker.end_pause(now);
+  shared_->endpoints.end_pauses(now);
+  if (shared_->state.next_try) shared_->state.next_try = shared_->breaker.probe_time();
 }
 
 Timestamp Gate::next_time(Timestamp now) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(shared_->mutex);
   if (paused_) return now;
-  if (breaker_.state(now) == Breaker::State::open) return breaker_.probe_time();
-  if (breaker_.allowance(now) != Breaker::kAll && on_trial(now)) return now + kTrialLook;
-  return rate_.next_time(now);
+  if (shared_->breaker.state(now) == Breaker::State::open) return shared_->breaker.probe_time();
+  if (shared_->breaker.allowance(now) != Breaker::kAll && on_trial(now)) return now + kTrialLook;
+  return shared_->rate.next_time(now);
 }
 
 DestinationState Gate::state() const {
-  const std::lock_guard lock(mutex_);
-  DestinationState state = state_;
-  endpoints_.describe(state);
+  const std::lock_guard lock(shared_->mutex);
+  DestinationState state = shared_->state;
+  shared_->endpoints.describe(state);
   return state;
 }
 
 bool Gate::is_down() const {
-  const std::lock_guard lock(mutex_);
-  return state_.down_since.has_value();
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->state.down_since.has_value();
 }
 
 std::vector<std::size_t> Gate::screen(std::span<const Event> events, Timestamp now) {
-  const std::lock_guard lock(mutex_);
-  return endpoints_.screen(events, steadied(now));
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->endpoints.screen(events, steadied(now));
 }
 
 bool Gate::remembers(const Event& event) const {
-  const std::lock_guard lock(mutex_);
-  return endpoints_.remembers(event);
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->endpoints.remembers(event);
 }
 
 std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
-  const std::lock_guard lock(mutex_);
-  return endpoints_.next_probe(now);
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->endpoints.next_probe(now);
 }
 
 }  // namespace waybill

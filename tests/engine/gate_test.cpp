@@ -73,6 +73,26 @@ TEST_CASE("a worker that found no event to try with, or hangs, does not keep the
   CHECK(gate.admit(100, kNow + 2min).events() == 1);
 }
 
+TEST_CASE("a trial that began before the clock was set back keeps nobody out") {
+  Gate gate;
+  (void)send(gate, kNow, Outcome::unavailable("down"));
+  const Gate::Pass hanging = gate.admit(100, kNow + 1s);
+  REQUIRE(hanging.events() == 1);
+  gate.try_now(kNow - 1h);
+  CHECK(gate.admit(100, kNow - 1h).events() == 1);
+}
+
+TEST_CASE("gates to one destination share its rate and its outage, and are paused apart") {
+  Gate first(BreakerOptions{}, RateLimit::parse("5/s"));
+  const std::shared_ptr<Gate> second = first.with_own_pause();
+  second->set_paused(true);
+  CHECK(send(*second, kNow) == 0);
+  CHECK(send(first, kNow, Outcome::delivered(), 3) == 3);
+  second->set_paused(false);
+  CHECK(send(*second, kNow, Outcome::unavailable("down")) == 2);
+  CHECK(first.is_down());
+}
+
 TEST_CASE("what was sent before an outage was noticed says nothing new about it") {
   Gate gate;
   std::vector<Gate::Pass> under_way;

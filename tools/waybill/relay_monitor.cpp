@@ -90,7 +90,7 @@ void StoreMonitor::write_routes(MetricsPage& page) const {
     page.sample(gates[at]->state().down_since ? 0 : 1, {{"route", routes_[at].name}});
   page.metric("waybill_destination_paused", Type::gauge, "1 while an operator has paused a route.");
   for (std::size_t at = 0; at < gates.size(); ++at)
-    page.sample(store_.plan.switches[at]->is_paused() ? 1 : 0, {{"route", routes_[at].name}});
+    page.sample(gates[at]->is_paused() ? 1 : 0, {{"route", routes_[at].name}});
   page.metric("waybill_endpoints_paused", Type::gauge, "Addresses of a route that take nothing now.");
   for (std::size_t at = 0; at < gates.size(); ++at)
     page.sample(static_cast<double>(gates[at]->state().endpoints_paused), {{"route", routes_[at].name}});

@@ -123,13 +123,8 @@ std::string pause_text(const RoutePause& pause) {
          (pause.reason.empty() ? "" : ": " + pause.reason);
 }
 
-Steering::Steering(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates,
-                   std::vector<std::shared_ptr<Gate>> switches, LogSink log)
-    : routes_(std::move(routes)),
-      gates_(std::move(gates)),
-      switches_(std::move(switches)),
-      log_(std::move(log)),
-      tries_(routes_.size()) {}
+Steering::Steering(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log)
+    : routes_(std::move(routes)), gates_(std::move(gates)), log_(std::move(log)), tries_(routes_.size()) {}
 
 bool Steering::follow(IEventRepository& store) {
   const auto asked = std::chrono::steady_clock::now();
@@ -149,11 +144,11 @@ bool Steering::follow(IEventRepository& store) {
 }
 
 bool Steering::apply(std::size_t at, const nlohmann::json& order, Timestamp now) {
-  Gate& gate = *switches_[at];
+  Gate& gate = *gates_[at];
   const std::uint64_t tries = count_at(order, "tries");
   const bool is_tried = std::exchange(tries_[at], tries) != tries;
   if (is_tried) {
-    gates_[at]->try_now(now);
+    gate.try_now(now);
     last_try_ = now;
   }
   const std::optional<RoutePause> pause = pause_in(order);

@@ -46,10 +46,8 @@ void add_pauses(IEventQueries& store, std::vector<RouteState>& routes);
 /// Sets a relay's gates as the store's orders say. Thread-safe.
 class Steering {
  public:
-  /// Both are those of the routes, in their order: `gates` are tried, `switches` are paused. They are the same unless
-  /// other stores share a gate.
-  Steering(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates,
-           std::vector<std::shared_ptr<Gate>> switches, LogSink log);
+  /// `gates` are those of the routes, in their order.
+  Steering(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log);
 
   /// As RunnerOptions::steer. Asks the store five times a second at most.
   [[nodiscard]] bool follow(IEventRepository& store);
@@ -61,7 +59,6 @@ class Steering {
 
   const std::vector<RouteState> routes_;
   const std::vector<std::shared_ptr<Gate>> gates_;
-  const std::vector<std::shared_ptr<Gate>> switches_;
   const LogSink log_;
   mutable std::mutex mutex_;
   std::chrono::steady_clock::time_point fresh_until_{};

@@ -12,7 +12,7 @@ class RouteShare::Claims final : public ForwardingRepository {
       : ForwardingRepository(std::move(store)), share_(share) {}
 
   ClaimResult claim(const ClaimRequest& request) override {
-    ClaimResult result = inner_->claim(share_.without_paused(request));
+    ClaimResult result = inner_->claim(request);
     share_.note_claim(request, result);
     return result;
   }
@@ -21,7 +21,7 @@ class RouteShare::Claims final : public ForwardingRepository {
     return inner_->settle(settlements);
   }
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
-    ExchangeResult result = inner_->exchange(settlements, share_.without_paused(request));
+    ExchangeResult result = inner_->exchange(settlements, request);
     share_.note_move();
     share_.note_claim(request, result.claimed);
     return result;
@@ -31,37 +31,32 @@ class RouteShare::Claims final : public ForwardingRepository {
   RouteShare& share_;
 };
 
-RouteShare::RouteShare(std::vector<std::shared_ptr<Gate>> gates, std::vector<std::shared_ptr<Gate>> switches)
-    : gates_(std::move(gates)), switches_(std::move(switches)), seen_(gates_.size()) {}
+RouteShare::RouteShare(const StorePlan& plan) : plan_(plan), seen_(plan.routes.size()) {}
 
 std::unique_ptr<IEventRepository> RouteShare::watch(std::unique_ptr<IEventRepository> store) {
-  if (gates_ == switches_) return store;
+  if (!plan_.shares_a_route()) return store;
   return std::make_unique<Claims>(std::move(store), *this);
 }
 
 bool RouteShare::may_have_more() const {
   const std::lock_guard lock(mutex_);
-  for (std::size_t at = 0; at < gates_.size(); ++at)
-    if (gates_[at] != switches_[at] && !seen_[at].empty && !gates_[at]->is_down()) return true;
+  for (std::size_t at = 0; at < seen_.size(); ++at) {
+    const Gate& gate = *plan_.gates[at];
+    if (plan_.destinations[at]->is_shared() && !seen_[at].empty && !gate.is_down() && !gate.is_paused()) return true;
+  }
   return false;
 }
 
 bool RouteShare::has_news() {
   const std::lock_guard lock(mutex_);
   bool news = false;
-  for (std::size_t at = 0; at < gates_.size(); ++at) {
-    if (gates_[at] == switches_[at]) continue;
-    const DestinationState state = gates_[at]->state();
+  for (std::size_t at = 0; at < seen_.size(); ++at) {
+    if (!plan_.destinations[at]->is_shared()) continue;
+    const DestinationState state = plan_.gates[at]->state();
     const bool down = state.down_since || state.endpoints_paused > 0;
     if (std::exchange(seen_[at].down, down) != down) news = true;
   }
   return news;
-}
-
-ClaimRequest RouteShare::without_paused(ClaimRequest request) const {
-  for (std::size_t at = 0; at < switches_.size(); ++at)
-    if (switches_[at]->is_paused()) request.routes.at(at).take = false;
-  return request;
 }
 
 void RouteShare::note_move() {

@@ -69,8 +69,8 @@ StoreDelivery::StoreDelivery(const StorePlan& plan, Observer& observer, ITelemet
       options_(steered(plan.runner_options())),
       routes_(states_of(plan.routes)),
       tally_(routes_, metrics),
-      steering_(routes_, plan.gates, plan.switches, log_),
-      share_(plan.gates, plan.switches),
+      steering_(routes_, plan.gates, log_),
+      share_(plan),
       entry_(roster_line(plan, options_.relay.claim.owner), store_file(plan.session.store_url()).path),
       board_({routes_, plan.gates, steering_, tally_, entry_, spares_flash(plan.session.store_url()),
               plan.arguments.drain},
@@ -99,7 +99,7 @@ OpenContext StoreDelivery::transport_context() const {
 
 // A gate goes by the clock of whichever store asks it, and takes a step of more than a second for time that has passed.
 void StoreDelivery::warn_of_clock() {
-  if (plan_.gates == plan_.switches) return;
+  if (!plan_.shares_a_route()) return;
   const Timestamp time = store_->now();
   const Duration difference = std::chrono::abs(time - SystemClock{}.now());
   if (difference > std::chrono::seconds{1})

@@ -75,11 +75,15 @@ void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<Destination>
       known.push_back(std::make_shared<Destination>(route, plan.workers[at], plan.arguments.lease / 3));
     known[same]->add_store();
     plan.destinations.push_back(known[same]);
-    plan.gates.push_back(known[same]->gate());
+    plan.gates.push_back(known[same]->gate()->with_own_pause());
   }
 }
 
 }  // namespace
+
+bool StorePlan::shares_a_route() const {
+  return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
+}
 
 RunnerOptions StorePlan::runner_options() const {
   RunnerOptions options;
@@ -131,10 +135,6 @@ StorePlans plan_stores(const RelayArguments& arguments, const Session& session) 
     throw ConfigError(std::to_string(plans.size()) + " stores with " + std::to_string(workers) +
                       " workers in all: each store has a thread and a connection for each worker of its routes, " +
                       std::to_string(kMostWorkersOfAllStores) + " at most. Take fewer workers, or several relays");
-  for (StorePlan& plan : plans)
-    for (const auto& destination : plan.destinations)
-      plan.switches.push_back(destination->is_shared() ? std::make_shared<Gate>(BreakerOptions{}, RateLimit{})
-                                                       : destination->gate());
   return plans;
 }
 

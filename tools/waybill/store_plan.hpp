@@ -21,10 +21,10 @@ struct StorePlan {
   // By route:
   std::vector<unsigned> workers{};
   std::vector<std::shared_ptr<Destination>> destinations{};
-  std::vector<std::shared_ptr<Gate>> gates{};
-  /// Paused while this store's orders say so: the route's gate, unless other stores share that.
-  std::vector<std::shared_ptr<Gate>> switches{};
+  std::vector<std::shared_ptr<Gate>> gates{};  ///< those of the destinations, but paused for this store alone
 
+  /// Whether another store has one of its destinations too.
+  [[nodiscard]] bool shares_a_route() const;
   [[nodiscard]] RunnerOptions runner_options() const;
   /// `context` is for the transports that are this store's alone. The plan and the first two must outlive the result.
   [[nodiscard]] RelayRunner::OpenRoutes route_opener(const TransportRegistry& transports, Observer& observer,

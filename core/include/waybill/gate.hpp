@@ -1,6 +1,7 @@
 #pragma once
 // The way to one destination: whether it is up, how fast it takes events, what was last wrong with it.
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -49,8 +50,9 @@ class Gate {
     EndpointBreakers::News endpoints;
   };
 
-  explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {})
-      : breaker_(breaker), rate_(rate), endpoints_(breaker) {}
+  explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {});
+  /// Another gate to the same destination, for another store: it has this one's breakers and rate, and is paused apart.
+  [[nodiscard]] std::shared_ptr<Gate> with_own_pause() const;
 
   /// For at most `most` events; for none while the destination is paused, is down, is being tried by another worker, or
   /// has had all that its rate allows.
@@ -84,15 +86,9 @@ class Gate {
   [[nodiscard]] Timestamp steadied(Timestamp now) noexcept;
   [[nodiscard]] bool on_trial(Timestamp now) const noexcept;
 
-  mutable std::mutex mutex_;
-  Breaker breaker_;
-  RateLimit rate_;
-  EndpointBreakers endpoints_;
-  std::uint64_t outages_{0};  ///< failed trials included; what was sent before the last one says nothing new
-  Timestamp trial_until_{};   ///< somebody tries whether it takes events again; others wait, but not for ever
-  Timestamp latest_{};
-  DestinationState state_;
-  bool paused_{false};
+  struct Shared;
+  std::shared_ptr<Shared> shared_;
+  std::atomic<bool> paused_{false};
 };
 
 }  // namespace waybill
