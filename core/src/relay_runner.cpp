@@ -20,6 +20,7 @@ constexpr int kPollsAtRest = 5;
 constexpr int kPollsWhileShut = 2;
 constexpr Duration kLongestUnsteered = std::chrono::seconds{5};
 constexpr Duration kLongestSleep = std::chrono::hours{1};
+constexpr Duration kTimeToSettle = std::chrono::seconds{1};
 constexpr Duration kClocksDiffer = std::chrono::milliseconds{500};
 
 Duration time_until(steady_clock::time_point moment) {
@@ -193,6 +194,14 @@ std::vector<Token> RelayRunner::in_flight() const {
 }
 
 void RelayRunner::release_stuck(IEventRepository& keeper) {
+  if (options_.on_stuck && options_.on_stuck()) {
+    std::unique_lock lock(mutex_);
+    if (changed_.wait_for(lock, kTimeToSettle, [&] { return running_ == 0; })) {
+      lock.unlock();
+      log(LogLevel::error, "a delivery did not end within the shutdown deadline; it was ended, and will be repeated");
+      return;
+    }
+  }
   std::vector<Settlement> releases;
   for (const Token& token : in_flight()) releases.push_back({token, Command::release, std::nullopt, {}, false});
   log(LogLevel::error, "a delivery did not end within the shutdown deadline; " + std::to_string(releases.size()) +

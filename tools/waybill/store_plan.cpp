@@ -12,6 +12,7 @@
 #include "subscriptions/built_in.hpp"
 #include "subscriptions/serving.hpp"
 #include "waybill/owner.hpp"
+#include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -92,6 +93,7 @@ RunnerOptions StorePlan::runner_options() const {
   options.shutdown_deadline = arguments.shutdown_deadline;
   options.drain = arguments.drain;
   options.overlap = arguments.overlap;
+  options.on_stuck = end_programs;  // a run that is stuck is the process's last
   if (arguments.partitions) {
     std::string patterns;
     for (const RouteArgument& route : routes) patterns += route.pattern.to_string() + '\n';

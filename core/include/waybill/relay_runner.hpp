@@ -38,6 +38,10 @@ struct RunnerOptions {
   bool overlap{false};
   /// Not empty: shares the aggregates with the store's other relays that say the same. They must have the same routes.
   std::string partition_group{};
+  /// Called when deliveries have outlasted the shutdown deadline, before their events are released to other relays: the
+  /// place to end what would go on beside their next try. True: it has ended some, and their workers get a moment to
+  /// record what they had delivered before. Must not throw.
+  std::function<bool()> on_stuck{};
 };
 
 /// The sums over all workers' steps.

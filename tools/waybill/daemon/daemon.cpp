@@ -7,13 +7,12 @@
 #include <atomic>
 #include <cstdlib>
 #include <exception>
-#include <filesystem>
-#include <fstream>
 #include <thread>
 #include <utility>
 
 #include "daemon/reload.hpp"
 #include "server/service_manager.hpp"
+#include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -27,16 +26,6 @@ void end_process_soon() {
   std::signal(SIGALRM, [](int) { ::_exit(0); });
   std::signal(SIGINT, SIG_IGN);  // a third one must not put the end off
   ::alarm(2);
-}
-
-/// Those of exec: have process groups of their own, which the terminal's Ctrl-C does not reach.
-void end_programs() {
-  std::error_code none;
-  for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task", none)) {
-    std::ifstream children(thread.path() / "children");
-    for (pid_t child = 0; children >> child;)
-      if (child > 1) ::kill(-child, SIGTERM);
-  }
 }
 
 }  // namespace
@@ -90,8 +79,8 @@ void Daemon::leave_signals() const {
 }
 
 void Daemon::abandon(int status) const {
+  end_programs();  // they have process groups of their own, and would run beside their events' next try
   go_on();
-  if (hurried_) end_programs();
   std::quick_exit(status);
 }
 

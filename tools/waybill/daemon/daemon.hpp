@@ -32,7 +32,7 @@ class Daemon {
   /// or throws as it does.
   void attend(const std::function<void()>& work, const std::function<void()>& stop,
               const std::function<void()>& stop_now);
-  /// Ends the process without destructors, which would wait for work that hangs.
+  /// Ends the programs of exec:, and then the process without destructors, which would wait for work that hangs.
   [[noreturn]] void abandon(int status) const;
   /// Once the work has ended: does not return when it ended for a reload alone.
   void go_on() const;

@@ -30,9 +30,9 @@ route; a relay that has subscriptions and no route takes that one.
 (exponential:1s,2,1h); either may end in ;jitter=0.2.
 
 Signals: SIGINT and SIGTERM stop claiming, let deliveries end within --shutdown-deadline and give back the rest; no
-attempt is counted. SIGHUP does the same when the file of --config has changed, and then goes on as it says; with a
-file that fails --check, or does not start, all goes on as before. A second Ctrl-C gives back what is under way
-at once; it will be delivered again.
+attempt is counted, and programs that still run are ended. SIGHUP does the same when the file of --config has changed,
+and then goes on as it says; with a file that fails --check, or does not start, all goes on as before. A second Ctrl-C
+gives back what is under way at once; it will be delivered again.
 With --json the summary is one JSON object on standard error: standard output may carry events.
 
 Exit status: 0 stopped by a signal, or drained; 1 a destination or one of its endpoints was down at the end of a

@@ -11,15 +11,19 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <condition_variable>
 #include <csignal>
 #include <cstdlib>
 #include <ctime>
 #include <filesystem>
+#include <mutex>
+#include <set>
 #include <sstream>
 #include <string_view>
 #include <utility>
 
 #include "waybill/routing.hpp"
+#include "waybill/transports/exec.hpp"
 
 extern char** environ;  // NOLINT: POSIX gives it no header of its own
 
@@ -171,6 +175,7 @@ class Child {
     }
   }
 
+  [[nodiscard]] pid_t pid() const noexcept { return pid_; }
   void kill() const { ::kill(-pid_, SIGKILL); }
 
   [[nodiscard]] int wait() const {
@@ -204,6 +209,55 @@ class Child {
   Fd pidfd_;
   Fd input_;
   Fd output_;
+};
+
+/// The runs of this process. Thread-safe.
+class Runs {
+ public:
+  /// Its one instance.
+  static Runs& all() {
+    static Runs runs;
+    return runs;
+  }
+
+  /// Before a program is started. False: it must not be; else leave() must follow.
+  bool enter() {
+    const std::lock_guard lock(mutex_);
+    if (!ended_) ++count_;
+    return !ended_;
+  }
+  void add(pid_t group) {
+    const std::lock_guard lock(mutex_);
+    groups_.insert(group);
+    if (ended_) ::kill(-group, SIGKILL);
+  }
+  /// Before the program is reaped, after which its number may be another's; 0: it did not start. True: it was ended.
+  bool leave(pid_t group) {
+    const std::lock_guard lock(mutex_);
+    if (groups_.erase(group) != 0 && ended_) ::kill(-group, SIGKILL);  // its children may have outlasted it
+    --count_;
+    left_.notify_all();
+    return ended_;
+  }
+
+  bool end() {
+    constexpr std::chrono::milliseconds kGrace{500};
+    std::unique_lock lock(mutex_);
+    const bool any = count_ != 0;
+    ended_ = true;
+    for (const int signal : {SIGTERM, SIGKILL}) {
+      for (const pid_t group : groups_) ::kill(-group, signal);
+      left_.wait_for(lock, kGrace, [this] { return count_ == 0; });
+    }
+    return any;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable left_;
+  std::set<pid_t> groups_;
+  std::size_t count_{0};  ///< those that are being started too
+  bool ended_{false};
 };
 
 }  // namespace
@@ -240,11 +294,19 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
                       const std::string& input, Duration limit) {
   RunResult result;
   const auto deadline = SteadyClock::now() + limit;
+  Runs& runs = Runs::all();
+  result.ended = !runs.enter();
+  if (result.ended) return result;
   Child child;
   result.start_error = child.start(command, std::move(environment));
-  if (result.start_error != 0) return result;
+  if (result.start_error != 0) {
+    runs.leave(0);
+    return result;
+  }
+  runs.add(child.pid());
   result.timed_out = !child.attend(input, deadline, result.output_end);
   if (result.timed_out) child.kill();
+  result.ended = runs.leave(child.pid());
   const int status = child.wait();
   if (WIFEXITED(status)) result.exit_status = WEXITSTATUS(status);
   if (WIFSIGNALED(status)) result.signal = WTERMSIG(status);
@@ -253,3 +315,5 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
 }
 
 }  // namespace waybill::transports
+
+bool waybill::end_programs() { return transports::Runs::all().end(); }

@@ -53,6 +53,7 @@ class ExecTransport final : public ITransport {
       const Duration limit = std::min(options_.time_limit, left);
       const transports::RunResult result = transports::run_program(
           options_.command, transports::environment_with(variables_of(event), options_.inherited), input, limit);
+      if (result.ended) return Outcome::not_attempted("the relay stopped before the program ended");
       if (result.timed_out && limit < options_.time_limit && !first)
         return Outcome::not_attempted("the batch's time was up before the program ended");
       return judge(result, limit);

@@ -28,4 +28,9 @@ struct ExecOptions {
 /// Throws ConfigError for an empty command.
 [[nodiscard]] std::unique_ptr<ITransport> make_exec_transport(ExecOptions options);
 
+/// For a process that is about to end or to be replaced, which its programs would outlive. Ends those that its exec
+/// transports are running, with their children: SIGTERM, and SIGKILL half a second later. None is started ever after.
+/// Their events count as not attempted. True: some were running. Thread-safe.
+bool end_programs();
+
 }  // namespace waybill
