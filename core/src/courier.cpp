@@ -41,6 +41,12 @@ std::optional<Timestamp> earlier(std::optional<Timestamp> a, std::optional<Times
   return std::min(*a, *b);
 }
 
+/// For a route's batch, when `left` is what remains of the relay's own budget. Tries begin in the first half of that,
+/// and the last of them may take the whole timeout.
+Duration budget_of(const Route& route, Duration left) {
+  return route.budget ? std::min(left, *route.budget) : std::max(left, left / 2 + route.timeout);
+}
+
 /// How long the store itself must keep an event of a paused endpoint away, as claims won't: there was no room to
 /// remember the endpoint, or the store does not heed EndpointLimits.
 std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* limits, const Event& event,
@@ -164,7 +170,7 @@ void Courier::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, O
     if (stop_.load(std::memory_order_relaxed) || left <= Duration{0})
       for (const Event& event : by_route[at]) release(event, done);
     else
-      shut_out += deliver_route(at, by_route[at], passes[at], std::min(left, routes_[at].budget.value_or(left)), done);
+      shut_out += deliver_route(at, by_route[at], passes[at], budget_of(routes_[at], left), done);
   }
   adapt_claims(done.counts, shut_out);
 }
@@ -202,7 +208,7 @@ void Courier::go_through(Rounds& rounds, std::size_t at, Timestamp started, Dura
   if (!events.empty()) rounds.record(attempt(at, events, started, budget));
   for (events = rounds.next(); !events.empty() && !stop_.load(std::memory_order_relaxed); events = rounds.next()) {
     const Duration left = budget - since(started);
-    if (left <= budget / 2) return;
+    if (left <= budget / 2 || (!routes_[at].budget && left <= routes_[at].timeout)) return;
     const Timestamp begun = last_time_;
     std::vector<Outcome> outcomes = attempt(at, events, begun, left);
     // Who may have failed for want of the time that earlier rounds took gets another chance, with all of it.

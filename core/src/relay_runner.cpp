@@ -454,14 +454,16 @@ Duration RelayRunner::since_last_step() const {
 }
 
 std::string RelayRunner::problem() const {
+  Duration timeout{0};
   {
     const std::lock_guard lock(mutex_);
     if (running_ == 0) return "not running";
     for (const auto& worker : workers_)
       if (!worker->ended && !worker->problem.empty()) return "the store: " + worker->problem;
+    for (const Route& route : workers_.front()->relay.routes()) timeout = std::max(timeout, route.timeout);
   }
   const Duration idle = since_last_step();
-  if (idle <= options_.poll + options_.relay.claim.lease) return {};
+  if (idle <= options_.poll + options_.relay.claim.lease + timeout) return {};
   return "a worker has ended no step for " + format_duration(std::chrono::floor<std::chrono::seconds>(idle));
 }
 

@@ -115,6 +115,13 @@ TEST_CASE_METHOD(Engine, "a route's deadline is its transport's budget, and not 
   Relay plain = make_relay(routes_with(std::nullopt), "plain");
   (void)plain.step();
   REQUIRE(seen == options.delivery_budget);
+  for (const std::optional<Duration> deadline : {std::optional<Duration>{}, std::optional<Duration>{3s}}) {
+    append(make_event(deadline ? "c" : "d"));
+    std::vector<Route> routes = routes_with(deadline);
+    routes.front().timeout = 1min;
+    (void)make_relay(std::move(routes), "patient").step();
+    REQUIRE(seen == deadline.value_or(options.delivery_budget / 2 + 1min));
+  }
   REQUIRE_THROWS_AS(make_relay(routes_with(options.delivery_budget + 1s)), ConfigError);
   REQUIRE_THROWS_AS(make_relay(routes_with(Duration{0})), ConfigError);
 }

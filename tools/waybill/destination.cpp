@@ -19,8 +19,8 @@ class Destination::Borrower final : public ITransport {
   Borrower(Destination& destination, std::unique_ptr<ITransport> own)
       : destination_(destination), own_(std::move(own)) {}
 
-  // The wait takes nothing from the budget, or a crowd would make deliveries time out and count as attempts. Patience
-  // and budget together are no longer than a lease, which the heartbeat extends besides.
+  // The wait takes nothing from the budget, or a crowd would make deliveries time out and count as attempts. The
+  // heartbeat extends the leases meanwhile.
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     const bool was_down = destination_.gate_->is_down();
     Lent lent;

@@ -7,6 +7,7 @@
 #include "many_stores.hpp"
 #include "relay_check.hpp"
 #include "relay_watch.hpp"
+#include "routes.hpp"
 #include "store_delivery.hpp"
 #include "verb.hpp"
 #include "warnings.hpp"
@@ -21,7 +22,33 @@ void warn_of_routes(const Session& session, const StorePlans& plans) {
       if (std::find(seen.begin(), seen.end(), route.url) != seen.end()) continue;
       seen.push_back(route.url);
       warn_of_url(session.log(), route.url);
+      if (const Duration timeout = given_timeout(route.url); route.deadline && *route.deadline < timeout)
+        session.log()(LogLevel::warning, "route '" + name_of(route) + "': its deadline of " +
+                                             format_duration(*route.deadline) + " ends a try before its timeout of " +
+                                             format_duration(timeout) +
+                                             "; leave the deadline out, or lower the timeout");
     }
+}
+
+/// No heartbeat extends the lease of a subscription, so its batches must end within one.
+void warn_of_subscriptions(const StorePlan& plan) {
+  const Duration most = plan.runner_options().relay.delivery_budget;
+  for (const auto& [one, start] : plan.session.common.subscriptions) {
+    const Duration wanted = one.deadline.value_or(given_timeout(one.to));
+    if (wanted <= most) continue;
+    plan.session.log()(LogLevel::warning, "subscription '" + one.name + "': a batch ends after " +
+                                              format_duration(most) + ", two thirds of the lease, before its " +
+                                              (one.deadline ? "deadline" : "timeout") + " of " +
+                                              format_duration(wanted) + "; say --lease " + format_duration(3 * wanted));
+  }
+}
+
+void warn_of_partitions(const StorePlan& plan) {
+  if (plan.arguments.partitions && !plan.arguments.drain && spares_flash(plan.session.store_url()))
+    plan.session.log()(LogLevel::warning,
+                       "--partitions renews a lease in the store several times per --lease, so this relay writes to "
+                       "the device while it is idle, despite profile=device; leave --partitions out: relays share a "
+                       "store safely without it");
 }
 
 RunSummary attend_delivery(StoreDelivery& delivery, const StorePlan& plan, const server::Metrics& metrics,
@@ -66,6 +93,10 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
   const std::unique_ptr<Observer> observer = session.observer();
   const StorePlans plans = plan_stores(arguments, session);
   warn_of_routes(session, plans);
+  for (const StorePlan& plan : plans) {
+    warn_of_subscriptions(plan);
+    warn_of_partitions(plan);
+  }
   if (arguments.check) {
     check_relay(session, plans);
     return kDone;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "routes.hpp"
 #include "server/service_manager.hpp"
 
 #ifdef WAYBILL_WITH_SERVE
@@ -22,7 +23,11 @@ std::unique_ptr<server::Repeater> feed_watchdog(const std::vector<WatchedStore>&
   const std::optional<Duration> limit = server::watchdog_limit();
   if (!limit) return nullptr;
   const RelayArguments& arguments = stores.front().plan.arguments;
-  return std::make_unique<server::Repeater>(*limit / 3, [&stores, longest = *limit + arguments.poll + arguments.lease] {
+  Duration timeout{0};
+  for (const WatchedStore& store : stores)
+    for (const RouteArgument& route : store.plan.routes) timeout = std::max(timeout, timeout_of(route.url));
+  const Duration longest = *limit + arguments.poll + arguments.lease + timeout;
+  return std::make_unique<server::Repeater>(*limit / 3, [&stores, longest] {
     for (const WatchedStore& store : stores)
       if (store.since_last_step() < longest) return server::tell_service_manager("WATCHDOG=1");
   });

@@ -5,6 +5,7 @@
 
 #include "json_note.hpp"
 #include "route_control.hpp"
+#include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -82,6 +83,24 @@ std::vector<RouteArgument> chosen_routes(const std::vector<std::string>& to, con
 }
 
 std::string name_of(const RouteArgument& route) { return route.pattern.to_string() + "=" + redact_url(route.url); }
+
+Duration given_timeout(std::string_view url) {
+  Duration longest{0};
+  try {
+    const Url parsed = Url::parse(url);
+    for (const auto& [option, value] : parsed.query)
+      if (option == "timeout" || option == "connect_timeout")
+        longest = std::max(longest, parse_duration(value).value_or(longest));
+  } catch (const ConfigError&) {
+    // Whoever opens the destination says what is wrong with its URL.
+  }
+  return longest;
+}
+
+Duration timeout_of(std::string_view url) {
+  const Duration given = given_timeout(url);
+  return given == Duration{0} && url.starts_with("exec:") ? ExecOptions{}.time_limit : given;
+}
 
 RouteFilter filter_of(const std::vector<RouteArgument>& routes) { return filter_of(states_of(routes)); }
 

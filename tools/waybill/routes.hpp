@@ -24,6 +24,12 @@ namespace waybill::cli {
 
 /// Pattern and redacted URL.
 [[nodiscard]] std::string name_of(const RouteArgument& route);
+
+/// The longer of the `timeout` and `connect_timeout` that a destination's URL gives; 0: none that can be read.
+[[nodiscard]] Duration given_timeout(std::string_view url);
+/// For Route::timeout: the given one, or the default of a program, which loses its work when it is cut short.
+[[nodiscard]] Duration timeout_of(std::string_view url);
+
 [[nodiscard]] RouteFilter filter_of(const std::vector<RouteArgument>& routes);
 
 /// An operator's.

@@ -20,11 +20,6 @@ bool tells_of_all_work(const Session& session) {
          (table == nullptr || *table == "biz_outbox_event" || *table == "biz_message_event");
 }
 
-bool spares_flash(const Url& store) {
-  const std::string* profile = store.option("profile");
-  return profile != nullptr && *profile == "device";
-}
-
 // Not between lines that scroll by, and not from several stores onto one line.
 bool shows_progress(const StorePlan& plan) {
   const CommonOptions& common = plan.session.common;

@@ -40,6 +40,7 @@ std::vector<Route> open_routes(const StorePlan& plan, std::size_t only, const Tr
     route.retry = argument.retry.value_or(plan.retry);
     route.gate = plan.gates[routes.size()];
     route.budget = argument.deadline;
+    route.timeout = timeout_of(argument.url);
     route.cancel_dead = argument.cancel_dead;
     route.advice = advice_for(argument, plan.session);
     routes.push_back(std::move(route));
@@ -162,6 +163,11 @@ void allow_open_files(const StorePlans& plans) {
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) return;
   limit.rlim_cur = std::min(wanted, limit.rlim_max);
   ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+bool spares_flash(const Url& store) {
+  const std::string* profile = store.option("profile");
+  return profile != nullptr && *profile == "device";
 }
 
 std::string revival_advice(const Session& session) {

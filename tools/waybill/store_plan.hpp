@@ -38,6 +38,8 @@ using StorePlans = std::vector<StorePlan>;
 void fill_pools(const StorePlans& plans, const TransportRegistry& transports, const OpenContext& context);
 /// As many as these plans take, if the system lets us.
 void allow_open_files(const StorePlans& plans);
+/// Whether the store is on a device, where a relay that is idle must write nothing.
+[[nodiscard]] bool spares_flash(const Url& store);
 /// How the dead events of that store are tried again.
 [[nodiscard]] std::string revival_advice(const Session& session);
 

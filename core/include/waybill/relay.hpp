@@ -30,6 +30,9 @@ struct Route {
   std::optional<Duration> budget{};  ///< for one batch; by default RelayOptions::delivery_budget, and never longer
   bool cancel_dead{false};           ///< dead events are cancelled, whatever their type, but for critical ones
   std::string advice{};              ///< ends the warning of a run of dead events: what an operator can do
+  /// How long the transport lets one try take. Without a `budget`, a batch gets the time for every try that it begins,
+  /// even beyond the lease: the caller must then extend the leases of in_flight(), as RelayRunner does. 0: not known.
+  Duration timeout{0};
 };
 
 struct RelayOptions {

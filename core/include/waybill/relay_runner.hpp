@@ -76,7 +76,7 @@ class RelayRunner {
   /// How long ago the slowest worker ended a step; 0 before run(). Thread-safe.
   [[nodiscard]] Duration since_last_step() const;
   /// Why the relay does not do its work: it has not begun, its store is away, or a worker has ended no step for longer
-  /// than a wait and a lease take. Empty: it does, whatever its destinations do. Thread-safe.
+  /// than a wait, a lease and its route's timeout take. Empty: it does, whatever its destinations do. Thread-safe.
   [[nodiscard]] std::string problem() const;
   /// Stop claiming, finish what is under way within the deadline, release the rest. Thread-safe.
   void stop() noexcept;
