@@ -73,6 +73,15 @@ TEST_CASE_METHOD(Contract, "relays share the partitions evenly, and take over th
   CHECK(shares_after_renewals(1) == std::vector{64});
 }
 
+TEST_CASE_METHOD(Contract, "a lease on partitions that was taken before the clock was set back is not honoured") {
+  PartitionLease gone("g", "a", 20s);
+  REQUIRE(gone.renew(*store));
+  clock().advance(-1h);
+  PartitionLease next("g", "b", 20s);
+  CHECK(next.renew(*store));
+  CHECK(next.held().all());
+}
+
 TEST_CASE("no partition has two holders, whenever relays renew, stall and leave") {
   check_property("disjoint", [](const std::vector<std::tuple<std::uint8_t, std::uint8_t, bool>>& moves) {
     const auto database = store_kinds().front().make({});

@@ -16,4 +16,5 @@ waybill_test(engine LIBS waybill::backends SOURCES
   runner_test.cpp
   steering_test.cpp
   subscription_runner_test.cpp
-  telemetry_test.cpp)
+  telemetry_test.cpp
+  time_guard_test.cpp)
