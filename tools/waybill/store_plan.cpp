@@ -12,6 +12,7 @@
 #include "subscriptions/built_in.hpp"
 #include "subscriptions/serving.hpp"
 #include "waybill/owner.hpp"
+#include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -39,6 +40,7 @@ std::vector<Route> open_routes(const StorePlan& plan, std::size_t only, const Tr
     route.retry = argument.retry.value_or(plan.retry);
     route.gate = plan.gates[routes.size()];
     route.budget = argument.deadline;
+    route.timeout = timeout_of(argument.url);
     route.cancel_dead = argument.cancel_dead;
     route.advice = advice_for(argument, plan.session);
     routes.push_back(std::move(route));
@@ -75,11 +77,15 @@ void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<Destination>
       known.push_back(std::make_shared<Destination>(route, plan.workers[at], plan.arguments.lease / 3));
     known[same]->add_store();
     plan.destinations.push_back(known[same]);
-    plan.gates.push_back(known[same]->gate());
+    plan.gates.push_back(known[same]->gate()->with_own_pause());
   }
 }
 
 }  // namespace
+
+bool StorePlan::shares_a_route() const {
+  return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
+}
 
 RunnerOptions StorePlan::runner_options() const {
   RunnerOptions options;
@@ -88,6 +94,7 @@ RunnerOptions StorePlan::runner_options() const {
   options.shutdown_deadline = arguments.shutdown_deadline;
   options.drain = arguments.drain;
   options.overlap = arguments.overlap;
+  options.on_stuck = end_programs;  // a run that is stuck is the process's last
   if (arguments.partitions) {
     std::string patterns;
     for (const RouteArgument& route : routes) patterns += route.pattern.to_string() + '\n';
@@ -131,10 +138,6 @@ StorePlans plan_stores(const RelayArguments& arguments, const Session& session) 
     throw ConfigError(std::to_string(plans.size()) + " stores with " + std::to_string(workers) +
                       " workers in all: each store has a thread and a connection for each worker of its routes, " +
                       std::to_string(kMostWorkersOfAllStores) + " at most. Take fewer workers, or several relays");
-  for (StorePlan& plan : plans)
-    for (const auto& destination : plan.destinations)
-      plan.switches.push_back(destination->is_shared() ? std::make_shared<Gate>(BreakerOptions{}, RateLimit{})
-                                                       : destination->gate());
   return plans;
 }
 
@@ -160,6 +163,11 @@ void allow_open_files(const StorePlans& plans) {
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) return;
   limit.rlim_cur = std::min(wanted, limit.rlim_max);
   ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+bool spares_flash(const Url& store) {
+  const std::string* profile = store.option("profile");
+  return profile != nullptr && *profile == "device";
 }
 
 std::string revival_advice(const Session& session) {

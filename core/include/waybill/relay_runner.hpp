@@ -38,6 +38,10 @@ struct RunnerOptions {
   bool overlap{false};
   /// Not empty: shares the aggregates with the store's other relays that say the same. They must have the same routes.
   std::string partition_group{};
+  /// Called when deliveries have outlasted the shutdown deadline, before their events are released to other relays: the
+  /// place to end what would go on beside their next try. True: it has ended some, and their workers get a moment to
+  /// record what they had delivered before. Must not throw.
+  std::function<bool()> on_stuck{};
 };
 
 /// The sums over all workers' steps.
@@ -72,7 +76,7 @@ class RelayRunner {
   /// How long ago the slowest worker ended a step; 0 before run(). Thread-safe.
   [[nodiscard]] Duration since_last_step() const;
   /// Why the relay does not do its work: it has not begun, its store is away, or a worker has ended no step for longer
-  /// than a wait and a lease take. Empty: it does, whatever its destinations do. Thread-safe.
+  /// than a wait, a lease and its route's timeout take. Empty: it does, whatever its destinations do. Thread-safe.
   [[nodiscard]] std::string problem() const;
   /// Stop claiming, finish what is under way within the deadline, release the rest. Thread-safe.
   void stop() noexcept;
@@ -121,6 +125,7 @@ class RelayRunner {
   RunSummary summary_;
   std::size_t running_{0};
   std::uint64_t progress_{0};             ///< steps of all workers that claimed or settled something
+  std::uint64_t full_scan_at_{0};         ///< the progress at which a drain last asked for full scans; 0: never
   Moment give_up_{Moment::max()};         ///< on the deliveries under way
   bool leasing_{false};                   ///< events may be in flight: the heartbeat is needed
   Worker* sentry_{nullptr};               ///< the resting worker that watches the store for all

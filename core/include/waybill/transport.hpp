@@ -50,7 +50,7 @@ class ITransport {
  public:
   virtual ~ITransport() = default;
 
-  /// Delivers within `budget` (a length of time, shorter than the lease) and returns one outcome per event, in order.
+  /// Delivers within `budget` (a length of time) and returns one outcome per event, in order.
   /// Events of one aggregate are delivered in the order given; after the first that is not delivered, the rest of that
   /// aggregate come back not_attempted. Throws TransportError when the destination as a whole is down.
   /// What was not attempted may be offered again at once, without the event that failed.
