@@ -185,7 +185,7 @@ void Courier::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, O
     const std::size_t at = (first + place) % routes_.size();
     if (by_route[at].empty()) continue;
     const Duration left = options_.delivery_budget - since(started);
-    if (stop_.load(std::memory_order_relaxed) || left <= Duration{0})
+    if (stop_.load(std::memory_order_relaxed) || left <= Duration{0} || routes_[at].gate->is_paused())
       for (const Event& event : by_route[at]) release(event, done);
     else
       shut_out += deliver_route(at, by_route[at], passes[at], budget_of(routes_[at], left), done);

@@ -30,6 +30,18 @@ bool IEventQueries::replace_note(std::string_view name, std::string_view expecte
   return true;
 }
 
+Backlog aged_backlog(IEventQueries& store) {
+  constexpr std::size_t kLookedAt = 1000;
+  Backlog backlog = store.backlog();
+  if (backlog.depth() < 2) return backlog;
+  EventFilter unfinished;
+  unfinished.statuses = {Status::pending, Status::in_progress, Status::failed};
+  unfinished.dead = false;
+  for (const Event& event : store.query(unfinished, {kLookedAt, false, std::nullopt, false}))
+    backlog.oldest = std::min(event.create_time, backlog.oldest.value_or(event.create_time));
+  return backlog;
+}
+
 ClaimShares claim_shares(std::size_t limit, unsigned retry_percent, std::uint64_t turn) noexcept {
   if (limit < 3) {
     switch (turn % 3) {

@@ -98,8 +98,13 @@ void RelayRunner::open() {
       RelayOptions options = options_.relay;
       if (!one) options.claim.owner += "/" + std::to_string(workers_.size());
       if (sharing_) options.partitions = [this] { return sharing_->held(); };
-      options.on_claim = [this] {
+      options.on_claim = [this, worker = workers_.size()] {
         if (options_.relay.on_claim) options_.relay.on_claim();
+        try {
+          steer(*workers_[worker]);  // A claim that has waited for a lock may bring events written after a pause.
+        } catch (const std::exception&) {
+          // The next step steers again, and tells of the error.
+        }
         const std::lock_guard claimed(mutex_);
         if (!std::exchange(leasing_, true)) changed_.notify_all();
       };

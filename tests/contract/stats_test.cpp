@@ -93,6 +93,7 @@ TEST_CASE_METHOD(Counting, "the oldest pending event is the first appended, what
   append(second);
   CHECK(store->stats({}).oldest_pending == first.create_time);
   CHECK(store->backlog().oldest == first.create_time);
+  CHECK(aged_backlog(*store).oldest < first.create_time);
 }
 
 TEST_CASE_METHOD(Counting, "stats remember what was archived and purged", "[stats]") {

@@ -118,6 +118,22 @@ TEST_CASE_METHOD(Subscribed, "a clock that is set back during a delivery, or aft
   CHECK(subscribers["one"].taken == Numbers{"e1"});
 }
 
+TEST_CASE_METHOD(Subscribed, "a clock that is set back holds no retry up, also while other deliveries are queued") {
+  subscribe(subscription_named("one"));
+  refuse("one", "e1", Outcome::retry("HTTP 500"));
+  append({"e1"});
+  drain();
+  subscribers["one"].answer = {};
+  append({"e2"});
+  subscriptions().update();
+  clock().advance(-24h);
+  drain();
+  clock().advance(1min);
+  subscribers.stopwatch += 58s;  // Too early for the next round of chores.
+  drain();
+  CHECK(subscribers["one"].taken == Numbers{"e2", "e1"});
+}
+
 TEST_CASE_METHOD(Subscribed, "a clock that is set forward expires nothing, and the age counts from then") {
   const Timestamp right = now();
   subscribe(with_max_age(24h));

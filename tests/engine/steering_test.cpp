@@ -20,6 +20,7 @@ class Steered : public Running {
     explicit Counted(Steered& test) : ForwardingRepository(make_memory_repository(test.database)), test_(test) {}
     ClaimResult claim(const ClaimRequest& request) override {
       ++test_.claims;
+      if (test_.pauses_in_claim.exchange(false)) test_.paused = true;
       return inner_->claim(request);
     }
 
@@ -66,6 +67,7 @@ class Steered : public Running {
   std::shared_ptr<Gate> gate = std::make_shared<Gate>();
   std::mutex steering;
   std::atomic<bool> paused{false};
+  std::atomic<bool> pauses_in_claim{false};
   std::atomic<int> looks{0};
   std::atomic<int> claims{0};
   std::atomic<int> activities{0};
@@ -88,6 +90,17 @@ TEST_CASE_METHOD(Steered, "workers that sleep miss neither an event nor the end 
   }
   CHECK(runner->problem().empty());
   CHECK(eventually([&] { return activities >= 2; }));
+}
+
+TEST_CASE_METHOD(Steered, "a batch is given back when its route was paused while the claim waited") {
+  options.workers = {1};
+  append(1);
+  pauses_in_claim = true;
+  start();
+  REQUIRE(eventually([&] { return runner->total().released == 1; }));
+  CHECK(sink.size() == 0);
+  paused = false;
+  CHECK(eventually([&] { return sink.size() == 1; }));
 }
 
 TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") {

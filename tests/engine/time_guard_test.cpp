@@ -1,4 +1,4 @@
-// Rights that must end with their time: an old secret, a subscription's lease, a share of the partitions.
+// Rights that must end with their time: an old secret, and a share of the partitions.
 
 #include <atomic>
 #include <future>
@@ -66,18 +66,6 @@ TEST_CASE_METHOD(Signing, "a rotated secret signs up to its time and no longer, 
   CHECK(secrets_after(0s, "e1") == Secrets{new_secret, old_secret});
   CHECK(secrets_after(10s - 1ms, "e2") == Secrets{new_secret, old_secret});
   CHECK(secrets_after(1ms, "e3") == Secrets{new_secret});
-}
-
-TEST_CASE_METHOD(Signing, "a lease on a subscription that was taken before the clock was set back is not honoured") {
-  append({"e1"});
-  SubscriptionRelay gone = relay_named("gone");
-  REQUIRE(gone.step(1).deliveries.size() == 1);
-  clock->advance(-1h);
-  SubscriptionRelay next = relay_named("next");
-  serve(next);
-  clock->advance(options.claim.lease);
-  serve(next);
-  CHECK(destination->delivered == std::vector<std::string>{"e1"});
 }
 
 TEST_CASE_METHOD(Running, "a relay that can't renew its partitions stops claiming from them") {

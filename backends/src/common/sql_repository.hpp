@@ -167,6 +167,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
    public:
     explicit Subscribed(Store& store) : SqlSubscriptionTables(store), store_(store) {}
     void create() override { create_subscription_tables(store_); }
+    std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }
     void wait(Duration timeout) override { store_.wait_for_commit(timeout); }
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {

@@ -52,6 +52,8 @@ class Store final : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   /// ISubscriptionTables::wait(): the server tells of no commit.
   void wait_for_commit(Duration timeout);
+  /// As now(), but it never opens the connection again.
+  [[nodiscard]] Timestamp now_in_transaction() { return options_.clock ? options_.clock->now() : connection().now(); }
   /// ISubscriptionTables::commits(). A server does not tell of them.
   [[nodiscard]] static std::optional<std::int64_t> commits() { return std::nullopt; }
   void wake() noexcept;

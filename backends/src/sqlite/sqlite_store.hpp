@@ -50,6 +50,7 @@ class Store final : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   /// ISubscriptionTables::wait().
   void wait_for_commit(Duration timeout);
+  [[nodiscard]] Timestamp now_in_transaction() { return now(); }
   /// ISubscriptionTables::commits().
   [[nodiscard]] std::optional<std::int64_t> commits() {
     return guarded("subscriptions", [&] { return connection().data_version(); });

@@ -27,8 +27,9 @@ struct RunnerOptions {
   /// The store's wait_for_work() misses no commit, as on waybill's own tables in SQLite. Idle workers then sleep until
   /// there is news or an event is due, and at each `poll` just one of them looks for expired leases.
   bool trust_wakeups{false};
-  /// May pause and resume gates. Workers call it with their store before each step, and while they rest once in 5
-  /// seconds at least. True: a gate has changed, all workers look. Must be thread-safe; may throw StorageError.
+  /// May pause and resume gates. Workers call it with their store before each step, after a claim that brought
+  /// events, and while they rest once in 5 seconds at least. True: a gate has changed, all workers look. Must be
+  /// thread-safe; may throw StorageError.
   std::function<bool(IEventRepository&)> steer{};
   /// Called by a worker when events have moved, the store has news or a gate was steered, so that work on the side
   /// needs no timer. Must be thread-safe and quick, and must not throw.

@@ -99,6 +99,8 @@ class ISubscriptionTables {
   /// Empty: there is no subscription, and maybe no table; nothing else may be called then but set_head().
   [[nodiscard]] virtual std::string head() = 0;
   virtual void set_head(const std::string& head) = 0;
+  /// Within a transaction, the store's time; nullopt when it can't be asked there.
+  [[nodiscard]] virtual std::optional<Timestamp> now() { return std::nullopt; }
 
   // Events:
 

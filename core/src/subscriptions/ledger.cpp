@@ -107,7 +107,8 @@ bool write_ledger(IEventRepository& store, Catalog& catalog, const Work& work, b
   const Timestamp now = store.now();
   bool any = false;
   tables.write([&] {
-    std::optional<Ledger> opened = open_ledger(tables, catalog, now, first);
+    // The wait for the lock may have been longer than a lease.
+    std::optional<Ledger> opened = open_ledger(tables, catalog, tables.now().value_or(now), first);
     any = opened.has_value();
     if (!opened) return;
     Ledger& ledger = *opened;

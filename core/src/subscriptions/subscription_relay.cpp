@@ -386,8 +386,7 @@ void SubscriptionRelay::Impl::do_chores() {
                                         " deliveries to subscriptions have expired: they waited longer than max_age");
   write_ledger(store_, catalog_, [&](Ledger& ledger) {
     for (const auto& [id, when] : ledger.tables.next_times())
-      if (when > ledger.now && lanes_.contains(id) &&
-          ledger.tables.restart_held(id, ledger.now + kClockTolerance, ledger.now) != 0) {
+      if (lanes_.contains(id) && ledger.tables.restart_held(id, ledger.now + kClockTolerance, ledger.now) != 0) {
         ledger.changed = true;
         lanes_.at(id).work_at = Timestamp{};
       }

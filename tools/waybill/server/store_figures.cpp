@@ -54,7 +54,7 @@ void StoreFigures::look() noexcept {
     auto figures = std::make_shared<Figures>();
     figures->time = store_->now();
     figures->stats = store_->stats({});
-    figures->backlog = store_->backlog();
+    figures->backlog = aged_backlog(*store_);
     figures->by_channel = store_->backlog_by_channel();
     figures->subscriptions = count_subscriptions(*store_);
     publish(std::move(figures));

@@ -121,7 +121,7 @@ std::string doubt_of_ages(IEventRepository& store) {
 /// Of the events and of all deliveries to subscriptions.
 std::vector<Measure> measure_backlog(const CheckOptions& options, IEventRepository& store,
                                      const std::vector<SubscriptionStats>& subscriptions) {
-  Backlog backlog = store.backlog();
+  Backlog backlog = aged_backlog(store);
   auto depth = static_cast<std::size_t>(backlog.depth());
   auto dead = static_cast<std::size_t>(store.stats({}).dead);
   std::string whose_oldest;

@@ -44,7 +44,7 @@ const char* level_name(Finding::Level level) {
 }
 
 Finding backlog_finding(IEventRepository& store) {
-  const Backlog backlog = store.backlog();
+  const Backlog backlog = aged_backlog(store);
   const std::string depth = counted(backlog.depth(), "unfinished event");
   if (!backlog.oldest) return {Level::ok, "backlog", depth, {}};
   const Duration age = std::max(store.now() - *backlog.oldest, Duration{0});
