@@ -7,6 +7,7 @@
 #include "contract/shop_table.hpp"
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
+#include "waybill/subscriptions.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::test {
@@ -23,6 +24,7 @@ void fill_a_buffer() {
   file.options.max_events = 1;
   file.options.on_full = OnFull::drop_oldest;
   const auto store = file.create();
+  REQUIRE(Subscriptions(*store).add({.name = "dropped", .to = "test:"}));
   append(*store, make_event("B1"));
   append(*store, make_event("B2"));
   file.other_program().exec("UPDATE biz_outbox_event SET event_no = CAST(event_no AS BLOB)");
@@ -84,6 +86,7 @@ void adopt_a_table(const StatementTrace& trace) {
   (void)store->find("A1");
   (void)store->purge(file.clock->now() + 1h, 1);
   finish_under_a_wrong_clock(*store, *file.clock);
+  for (const char* name : {"first", "second"}) REQUIRE(Subscriptions(*store).add({.name = name, .to = "test:"}));
 }
 
 /// Those that the store's own connection has.

@@ -7,6 +7,7 @@
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
+#include "waybill/subscriptions.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::test {
@@ -99,6 +100,7 @@ class Tour : protected OnPrivateServers {
     (void)store->find("A1");
     (void)store->purge(clock->now() + 1h, 1);
     finish_under_a_wrong_clock(*store, *clock);
+    for (const char* name : {"first", "second"}) REQUIRE(Subscriptions(*store).add({.name = name, .to = "test:"}));
   }
 
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
