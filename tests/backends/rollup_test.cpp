@@ -5,6 +5,7 @@
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
 #include "support/sql_texts.hpp"
+#include "waybill/store_care.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::test {
@@ -64,6 +65,49 @@ TEST_CASE("a day in which nothing changed is not counted again") {
   roll_up(*store);
   CHECK(rows_of(database, kCounts).front() == "2026-05-03 ORDER_CREATED 0 1");
   CHECK(rows_of(database, kCounts).at(1) == expected.front());  // purged, but counted for ever
+}
+
+TEST_CASE("a lower id that is delivered between two rollups is counted on its day") {
+  StoreFile file;
+  const auto store = file.create();
+  // In the background no index of the days is made, and their events are found by ranges of ids.
+  const bool by_ranges = GENERATE(false, true);
+  const auto roll_up_afresh = [&] {
+    const auto own = file.open();
+    if (by_ranges) own->care()->work_in_background();
+    for (int calls = 0; own->rollup(1).more;) REQUIRE(++calls < 10);
+  };
+  SQLite::Database database = file.other_program();
+  const auto deliver = [&](const std::string& id, int day) {
+    insert_plain(database, id, std::to_string(day) + " * 86400000000");
+    database.exec("UPDATE biz_outbox_event SET publish_status = 2, id = " + id + " WHERE event_no = '" + id + "'");
+  };
+  deliver("9000000000000000000", 1);
+  roll_up_afresh();
+  deliver("7", 1);
+  deliver("-9000000000000000000", 1);
+  deliver("0", 0);
+  deliver("8", 2);
+  SECTION("in the outbox") {}
+  SECTION("archived") { REQUIRE(store->archive(Timestamp::max(), 10) == 5); }
+  SECTION("purged") { REQUIRE(store->purge(Timestamp::max(), 10) == 5); }
+  roll_up_afresh();
+  CHECK(rows_of(database, kCounts) ==
+        Rows{"1970-01-01 CREATED 2 1", "1970-01-02 CREATED 2 3", "1970-01-03 CREATED 2 1"});
+  const std::int64_t before = number_of(database, "PRAGMA data_version");
+  roll_up_afresh();
+  CHECK(number_of(database, "PRAGMA data_version") == before);
+}
+
+TEST_CASE("a day keeps its numbers when its finished events are deleted by hand") {
+  StoreFile file;
+  const auto store = file.create();
+  append_many(*store, "E", 2);
+  deliver_all(*store);
+  roll_up(*store);
+  file.other_program().exec("DELETE FROM biz_outbox_event");
+  roll_up(*store);
+  CHECK(store->daily_stats({}).at(0).count == 2);
 }
 
 TEST_CASE("a rollup that finds nothing writes nothing") {

@@ -28,6 +28,8 @@ void fill_a_buffer() {
   file.other_program().exec("UPDATE biz_outbox_event SET event_no = CAST(event_no AS BLOB)");
   (void)deliver_all(*store);
   (void)store->rollup(1);  // makes its index, which the other store has
+  file.other_program().exec("DELETE FROM biz_outbox_event");
+  (void)store->rollup(1);  // finds that the counts do not add up
 }
 
 /// 250 events, each once. How many of them the store remembers to have failed; the newest are first.

@@ -57,18 +57,43 @@ TEST_CASE_METHOD(DailyCounts, "a lower id that is committed late is counted when
     roll_up();
     CHECK(counts() == "2026-05-12 0 1, 2026-05-12 2 1");
   }
-  SECTION("finished meanwhile: when its day is over") {
+  SECTION("finished meanwhile: at once, too") {
     client.run(kInsert + row(10, "2026-05-13 10:00:00"));
     database.run(kInsert + row(11, "2026-05-13 11:00:00"));
     roll_up();
     client.run("COMMIT");
-    clock->set(parse_time("2026-05-14T00:30:00Z").value());
-    roll_up();
-    CHECK(counts() == "2026-05-13 2 1");
-    clock->advance(45min);
     roll_up();
     CHECK(counts() == "2026-05-13 2 2");
   }
+}
+
+/// Later tests get the same table, and need ids from it.
+class DailyCountsOfAllIds : public DailyCounts {
+ protected:
+  ~DailyCountsOfAllIds() { (void)client.attempt("TRUNCATE TABLE biz_outbox_event"); }
+};
+
+TEST_CASE_METHOD(DailyCountsOfAllIds, "a lower id that is delivered between two rollups is counted on its day",
+                 "[rollup]") {
+  database.run(kInsert + row(1, "2026-05-03 10:00:00"));
+  database.run("UPDATE biz_outbox_event SET id = 18446744073709551615");
+  roll_up();
+  database.run(kInsert + row(7, "2026-05-03 11:00:00", 0) + ", " + row(8, "1999-12-31 23:59:59.999999", 0) + ", " +
+               row(9, "9999-12-31 00:00:00", 0));
+  for (const Event& event : store->claim(claim_request()).events) (void)succeed(*store, event);
+  const Timestamp later = store->now() + 24h;
+  SECTION("in the outbox") {}
+  SECTION("archived") { REQUIRE(store->archive(later, 10) >= 3); }
+  SECTION("purged") { REQUIRE(store->purge(later, 10) >= 3); }
+  for (int calls = 0; store->rollup(1).more;) REQUIRE(++calls < 10);
+  CHECK(counts() == "1999-12-31 2 1, 2026-05-03 2 2, 9999-12-31 2 1");
+}
+
+TEST_CASE_METHOD(DailyCounts, "rollups come to an end though many days have rows that are not counted", "[rollup]") {
+  database.run(kInsert + row(1, "2026-05-01 10:00:00") + ", " + row(2, "2026-05-02 10:00:00"));
+  database.run("UPDATE biz_outbox_event SET deleted = 1");
+  for (int calls = 0; store->rollup(1).more;) REQUIRE(++calls < 10);
+  CHECK(counts().empty());
 }
 
 // A number that no count would give tells a day that was counted again from one that was not.
@@ -150,7 +175,7 @@ class ManyDays : public SeedTable {
   }
 };
 
-TEST_CASE_METHOD(ManyDays, "a rollup reads new events, unfinished ones and the days it counts, nothing else",
+TEST_CASE_METHOD(ManyDays, "a rollup reads new events, unfinished ones and the days it counts by their indexes",
                  "[rollup]") {
   namespace texts = sql::mysql;
   const std::string day = "(TO_DAYS(create_time) - 719528)";

@@ -50,6 +50,21 @@ std::set<Day> days_of(Statement& statement) {
   return {days.begin(), days.end()};
 }
 
+DayTotals counted_totals(Statements& statements) {
+  DayTotals totals;
+  for (const Query rows(statements.named("counted_totals")); rows->next();) totals[day_at(*rows)] = rows->integer(1);
+  return totals;
+}
+
+std::set<Day> undercounted_days(DayTotals present, const DayTotals& counted) {
+  // A total below 0 stands for events that were purged before they were counted.
+  for (const auto& [day, events] : counted) present[day] -= events;
+  std::set<Day> days;
+  for (const auto& [day, surplus] : present)
+    if (surplus > 0) days.insert(day);
+  return days;
+}
+
 RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor, std::size_t limit) {
   RollupPlan plan;
   plan.queued = days_of(statements.named("queued_days"));

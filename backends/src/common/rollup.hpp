@@ -2,6 +2,7 @@
 // The daily counts of an SQL store: which days are counted again, and what of them is written; events that leave stay
 // in them. The rule is told in daily_stats.hpp. All within a transaction.
 
+#include <chrono>
 #include <map>
 #include <set>
 
@@ -27,6 +28,35 @@ struct StatChange {
 [[nodiscard]] inline std::int64_t day_number(Day day) { return day.time_since_epoch().count(); }
 [[nodiscard]] inline Day day_at(const Statement& row) { return Day{std::chrono::days{row.integer(0)}}; }
 [[nodiscard]] std::set<Day> days_of(Statement& statement);
+
+/// Numbers of events.
+using DayTotals = std::map<Day, std::int64_t>;
+/// How many events each day has in the store, if its counts are right.
+[[nodiscard]] DayTotals counted_totals(Statements& statements);
+/// The days that have more events than were counted. Fewer are no reason: a day's numbers outlive its events.
+[[nodiscard]] std::set<Day> undercounted_days(DayTotals present, const DayTotals& counted);
+
+/// Says which rollups audit the counts. An audit finds the events that the cursor has missed, by a pass over all of
+/// them.
+class AuditSchedule {
+ public:
+  /// Calls `roll_up(audits)`. A series of calls audits once, and in the background that takes a small share of the
+  /// time.
+  template <class RollUp>
+  RollupResult run(bool background, RollUp roll_up) {
+    const auto begun = std::chrono::steady_clock::now();
+    const bool audits = !in_series_ && (!background || begun >= rest_until_);
+    const RollupResult result = roll_up(audits);
+    in_series_ = result.more;
+    if (audits) rest_until_ = begun + kTimePerAudit * (std::chrono::steady_clock::now() - begun);
+    return result;
+  }
+
+ private:
+  static constexpr int kTimePerAudit = 20;
+  bool in_series_{false};
+  std::chrono::steady_clock::time_point rest_until_{};
+};
 
 /// How a dialect finds the events of days.
 class DaySearch {

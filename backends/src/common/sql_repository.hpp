@@ -8,6 +8,7 @@
 #include "common/positions.hpp"
 #include "common/questions.hpp"
 #include "common/requests.hpp"
+#include "common/rollup.hpp"
 #include "common/stored_ages.hpp"
 #include "common/subscription_tables.hpp"
 #include "waybill/consuming_store.hpp"
@@ -129,7 +130,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     return purge_events(store_, before, limit, manner_);
   }
   RollupResult rollup(std::size_t limit) override {
-    return limit == 0 ? RollupResult{} : roll_up(store_, limit, manner_);
+    if (limit == 0) return {};
+    return audits_.run(manner_ == Manner::background,
+                       [&](bool audits) { return roll_up(store_, limit, manner_, audits); });
   }
 
   IStoreCare* care() override { return this; }
@@ -184,6 +187,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   StoredAges ages_{store_, *this};
   Bookmark bookmark_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
+  AuditSchedule audits_;
   Manner manner_{Manner::asked};
   bool replayed_{false};
 };

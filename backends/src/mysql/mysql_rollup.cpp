@@ -13,19 +13,34 @@ namespace {
 namespace texts = sql::mysql;
 
 constexpr std::string_view kCursor = "rollup_cursor";
-constexpr std::string_view kClosed = "rollup_closed";
-constexpr std::chrono::hours kLongestTransaction{1};
-constexpr std::int64_t kPart = 100000;  ///< rows looked through by one statement: some 100 ms
+constexpr Day kLastDay{std::chrono::year{9999} / 12 / 31};  ///< of a DATETIME
+constexpr std::int64_t kPart = 100000;                      ///< rows looked through by one statement: some 100 ms
 
-/// The last day that is over, as a number: as of the last rollup, and now.
-struct LastClosed {
-  std::int64_t before{0};
-  std::int64_t now{0};
-};
+/// What comes after it may be no DATETIME.
+Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration{1}; }
+
+// A statement for each day, so that none grows with the table. The archive comes second: an event that moves meanwhile
+// is seen at least once, and a day that seems to have too many is merely counted again.
+backends::DayTotals present_totals(Statements& statements) {
+  backends::DayTotals totals;
+  for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
+    const auto about = [&](std::string_view text) -> Statement& {
+      return statements.get(text, table, {{"table", table}});
+    };
+    for (Day day = day_of(kFirstTime); day <= kLastDay; day += std::chrono::days{1}) {
+      const std::optional<Timestamp> first = first_time(about(texts::first_created).add(Timestamp{day}));
+      if (!first) break;
+      day = std::max(day, day_of(*first));  // A date that no calendar has is read as an earlier one.
+      totals[day] += first_integer(about(texts::rows_created).add(Timestamp{day}, last_moment_of(day))).value_or(0);
+    }
+  }
+  return totals;
+}
 
 class Days final : public backends::DaySearch {
  public:
-  Days(Statements& statements, LastClosed closed) : statements_(statements), closed_(closed) {}
+  Days(Statements& statements, const std::set<Day>& undercounted)
+      : statements_(statements), undercounted_(undercounted) {}
 
   // The archive comes second: an event that moves meanwhile is seen at least once.
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
@@ -43,20 +58,19 @@ class Days final : public backends::DaySearch {
         highest = std::max(highest, after, id_before);
       }
     }
-    // A transaction may commit lower ids than others before it: each day is counted once more when it is over.
-    days.merge(days_of(statements_.get(texts::closing_days).add(closed_.before, closed_.now)));
+    days.insert(undercounted_.begin(), undercounted_.end());
     return highest;
   }
 
   Statement& counting(Day day) override {
     const Timestamp first = day;
-    const Timestamp last = first + std::chrono::days{1} - Duration{1};  // what comes after may be no DATETIME
+    const Timestamp last = last_moment_of(day);
     return statements_.get(texts::count_day).add(first, last, first, last);
   }
 
  private:
   Statements& statements_;
-  LastClosed closed_;
+  const std::set<Day>& undercounted_;
 };
 
 /// The counter has a sign, and the step across 2^63 may be more than one addition can hold.
@@ -66,15 +80,12 @@ void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
   add_to_counter(statements, kCursor, across ? to : to - from);
 }
 
-RollupResult run_rollup(Statements& statements, Timestamp now, std::size_t limit) {
+RollupResult run_rollup(Statements& statements, const std::set<Day>& undercounted, std::size_t limit) {
   const std::int64_t cursor = lock_rollup_cursor(statements);
-  const std::int64_t last_over = backends::day_number(day_of(now - kLongestTransaction)) - 1;
-  const LastClosed closed{counter(statements, kClosed), last_over};  // it goes back with the clock
-  Days days(statements, closed);
+  Days days(statements, undercounted);
   const backends::RollupPlan plan = backends::plan_rollup(statements, days, cursor, limit);
   const RollupResult result = backends::write_rollup(statements, plan);
   if (plan.cursor != cursor) move_cursor(statements, cursor, plan.cursor);
-  if (closed.now != closed.before) add_to_counter(statements, kClosed, closed.now - closed.before);
   return result;
 }
 
@@ -86,10 +97,16 @@ std::int64_t lock_rollup_cursor(Statements& statements) {
   return counter(statements, kCursor);
 }
 
-RollupResult roll_up(Store& store, std::size_t limit, backends::Manner /*manner*/) {
-  return store.write_repeatable("rollup", [&] {
-    return run_rollup(store.table().require(backends::Table::Use::daily_counts), store.connection().now(), limit);
-  });
+RollupResult roll_up(Store& store, std::size_t limit, backends::Manner /*manner*/, bool audits) {
+  const auto table = [&]() -> Statements& { return store.table().require(backends::Table::Use::daily_counts); };
+  // Before the transaction, for which purges wait. The events are read first: a purge meanwhile then adds a day at
+  // most.
+  const auto audit = [&] {
+    backends::DayTotals present = present_totals(table());
+    return backends::undercounted_days(std::move(present), backends::counted_totals(table()));
+  };
+  const std::set<Day> undercounted = audits ? store.read("rollup", audit) : std::set<Day>{};
+  return store.write_repeatable("rollup", [&] { return run_rollup(table(), undercounted, limit); });
 }
 
 }  // namespace waybill::mysql

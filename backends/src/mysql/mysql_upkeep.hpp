@@ -12,7 +12,8 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
 std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Manner manner);
 /// The server uses the space of deleted rows again, and gives none back.
 inline std::size_t return_unused(Store& /*store*/, std::size_t /*pages*/) { return 0; }
-RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner);
+/// `audits`: see AuditSchedule.
+RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner, bool audits);
 
 /// Takes the turn among rollups and purges, to the end of the transaction. Returns the cursor.
 [[nodiscard]] std::int64_t lock_rollup_cursor(Statements& statements);

@@ -40,26 +40,52 @@ IdRange kept_range(Statements& statements, Day day) {
   return {counter(statements, range_name(day, "first")), counter(statements, range_name(day, "last"))};
 }
 
+/// By a row of new_days or all_days.
+void widen(Statements& statements, DayRanges& ranges, const Statement& row) {
+  const Day day = day_at(row);
+  const IdRange seen{row.integer(2), row.integer(1)};
+  const IdRange known = ranges.contains(day) ? ranges.at(day) : kept_range(statements, day);
+  const bool is_new = known.first == 0 && known.last == 0;
+  ranges[day] = is_new ? seen : IdRange{std::min(known.first, seen.first), std::max(known.last, seen.last)};
+}
+
 DayRanges widened_ranges(Statements& statements) {
   DayRanges ranges;
   const Query query(new_days(statements, backends::kMainTable, counter(statements, kRangesCursor)));
-  while (query->next()) {
-    const IdRange kept = kept_range(statements, day_at(*query));
-    ranges[day_at(*query)] = {kept.first != 0 ? kept.first : query->integer(2), query->integer(1)};
-  }
+  while (query->next()) widen(statements, ranges, *query);
   return ranges;
 }
 
 void keep_ranges(Statements& statements, const DayRanges& ranges) {
-  const auto raise = [&](const std::string& name, std::int64_t to) {
-    const std::int64_t by = to - counter(statements, name);
-    if (by > 0) add_to_counter(statements, name, by);
+  // By way of 0, because the difference of two ids may be more than 64 bits hold.
+  const auto move = [&](const std::string& name, std::int64_t from, std::int64_t to) {
+    if (from == to) return;
+    if (from != 0) add_to_counter(statements, name, -from);
+    add_to_counter(statements, name, to);
   };
   for (const auto& [day, range] : ranges) {
-    raise(range_name(day, "first"), range.first);
-    raise(range_name(day, "last"), range.last);
-    raise(kRangesCursor, range.last);
+    const IdRange kept = kept_range(statements, day);
+    move(range_name(day, "first"), kept.first, range.first);
+    move(range_name(day, "last"), kept.last, range.last);
+    const std::int64_t complete = counter(statements, kRangesCursor);
+    move(kRangesCursor, complete, std::max(complete, range.last));
   }
+}
+
+/// The days with events that the cursor has missed. All rows are read only if those up to the cursor do not add up.
+std::set<Day> audit(Statements& statements, std::int64_t cursor, std::optional<DayRanges>& ranges) {
+  const backends::DayTotals counted = backends::counted_totals(statements);
+  std::int64_t expected = 0;
+  for (const auto& [day, events] : counted) expected += events;
+  if (first_integer(statements.get(texts::rows_up_to).add(cursor)) == expected) return {};
+  backends::DayTotals present;
+  for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
+    for (const Query rows(statements.get(texts::all_days, table, {{"table", table}})); rows->next();) {
+      present[day_at(*rows)] += rows->integer(3);
+      if (ranges && table == backends::kMainTable) widen(statements, *ranges, *rows);
+    }
+  }
+  return backends::undercounted_days(std::move(present), counted);
 }
 
 /// SQLite makes an index in one go, under the write lock.
@@ -70,9 +96,9 @@ bool is_quickly_indexed(Statements& statements) {
 
 class Days final : public backends::DaySearch {
  public:
-  Days(Statements& statements, const std::optional<DayRanges>& widened) : statements_(statements), widened_(widened) {}
+  Days(Statements& statements, const std::optional<DayRanges>& widened, std::set<Day> undercounted)
+      : statements_(statements), widened_(widened), undercounted_(std::move(undercounted)) {}
 
-  // One writer at a time and ids that are never used twice: what comes later has a higher id.
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
     std::int64_t highest = cursor;
     for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
@@ -82,6 +108,7 @@ class Days final : public backends::DaySearch {
         highest = std::max(highest, query->integer(1));
       }
     }
+    days.insert(undercounted_.begin(), undercounted_.end());
     return highest;
   }
 
@@ -100,6 +127,7 @@ class Days final : public backends::DaySearch {
  private:
   Statements& statements_;
   const std::optional<DayRanges>& widened_;
+  std::set<Day> undercounted_;
 };
 
 /// What a rollup has seen, and what tells that nobody has changed the counts meanwhile.
@@ -111,12 +139,12 @@ struct RollupLook {
 };
 
 /// Within one snapshot.
-RollupLook look_for_rollup(Statements& statements, std::size_t limit) {
+RollupLook look_for_rollup(Statements& statements, std::size_t limit, bool audits) {
   RollupLook look;
   look.turn = counter(statements, "rollup_turn");
   look.cursor = counter(statements, "rollup_cursor");
   if (!has_index(statements, kDayIndex)) look.widened = widened_ranges(statements);
-  Days days(statements, look.widened);
+  Days days(statements, look.widened, audits ? audit(statements, look.cursor, look.widened) : std::set<Day>{});
   look.plan = backends::plan_rollup(statements, days, look.cursor, limit);
   return look;
 }
@@ -136,7 +164,7 @@ std::optional<RollupResult> keep_rollup(Statements& statements, const RollupLook
 // To count a day of many events takes a while, so it is done without the write lock first. Should others keep changing
 // the counts meanwhile (a purge at work, say), it is done under the lock: soon when that is quick, else only after a
 // long time.
-RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner) {
+RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner, bool audits) {
   constexpr int kLooksWithoutLock = 3;
   constexpr std::chrono::milliseconds kQuickLook{50};
   constexpr std::chrono::minutes kLongTime{1};
@@ -149,7 +177,8 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner) {
   });
   const auto begun = std::chrono::steady_clock::now();
   for (int look = 1;; ++look) {
-    const RollupLook seen = store.read("rollup", [&] { return look_for_rollup(store.table().upkeep(), limit); });
+    const RollupLook seen =
+        store.read("rollup", [&] { return look_for_rollup(store.table().upkeep(), limit, audits); });
     if (backends::changes_nothing(seen.plan, seen.cursor)) return {0, !seen.plan.left.empty()};
     const auto kept = store.write("rollup", [&] { return keep_rollup(store.table().upkeep(), seen); });
     if (kept) return *kept;
@@ -158,7 +187,7 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner) {
     if (look >= kLooksWithoutLock && (took < look * kQuickLook || took > kLongTime)) break;
   }
   return store.write("rollup", [&] {
-    return keep_rollup(store.table().upkeep(), look_for_rollup(store.table().upkeep(), limit)).value();
+    return keep_rollup(store.table().upkeep(), look_for_rollup(store.table().upkeep(), limit, audits)).value();
   });
 }
 

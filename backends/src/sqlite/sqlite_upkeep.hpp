@@ -12,7 +12,8 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
 std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Manner manner);
 /// IStoreCare::return_space().
 std::size_t return_unused(Store& store, std::size_t pages);
-RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner);
+/// `audits`: see AuditSchedule.
+RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner, bool audits);
 
 /// The last resort of Store::fitting(). False when there is no finished event to remove.
 bool purge_for_room(Store& store);

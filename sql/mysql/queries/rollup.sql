@@ -11,9 +11,17 @@ SELECT DISTINCT day FROM (
     WHERE publish_status IN (0, 1, 3)) AS both_sides
 GROUP BY day, event_type, publish_status HAVING SUM(n) <> 0
 
--- name: closing_days
--- ? ? after this day, up to that one: days that are over, and were perhaps counted too early.
-SELECT DISTINCT {stat_day} FROM biz_event_stat WHERE stat_date > {date} AND stat_date <= {date}
+-- name: counted_totals
+-- By day, the events that were counted and are not purged.
+SELECT {stat_day}, SUM(event_count - purged_count) FROM biz_event_stat GROUP BY stat_date
+
+-- name: first_created
+-- ? from this time on.
+SELECT MIN(create_time) FROM {table} WHERE create_time >= ?
+
+-- name: rows_created
+-- ? first, ? last moment. Deleted rows are among them, so that the index of create_time is all that is read.
+SELECT COUNT(*) FROM {table} WHERE create_time BETWEEN ? AND ?
 
 -- name: count_day
 -- ? first, ? last moment, and the same again: the day's events, archived or not. One statement sees one moment, so that

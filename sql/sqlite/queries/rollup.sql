@@ -24,6 +24,22 @@ UNION ALL
 SELECT event_type, publish_status, count(*) FROM biz_outbox_event_archive INDEXED BY idx_archive_create_time
 WHERE create_time BETWEEN ?1 AND ?2 AND deleted = 0 GROUP BY 1, 2
 
+-- name: counted_totals
+-- By day, the events that were counted and are not purged.
+SELECT {stat_day}, sum(event_count - purged_count) FROM biz_event_stat GROUP BY stat_date
+
+-- name: rows_up_to
+-- ?1 id: the events up to it, archived or not. It is reckoned by subtraction, which reads the smallest indexes only;
+-- deleted rows of the archive have none, and are among them.
+SELECT (SELECT count(*) FROM biz_outbox_event) - (SELECT count(*) FROM biz_outbox_event WHERE id > ?1)
+     - (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_aside
+        WHERE (publish_status = 4 OR deleted <> 0) AND deleted <> 0 AND +id <= ?1)
+     + (SELECT count(*) FROM biz_outbox_event_archive) - (SELECT count(*) FROM biz_outbox_event_archive WHERE id > ?1)
+
+-- name: all_days
+-- As new_days for all events, and how many each day has.
+SELECT {day}, max(id), min(id), count(*) FROM {table} WHERE deleted = 0 GROUP BY 1
+
 -- name: new_days
 -- ?1: days of the events with a higher id, each with its highest id and its lowest.
 SELECT {day}, max(id), min(id) FROM {table} WHERE id > ?1 GROUP BY 1
