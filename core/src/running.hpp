@@ -13,11 +13,9 @@ namespace waybill {
 inline constexpr Duration kFirstBackoff = std::chrono::milliseconds{100};
 inline constexpr Duration kLongestBackoff = std::chrono::seconds{5};
 inline constexpr Duration kLastMoment = std::chrono::milliseconds{200};  ///< for those that don't hang to settle
-
-[[nodiscard]] inline bool waiting_helps(ErrorCode code) {
-  return code == ErrorCode::busy || code == ErrorCode::unavailable || code == ErrorCode::outcome_unknown ||
-         code == ErrorCode::full;
-}
+/// The longest time between two tries at a row that another transaction has locked. A store leaves the holder of a
+/// lease several times as long before it lets others recover the event.
+inline constexpr Duration kLongestLockedPause = std::chrono::milliseconds{500};
 
 [[nodiscard]] inline Duration steady_time() {
   return std::chrono::floor<Duration>(std::chrono::steady_clock::now().time_since_epoch());

@@ -6,6 +6,7 @@ waybill_test(engine LIBS waybill::backends SOURCES
   claim_cost_test.cpp
   endpoint_test.cpp
   engine_fixture.cpp
+  error_code_test.cpp
   gate_test.cpp
   order_property_test.cpp
   outage_test.cpp

@@ -40,6 +40,9 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   ../support/process.cpp
   ../support/sql_texts.cpp
   ../support/store_tour.cpp)
+if(WAYBILL_WITH_MQTT)
+  target_sources(waybill_mysql_tests PRIVATE consume_test.cpp)
+endif()
 target_compile_definitions(waybill_mysql_tests PRIVATE
   WAYBILL_COMMAND="$<TARGET_FILE:waybill_command>"
   WAYBILL_MYSQL_SERVER_SCRIPT="${PROJECT_SOURCE_DIR}/tools/mysql-server")

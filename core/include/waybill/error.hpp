@@ -20,6 +20,12 @@ enum class ErrorCode {
 
 [[nodiscard]] const char* to_string(ErrorCode code) noexcept;
 
+/// Whether the cause may pass by itself, so that a program which runs for long should wait and try again.
+[[nodiscard]] constexpr bool waiting_helps(ErrorCode code) noexcept {
+  return code == ErrorCode::busy || code == ErrorCode::unavailable || code == ErrorCode::outcome_unknown ||
+         code == ErrorCode::full;
+}
+
 /// A store failed. The text never holds a password or a payload.
 class StorageError : public std::runtime_error {
  public:

@@ -188,9 +188,9 @@ class ConsumeJob {
         return call();
       } catch (const StorageError& error) {
         const ErrorCode code = error.code();
-        const bool may_pass = code == ErrorCode::unavailable || code == ErrorCode::outcome_unknown ||
-                              (code == ErrorCode::full && waits_for_room);
-        if ((code != ErrorCode::busy && (!may_pass || options_.drain)) || !sit_out(error.what())) throw;
+        if (!waiting_helps(code) || (code == ErrorCode::full && !waits_for_room)) throw;
+        // A drain ends at any error but for a lock, which other writers hold in the ordinary course of things.
+        if ((options_.drain && code != ErrorCode::busy) || !sit_out(error.what())) throw;
       }
     }
   }

@@ -1,0 +1,89 @@
+// Which errors of a store are waited out, and which end the work.
+
+#include <atomic>
+#include <thread>
+
+#include "engine/runner_fixture.hpp"
+#include "waybill/forwarding_repository.hpp"
+#include "waybill/janitor.hpp"
+#include "waybill/subscription_runner.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill::test {
+namespace {
+
+/// When `armed` is set, the next reading of the clock fails.
+class FailingOnce final : public ForwardingRepository {
+ public:
+  FailingOnce(std::unique_ptr<IEventRepository> inner, ErrorCode code, std::atomic<bool>& armed)
+      : ForwardingRepository(std::move(inner)), code_(code), armed_(armed) {}
+
+  Timestamp now() override {
+    if (armed_.exchange(false)) throw StorageError(code_, "trouble");
+    return inner_->now();
+  }
+
+ private:
+  ErrorCode code_;
+  std::atomic<bool>& armed_;
+};
+
+/// Runs once for each error code.
+class EachErrorCode : public Running {
+ protected:
+  EachErrorCode() {
+    open = [this] { return std::make_unique<FailingOnce>(make_memory_repository(database), code, armed); };
+  }
+
+  const ErrorCode code = GENERATE(ErrorCode::busy, ErrorCode::unavailable, ErrorCode::outcome_unknown, ErrorCode::full,
+                                  ErrorCode::corrupt, ErrorCode::schema, ErrorCode::denied, ErrorCode::invalid);
+  const bool passes = code <= ErrorCode::full;
+  std::atomic<bool> armed{false};
+};
+
+TEST_CASE_METHOD(EachErrorCode, "a drain of routes outlasts the errors that may pass, and only those") {
+  INFO(to_string(code));
+  append(1);
+  options.drain = true;
+  RelayRunner runner = make_runner();
+  runner.open();
+  armed = true;
+  CHECK(runner.run().store_error == (passes ? "" : "trouble"));
+  CHECK(sink.size() == (passes ? 1 : 0));
+}
+
+TEST_CASE_METHOD(EachErrorCode, "a drain of subscriptions outlasts the errors that may pass, and only those") {
+  INFO(to_string(code));
+  REQUIRE(Subscriptions(*make_memory_repository(database)).add({.name = "a", .to = "test:"}));
+  append(1);
+  SubscriptionRunnerOptions settings;
+  settings.subscriptions.open = [this](const Subscription&, Timestamp) {
+    return std::make_unique<SinkTransport>(sink);
+  };
+  SubscriptionRunner runner(open(), settings, telemetry);
+  runner.drain();
+  armed = true;
+  CHECK(runner.run().store_error == (passes ? "" : "trouble"));
+  CHECK(sink.size() == (passes ? 1 : 0));
+}
+
+/// Has no room for a note.
+class WithoutRoom final : public ForwardingRepository {
+ public:
+  using ForwardingRepository::ForwardingRepository;
+  bool replace_note(std::string_view /*name*/, std::string_view /*expected*/, std::string_view /*value*/) override {
+    throw StorageError(ErrorCode::full, "no room");
+  }
+};
+
+TEST_CASE_METHOD(Running, "a janitor purges a store that is too full to note whose turn it is") {
+  append(100);
+  WithoutRoom store(make_memory_repository(database));
+  REQUIRE(store.cancel({}, "no", 100) == 100);
+  const JanitorReport report = Janitor(store, {{{}, -1h}, "a"}, [](Duration) { return true; }).pass();
+  CHECK(report.errors.empty());
+  CHECK(report.purged == 100);
+}
+
+}  // namespace
+}  // namespace waybill::test
