@@ -8,6 +8,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   collision_test.cpp
   command_test.cpp
   doctor_test.cpp
+  failover_test.cpp
   ids_test.cpp
   list_test.cpp
   lost_commit_test.cpp

@@ -101,6 +101,10 @@ unsigned Connection::refusal_under_statement_log() {
   return refused ? mysql_errno(handle_.get()) : 0;
 }
 
+bool Connection::is_read_only() { return statements_.integer(texts::write_settings) != 0; }
+
+void Connection::write_nothing() { execute(kWriteNothing); }
+
 bool Connection::attempt(std::string_view sql) noexcept {
   return mysql_real_query(handle_.get(), sql.data(), static_cast<unsigned long>(sql.size())) == 0;
 }

@@ -45,6 +45,10 @@ class Connection {
   /// With binlog_format=STATEMENT the error that a write gets, else 0. It is tried: the log may leave this database
   /// out.
   [[nodiscard]] unsigned refusal_under_statement_log();
+  /// Whether the server or this session is set read-only. An administrator may be allowed to write all the same.
+  [[nodiscard]] bool is_read_only();
+  /// Changes no row, and fails as a write would.
+  void write_nothing();
 
  private:
   struct Close {

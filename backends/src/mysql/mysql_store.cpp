@@ -14,6 +14,7 @@ constexpr std::chrono::hours kLongestAlter{24};    ///< an index on a large tabl
 constexpr std::chrono::seconds kNextTimeAfter{1};  ///< a server that did not say the time is not asked again so long
 constexpr int kMostAttempts = 12;
 constexpr std::chrono::seconds kLongestBusy{10};  ///< no further attempt after so long, or after the time-out
+constexpr std::chrono::seconds kAskRoleEvery{1};
 
 void pause_before(int attempt) {
   thread_local std::minstd_rand random{std::random_device{}()};
@@ -21,15 +22,30 @@ void pause_before(int attempt) {
   std::this_thread::sleep_for(std::chrono::milliseconds{std::uniform_int_distribution<int>{1, most}(random)});
 }
 
+/// Sets a flag for as long as it lives.
+class AtWork {
+ public:
+  explicit AtWork(bool& flag) : flag_(flag), before_(std::exchange(flag, true)) {}
+  ~AtWork() { flag_ = before_; }
+  AtWork(const AtWork&) = delete;
+  AtWork& operator=(const AtWork&) = delete;
+  [[nodiscard]] bool is_outermost() const { return !before_; }
+
+ private:
+  bool& flag_;
+  bool before_;
+};
+
 }  // namespace
 
 Store::Session::Session(const MysqlOptions& options)
     : connection(options),
       table(open_table(connection, options)),
       seed_index(claim_index_is_the_seeds(table->rows())),
-      scanner(connection, table->rows(), seed_index) {}
+      scanner(connection, *table, seed_index) {}
 
-Store::Store(MysqlOptions options) : options_(std::move(options)) {
+Store::Store(MysqlOptions options)
+    : options_(std::move(options)), ask_role_again_(std::chrono::steady_clock::now() + kAskRoleEvery) {
   try {
     open();
     if (options_.mode != OpenMode::read_only) table().check_at_start(options_.log);
@@ -52,6 +68,36 @@ void Store::open() {
   memory_.signs.reset();
 }
 
+// After a failover the old primary goes on answering reads, so a connection that has nothing to write would never
+// notice. The old connection is kept until a better one can be had: it still serves reads, and an administrator's
+// writes.
+void Store::follow_primary() {
+  const auto now = std::chrono::steady_clock::now();
+  if (options_.mode == OpenMode::read_only || now < ask_role_again_) return;
+  ask_role_again_ = now + kAskRoleEvery;
+  const bool was_read_only = std::exchange(read_only_, connection().is_read_only());
+  if (!read_only_) return;
+  const auto say = [&](const std::string& what) {
+    if (options_.log) options_.log(LogLevel::warning, "the server of '" + options_.database + "' " + what);
+  };
+  if (!was_read_only) say("is read-only; looking for a primary at its address");
+  try {
+    if (Connection(options_).is_read_only()) return;
+  } catch (const StorageError&) {
+    return;  // The address may lead nowhere while it moves.
+  }
+  open();
+  read_only_ = false;
+  say("takes writes again, on a new connection");
+}
+
+// Who waits for work on a server that refuses its writes must not seem to be well.
+void Store::require_primary() {
+  guarded("wait", [&] {
+    if (read_only_) connection().write_nothing();
+  });
+}
+
 void Store::rethrow_with(const char* doing, const StorageError& error) const {
   if (const auto* invalid = dynamic_cast<const InvalidEvent*>(&error)) throw InvalidEvent(*invalid);
   throw StorageError(error.code(), std::string(doing) + " on '" + options_.database + "': " + error.what());
@@ -63,6 +109,8 @@ void Store::run_guarded(const char* doing, const Task& task) {
   for (int attempt = 1;; ++attempt) {
     try {
       if (broken_ || session_ == nullptr) open();
+      const AtWork running(at_work_);
+      if (running.is_outermost()) follow_primary();  // Within a task the connection must stay.
       connection().follow_clock();
       return task();
     } catch (const ServerError& error) {
@@ -131,6 +179,7 @@ bool Store::wait_for_work(Duration timeout) {
   const auto until = std::chrono::steady_clock::now() + timeout;
   const auto was_woken = [&] { return std::exchange(woken_, false); };
   for (;;) {
+    require_primary();
     const Signs seen = read("wait", [&] { return signs(); });
     const bool changed = memory_.signs != seen;
     memory_.signs = seen;
@@ -143,6 +192,7 @@ bool Store::wait_for_work(Duration timeout) {
 }
 
 void Store::wait_for_commit(Duration timeout) {
+  require_primary();
   std::unique_lock lock(wake_mutex_);
   waking_.wait_for(lock, std::min<Duration>(timeout, options_.look_every), [&] { return woken_; });
   woken_ = false;

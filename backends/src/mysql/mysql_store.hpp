@@ -19,7 +19,7 @@ namespace waybill::mysql {
 /// Every write is one short transaction at READ COMMITTED. A deadlock or a lock wait time-out is repeated here with
 /// jitter; a connection that breaks is opened again at once, and by the next call when that fails or the server kept
 /// silent for the whole time-out. A COMMIT whose answer was lost is looked up: append by its ids, claim and settle by
-/// their tokens.
+/// their tokens. A store that may write leaves a read-only server as soon as its address leads to a writable one.
 class Store final : public backends::OpenStore {
  public:
   using Options = MysqlOptions;
@@ -96,11 +96,16 @@ class Store final : public backends::OpenStore {
   void run_write(const char* doing, const Task& task) override;
   void run_transaction(const char* doing, const Task& task);
   void open();
+  void follow_primary();
+  void require_primary();
   [[noreturn]] void rethrow_with(const char* doing, const StorageError& error) const;
 
   MysqlOptions options_;
   std::unique_ptr<Session> session_;
   bool broken_{false};
+  bool at_work_{false};    ///< a task is running, which may call the store again
+  bool read_only_{false};  ///< the server was, when it was last asked
+  std::chrono::steady_clock::time_point ask_role_again_{};
   Memory memory_{DigitWatch(options_.log)};
   // The server's time as of the last answer:
   std::optional<Timestamp> known_time_;
