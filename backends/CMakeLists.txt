@@ -82,6 +82,7 @@ if(WAYBILL_WITH_MYSQL)
     src/mysql/mysql_digits.cpp
     src/mysql/mysql_errors.cpp
     src/mysql/mysql_list.cpp
+    src/mysql/mysql_locks.cpp
     src/mysql/mysql_options.cpp
     src/mysql/mysql_outbox.cpp
     src/mysql/mysql_queries.cpp

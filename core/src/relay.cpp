@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "courier.hpp"
+#include "running.hpp"
 #include "utf8.hpp"
 
 namespace waybill {
@@ -14,6 +15,14 @@ namespace {
 /// A batch that is claimed ahead spends its time in waiting: only so long a part of it.
 constexpr int kBudgetPerWait = 8;
 constexpr unsigned kMostStepsInTurn = 256;
+/// Most locks are those of another relay or of the heartbeat, and last for one commit.
+constexpr Duration kFirstLockedPause = std::chrono::milliseconds{5};
+/// A store may have to wait to find a lock. The pause is so many times as long, which leaves the time to other events.
+constexpr int kPausePerLockedTry = 4;
+
+void skip_locked_rows(std::span<Settlement> settlements) {
+  for (Settlement& settlement : settlements) settlement.skip_locked = true;
+}
 
 bool is_one_aggregate(std::span<const Event> events) {
   return std::all_of(events.begin(), events.end(),
@@ -59,6 +68,10 @@ struct Relay::State {
 
   Courier courier;
   Outcomes unsettled{};
+  /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
+  Outcomes locked{};
+  Timestamp locked_tried{};
+  Duration locked_pause{0};
   Batch ahead{};
   std::exception_ptr error{};  ///< of the store beside the last delivery, for the next step to throw
   bool quick{false};           ///< the last delivery was, and nothing came back from it untried
@@ -79,7 +92,9 @@ Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptio
 Relay::~Relay() = default;
 
 const std::vector<Route>& Relay::routes() const noexcept { return state_->courier.routes(); }
-bool Relay::settled() const noexcept { return state_->unsettled.settlements.empty() && state_->ahead.events.empty(); }
+bool Relay::settled() const noexcept {
+  return state_->unsettled.settlements.empty() && state_->locked.settlements.empty() && state_->ahead.events.empty();
+}
 void Relay::request_stop() noexcept { state_->courier.request_stop(); }
 
 StepResult Relay::step() {
@@ -89,14 +104,18 @@ StepResult Relay::step() {
   const Timestamp now = repository_.now();
   // Retry times that are not stored yet go back with a clock that was set back.
   if (last_time_ - now > std::chrono::seconds{1})
-    for (Settlement& outcome : state.unsettled.settlements)
-      if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_time_ - now;
+    for (Outcomes* outcomes : {&state.unsettled, &state.locked})
+      for (Settlement& outcome : outcomes->settlements)
+        if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_time_ - now;
   last_time_ = now;
+  if (now < state.locked_tried || now >= state.locked_tried + state.locked_pause) retry_locked(result);
   recover(now, result);
   if (state.courier.is_any_shut(state.ahead.passes)) give_back_ahead(result);
   if (state.ahead.events.empty()) claim_ahead(result);
   deliver_ahead(result);
   state.courier.say_when(result, last_time_);
+  say_when_locked(result);
+  if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
   return result;
 }
 
@@ -203,32 +222,72 @@ StepResult Relay::finish() {
   StepResult result;
   give_back_ahead(result);
   if (settled()) return result;
-  account(repository_.settle(state_->unsettled.settlements), result);
+  settle(state_->unsettled, result);
+  retry_locked(result);
+  if (state_->locked.settlements.empty()) return result;
+  for (Settlement& settlement : state_->locked.settlements) settlement.skip_locked = false;
+  account(state_->locked, repository_.settle(state_->locked.settlements), result);
   return result;
 }
 
+void Relay::settle(Outcomes& outcomes, StepResult& result) {
+  if (outcomes.settlements.empty()) return;
+  skip_locked_rows(outcomes.settlements);
+  account(outcomes, repository_.settle(outcomes.settlements), result);
+}
+
+void Relay::retry_locked(StepResult& result) {
+  State& state = *state_;
+  if (state.locked.settlements.empty()) return;
+  const Timestamp begun = last_time_;
+  const Duration before = state.locked_pause;
+  settle(state.locked, result);
+  state.locked_tried = last_known_time();
+  state.locked_pause = std::max(std::clamp(2 * before, kFirstLockedPause, kLongestLockedPause),
+                                kPausePerLockedTry * (state.locked_tried - begun));
+  if (state.locked.settlements.empty())
+    state.locked_pause = Duration{0};
+  else if (before < kLongestLockedPause && state.locked_pause >= kLongestLockedPause)
+    log(LogLevel::warning, "event " + std::to_string(state.locked.settlements.front().token.id) +
+                               ": another transaction has locked its row; the outcome is recorded when that one ends");
+}
+
+void Relay::say_when_locked(StepResult& result) const {
+  result.locked = state_->locked.settlements.size();
+  if (result.locked == 0) return;
+  const Timestamp due = state_->locked_tried + state_->locked_pause;
+  result.next_due = std::min(result.next_due.value_or(due), due);
+  result.limited = true;
+}
+
 // Events whose lease ran out: due at once, so that a crash costs one lease and one interval; the attempt counts, so
-// that an event that kills its relay is dead in the end.
+// that an event that kills its relay is dead in the end. They have a transaction of their own, so that nothing which
+// hinders it keeps this relay from its own events.
 void Relay::recover(Timestamp now, StepResult& result) {
   const bool stepped_back = next_recovery_ && *next_recovery_ - now > options_.recovery_interval;
   if (next_recovery_ && now < *next_recovery_ && !stepped_back) return;
   const std::vector<ExpiredLease> leases = repository_.expired(options_.recovery_limit);
   next_recovery_ = now + options_.recovery_interval;
   if (leases.size() == options_.recovery_limit) next_recovery_ = now;  // there are more
+  if (leases.empty()) return;
+  // Some of the leases may be ours, and an outcome that is known saves a repetition.
+  settle(state_->unsettled, result);
+  retry_locked(result);
   const Courier& courier = state_->courier;
+  Outcomes expiries;
   for (const ExpiredLease& lease : leases) {
     const std::size_t route = first_match(routes(), lease.publish_channel, lease.topic);
-    telemetry_.count("leases_recovered_total", {courier.name_of(route), lease.event_type}, 1);
     Settlement settlement{lease.token, Command::expire, now, "lease expired",
                           courier.cancels_dead(lease.event_type, route)};
     if (std::int64_t{lease.retry_count} + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();
-    state_->unsettled.add(std::move(settlement), route, lease.event_type);
+    expiries.add(std::move(settlement), route, lease.event_type);
   }
-  result.recovered += leases.size();
+  settle(expiries, result);
 }
 
 void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
   std::vector<Settlement>& outcomes = state_->unsettled.settlements;
+  skip_locked_rows(outcomes);
   ExchangeResult exchanged;
   if (request.limit == 0)
     exchanged.settled = outcomes.empty() ? std::vector<SettleStatus>{} : repository_.settle(outcomes);
@@ -240,7 +299,7 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
   state_->ahead.full = claimed.size() == request.limit || exchanged.claimed.more;
   in_flight_.add(claimed);
   if (!claimed.empty() && options_.on_claim) options_.on_claim();
-  account(exchanged.settled, result);
+  account(state_->unsettled, exchanged.settled, result);
   for (const Event& event : exchanged.claimed.dead) {
     const std::size_t route = first_match(routes(), event.publish_channel, event.topic);
     ++result.dead;
@@ -254,27 +313,39 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
   result.next_due = exchanged.claimed.next_due;
 }
 
-void Relay::account(std::span<const SettleStatus> statuses, StepResult& result) {
-  Outcomes& outcomes = state_->unsettled;
-  result.settled += statuses.size();
+// Empties `answered`. What was locked is kept for another try, but for an expiry: the next look finds that again.
+void Relay::account(Outcomes& answered, std::span<const SettleStatus> statuses, StepResult& result) {
+  const Outcomes outcomes = std::exchange(answered, {});
   for (std::size_t at = 0; at < statuses.size(); ++at) {
     const Settlement& settlement = outcomes.settlements[at];
-    const Labels labels{state_->courier.name_of(outcomes.origins[at].route), outcomes.origins[at].event_type};
+    const Outcomes::Origin& origin = outcomes.origins[at];
+    const bool is_expiry = settlement.command == Command::expire;
+    if (statuses[at] == SettleStatus::locked) {
+      if (!is_expiry) state_->locked.add(settlement, origin.route, origin.event_type);
+      continue;
+    }
+    in_flight_.remove({&settlement, 1});
+    ++result.settled;
+    const Labels labels{state_->courier.name_of(origin.route), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
       // Somebody else's recovery is no news to us.
-      if (settlement.command == Command::expire) continue;
+      if (is_expiry) continue;
       ++result.fenced;
       telemetry_.count("events_fenced_total", labels, 1);
       log(LogLevel::warning, "event " + std::to_string(settlement.token.id) + ": the lease was lost before " +
                                  std::string(to_string(settlement.command)) +
                                  " was recorded; it may be delivered again");
-    } else if (is_failure(settlement.command) && !settlement.next_retry_time) {
+      continue;
+    }
+    if (is_expiry) {
+      ++result.recovered;
+      telemetry_.count("leases_recovered_total", labels, 1);
+    }
+    if (is_failure(settlement.command) && !settlement.next_retry_time) {
       ++result.dead;
       telemetry_.count("events_dead_total", labels, 1);
     }
   }
-  in_flight_.remove(outcomes.settlements);
-  outcomes = {};
 }
 
 void Relay::log(LogLevel level, const std::string& line) const {

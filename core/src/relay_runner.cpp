@@ -167,7 +167,7 @@ void RelayRunner::await_workers(IEventRepository& keeper) {
       leasing_ = !in_flight().empty();
       next_beat = leasing_ ? now + interval : kNever;
       lock.unlock();
-      heartbeat(keeper);
+      if (!heartbeat(keeper)) next_beat = std::min<Moment>(next_beat, now + kLongestLockedPause);
       lock.lock();
     } else if (now >= next_share) {
       lock.unlock();
@@ -194,6 +194,7 @@ std::vector<Token> RelayRunner::in_flight() const {
 void RelayRunner::release_stuck(IEventRepository& keeper) {
   std::vector<Settlement> releases;
   for (const Token& token : in_flight()) releases.push_back({token, Command::release, std::nullopt, {}, false});
+  for (Settlement& release : releases) release.skip_locked = true;
   log(LogLevel::error, "a delivery did not end within the shutdown deadline; " + std::to_string(releases.size()) +
                            " events were released");
   try {
@@ -204,15 +205,17 @@ void RelayRunner::release_stuck(IEventRepository& keeper) {
 }
 
 // Extends what is under way; a batch that is claimed and settled between two beats is extended once at most.
-void RelayRunner::heartbeat(IEventRepository& keeper) {
+bool RelayRunner::heartbeat(IEventRepository& keeper) {
   const std::vector<Token> tokens = in_flight();
-  if (tokens.empty()) return;
+  if (tokens.empty()) return true;
   try {
     const std::vector<SettleStatus> statuses = keeper.extend(tokens, options_.relay.claim.lease);
-    const auto lost = std::count(statuses.begin(), statuses.end(), SettleStatus::fenced);
-    telemetry_.count("leases_extended_total", {}, tokens.size() - static_cast<std::size_t>(lost));
+    const auto extended = std::count(statuses.begin(), statuses.end(), SettleStatus::applied);
+    telemetry_.count("leases_extended_total", {}, static_cast<std::size_t>(extended));
+    return std::find(statuses.begin(), statuses.end(), SettleStatus::locked) == statuses.end();
   } catch (const std::exception& error) {
     log(LogLevel::warning, std::string("heartbeat: ") + error.what());
+    return true;
   }
 }
 
@@ -258,7 +261,7 @@ bool RelayRunner::step(Worker& worker) {
     stop();
     return false;
   }
-  if (result.claimed > 0 || result.more || !worker.relay.settled()) return true;
+  if (result.claimed > 0 || result.more || worker.relay.in_flight().size() > result.locked) return true;
   // A drain is not over while partitions change hands.
   if (options_.drain && sharing_ && !(sharing_->renew(*worker.repository) && worker.calls_seen == calls_)) {
     pause(sharing_->interval() / 8);

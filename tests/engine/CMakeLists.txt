@@ -8,6 +8,7 @@ waybill_test(engine LIBS waybill::backends SOURCES
   engine_fixture.cpp
   error_code_test.cpp
   gate_test.cpp
+  locked_outcome_test.cpp
   order_property_test.cpp
   outage_test.cpp
   overlap_test.cpp

@@ -11,6 +11,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   failover_test.cpp
   ids_test.cpp
   list_test.cpp
+  locked_row_test.cpp
   lost_commit_test.cpp
   mysql_fixture.cpp
   outbox_test.cpp
@@ -19,6 +20,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   private_server.cpp
   proxy.cpp
   reconnect_test.cpp
+  recovery_test.cpp
   refusal_test.cpp
   relay_test.cpp
   rights_test.cpp

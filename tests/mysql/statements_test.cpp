@@ -27,6 +27,7 @@ class Tour : protected OnPrivateServers {
     release_what_was_tried(*store);
     ask_in_every_way(*store, *clock);
     (void)fail_many(*store, "many", 250);
+    pass_by_a_missing_row(*store);
     (void)store->attempts(fail_many(*store, "more", 1).front().token.id);
   }
 
@@ -92,6 +93,7 @@ class Tour : protected OnPrivateServers {
       for (const Event& event : store->claim(claim_request()).events) (void)succeed(*store, event);
       clock->advance(1min);
     }
+    pass_by_a_missing_row(*store);
     (void)append(*store, make_event("unfit"));
     (void)value_of(shop, "UPDATE shop_event SET what = NULL WHERE nr = 'unfit'");
     (void)store->requeue({}, 10);
@@ -104,6 +106,10 @@ class Tour : protected OnPrivateServers {
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
 
  private:
+  static void pass_by_a_missing_row(IEventRepository& store) {
+    (void)settle(store, {.token = {1'000'000, 1, "nobody"}, .next_retry_time = {}, .reason = {}, .skip_locked = true});
+  }
+
   void release_what_was_tried(IEventRepository& store) {
     (void)fail_many(store, "tried", 2);
     (void)store.requeue({}, 10);

@@ -80,11 +80,13 @@ change("settle_expire", lambda e: ours(e) and ran_out(e), [1, "me", NOW, FAR, "w
 change("cancel_dead", dead, [NOW], [])
 case("settle_succeed_rows", rows(lambda e: e.id in SOME and ours(e)), sqlite=[SOME_JSON, 1, "me", NOW])
 case("held_rows", rows(lambda e: e.id in SOME and ours(e)), mysql=[1, "me"])
-case("outcome_rows", rows(lambda e: e.id in SOME), mysql=[])
+for name in ("outcome_rows", "lockable_rows", "present_rows"):
+    case(name, rows(lambda e: e.id in SOME), mysql=[])
 case("extend", rows(lambda e: e.id == ONE and ours(e)), sqlite=[ONE, 1, "me", NOW, FAR])
 case("extend", rows(lambda e: e.id in SOME), mysql=[7])
 case("expired", rows(lambda e: is_in(e, HELD) and ran_out(e), by="lock_until", limit=LIMIT),
      sqlite=[NOW, LIMIT], mysql=[LIMIT])
+case("expired_rows", rows(lambda e: e.id in SOME and is_in(e, HELD) and ran_out(e), by="lock_until"), mysql=[])
 case("count_expired", counts(lambda e: is_in(e, HELD) and ran_out(e, FIVE_MINUTES_AGO)),
      sqlite=[FIVE_MINUTES_AGO], mysql=[])
 case("count_leaseless", counts(lambda e: is_in(e, HELD) and e.lock_until is None), [])
@@ -343,6 +345,8 @@ case("adopted_bad_rows", bad_rows, [99], columns=2,
      names={"status": "t.next_retry_time", "filter": "t.retry_count = 0"})
 case("adopted_show", shown, sqlite=[SOME_JSON], names={"assignments": "remark = 'shown'"})
 case("adopted_show", shown, mysql=[], names={"assignments": "t.remark = 'shown'"}, table="{source}")
+for name in ("adopted_lockable_rows", "adopted_present_rows"):
+    case(name, lambda w: {t.id for t in w.archive} & {e.id for e in w.event} & set(SOME), mysql=[])
 case("adopted_stale", stale(lambda e: scheduled(e) or is_in(e, FAILED) or e.publish_status == CANCELLED), sqlite=[99])
 case("adopted_stale", stale(lambda e: e.publish_status >= FAILED or (e.publish_status == PENDING and timed(e))),
      mysql=[99])

@@ -21,7 +21,7 @@ WaitRows::Restart restart_of(StoredWait row, Timestamp now, Duration length) {
   return {row.place, row.wait};
 }
 
-std::size_t restart_those_ahead(WaitRows& rows, const std::vector<StoredWait>& page, Timestamp earlier) {
+std::size_t restart_those_ahead(WaitRows& rows, std::span<const StoredWait> page, Timestamp earlier) {
   const auto seems_ahead = [&](const StoredWait& row) { return length_if_ahead(row.wait, earlier).has_value(); };
   if (std::none_of(page.begin(), page.end(), seems_ahead)) return 0;
   const Timestamp now = rows.now();  // others have written since the look began
@@ -34,11 +34,13 @@ std::size_t restart_those_ahead(WaitRows& rows, const std::vector<StoredWait>& p
 /// Goes on from `place` for one look. True at the end.
 template <class Use>
 bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitPlace& place, Use use) {
-  for (std::size_t read = 0; read < ClockWatch::kMostPerLook; read += ClockWatch::kPage) {
-    const std::vector<StoredWait> page = rows.read(status, after, place, ClockWatch::kPage);
-    if (!page.empty()) use(page);
-    if (page.size() < ClockWatch::kPage) return true;
-    place = page.back().place;
+  const std::size_t most = rows.is_indexed(status) ? ClockWatch::kPage : ClockWatch::kMostPerLook;
+  for (std::size_t read = 0; read < ClockWatch::kMostPerLook; read += most) {
+    const std::vector<StoredWait> waits = rows.read(status, after, place, most);
+    for (std::size_t at = 0; at < waits.size(); at += ClockWatch::kPage)
+      use(std::span(waits).subspan(at, std::min(ClockWatch::kPage, waits.size() - at)));
+    if (waits.size() < most) return true;
+    place = waits.back().place;
   }
   return false;
 }
@@ -62,7 +64,10 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
     if (real_time_ && is_ahead(now, unstepped) && keep_leases(rows, unstepped, now)) leases = rows.run_out(limit);
     last_ = now;
     last_at_ = at;
-    restart_waits(rows, now);
+    // While many leases are recovered one look follows the other, and a patrol may read all of them.
+    const bool is_full = leases.size() == limit;
+    const bool recovers_many = std::exchange(was_full_, is_full) && is_full && real_time_;
+    restart_waits(rows, now, !recovers_many);
   } catch (const StorageError& error) {
     // Delivery is what makes room, and must go on. The next look tries again.
     if (error.code() != ErrorCode::full) throw;
@@ -74,7 +79,7 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
 bool ClockWatch::keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now) {
   bool any = false;
   WaitPlace place;
-  (void)each_page_of_waits(rows, Status::in_progress, unstepped, place, [&](const std::vector<StoredWait>& page) {
+  (void)each_page_of_waits(rows, Status::in_progress, unstepped, place, [&](std::span<const StoredWait> page) {
     any = true;  // also when another worker was first
     std::vector<WaitRows::Restart> restarts;
     for (const StoredWait& row : page)
@@ -85,10 +90,10 @@ bool ClockWatch::keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now)
   return any;
 }
 
-void ClockWatch::restart_waits(WaitRows& rows, Timestamp now) {
+void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool patrols) {
   std::size_t restarted = 0;
   for (Round& round : rounds_)
-    if (round.passes == 0) restarted += patrol(rows, round, now);
+    if (patrols && round.passes == 0) restarted += patrol(rows, round, now);
   // Where there is one there are more.
   for (Round& round : rounds_)
     if (restarted > 0 && round.passes == 0) round = {round.status, {}, 1};
@@ -101,7 +106,7 @@ void ClockWatch::restart_waits(WaitRows& rows, Timestamp now) {
 
 std::size_t ClockWatch::pass(WaitRows& rows, Round& round, Timestamp now) {
   std::size_t restarted = 0;
-  const auto use = [&](const std::vector<StoredWait>& page) { restarted += restart_those_ahead(rows, page, now); };
+  const auto use = [&](std::span<const StoredWait> page) { restarted += restart_those_ahead(rows, page, now); };
   if (each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
   return restarted;
 }
@@ -119,7 +124,7 @@ std::size_t ClockWatch::count_ahead(WaitRows& rows, bool lifted) {
   std::size_t count = 0;
   for (const Status status : {Status::in_progress, Status::failed, Status::pending}) {
     WaitPlace place;
-    (void)each_page_of_waits(rows, status, rows.now(), place, [&](const std::vector<StoredWait>& page) {
+    (void)each_page_of_waits(rows, status, rows.now(), place, [&](std::span<const StoredWait> page) {
       const Timestamp now = rows.now();
       for (const StoredWait& row : page)
         if ((status == Status::in_progress && !lifted && is_ahead(row.wait.claimed, now)) ||

@@ -39,6 +39,8 @@ class WaitRows {
   virtual Timestamp now() = 0;
   /// At most `most` that end after `after` and stand before `below`, the farthest first.
   virtual std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) = 0;
+  /// False when no index has the ends of this status: a read then costs as much as one of all its rows.
+  [[nodiscard]] virtual bool is_indexed(Status /*status*/) const { return true; }
   /// False when another program may have stamped `changed` with its local time.
   virtual bool believes(const StoredWait& /*row*/, Timestamp /*now*/) { return true; }
   /// Those whose status and end are still as read. Returns how many.
@@ -73,7 +75,7 @@ class ClockWatch {
   };
 
   bool keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now);
-  void restart_waits(WaitRows& rows, Timestamp now);
+  void restart_waits(WaitRows& rows, Timestamp now, bool patrols);
   static std::size_t pass(WaitRows& rows, Round& round, Timestamp now);
   static std::size_t patrol(WaitRows& rows, Round& round, Timestamp now);
 
@@ -82,6 +84,7 @@ class ClockWatch {
   std::array<Round, 3> rounds_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
   std::optional<Timestamp> last_;
   std::chrono::steady_clock::time_point last_at_{};
+  bool was_full_{false};  ///< the last look found as many expired leases as it was asked for
 };
 
 }  // namespace waybill::backends

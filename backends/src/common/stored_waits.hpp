@@ -23,7 +23,11 @@ class StoredWaits : public WaitRows {
   std::size_t restart(std::span<const Restart> restarts) override {
     return open_.write("restart waits", [&] {
       std::vector<std::int64_t> ids;
+      for (const Restart& one : restarts) ids.push_back(one.place.id);
+      const std::set<std::int64_t> locked = open_.table().try_lock_rows(ids);  // A later look meets these again.
+      ids.clear();
       for (const auto& [place, wait] : restarts) {
+        if (locked.contains(place.id)) continue;
         Statement& row = statement(open_.rows().text("restart_wait"), wait.status);
         row.add(wait.end, wait.changed, wait.claimed).add_id(place.id).add(place.end);
         if (row.run() != 0) ids.push_back(place.id);
@@ -34,14 +38,12 @@ class StoredWaits : public WaitRows {
     });
   }
 
-  std::vector<ExpiredLease> run_out(std::size_t limit) final {
-    return open_.guarded("expired", [&] {
-      return rows_of(open_.rows().named("expired").add_now().add(limit), [](const Statement& row) -> ExpiredLease {
-        const auto small = [&](int column) { return static_cast<std::int32_t>(row.integer(column)); };
-        const auto text = [&](int column) { return std::string(row.text(column)); };
-        return {Token{row.integer(0), small(1), text(2)}, text(3), small(4), small(5), text(6), row.optional_text(7)};
-      });
-    });
+ protected:
+  /// A row of the statements about expired leases.
+  static ExpiredLease read_lease(const Statement& row) {
+    const auto small = [&](int column) { return static_cast<std::int32_t>(row.integer(column)); };
+    const auto text = [&](int column) { return std::string(row.text(column)); };
+    return {Token{row.integer(0), small(1), text(2)}, text(3), small(4), small(5), text(6), row.optional_text(7)};
   }
 
  private:

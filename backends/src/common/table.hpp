@@ -1,6 +1,8 @@
 #pragma once
 // The table that a store delivers from: waybill's own (own_table.hpp) or one of the user's (adopted_store.hpp).
 
+#include <set>
+
 #include "common/schema.hpp"
 #include "common/statements.hpp"
 #include "waybill/event_repository.hpp"
@@ -61,10 +63,16 @@ class Table {
   /// What `doctor` says of this kind of table.
   [[nodiscard]] virtual std::vector<Finding> findings() = 0;
 
+  /// Locks the rows that a change of these events writes to, without waiting. Returns the events of which another
+  /// transaction holds such a lock. A database that has one writer at a time has none.
+  [[nodiscard]] virtual std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> /*ids*/) { return {}; }
+
   // For a table whose events are not in rows() alone:
 
   /// Once, when a store is opened for writing. Throws StorageError `schema`.
   virtual void check_at_start(const LogSink& /*log*/) {}
+  /// Whether a claim writes to other rows than those of rows().
+  [[nodiscard]] virtual bool shows_claims() const { return false; }
   /// These have changed in rows().
   virtual void show(std::span<const std::int64_t> /*ids*/) {}
   virtual void show_settled(std::span<const Settlement> /*settlements*/, std::span<const SettleStatus> /*statuses*/) {}

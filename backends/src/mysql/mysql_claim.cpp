@@ -435,10 +435,14 @@ bool ClaimScanner::advance(Front& front, std::optional<std::int64_t> id) const {
 }
 
 std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most) {
-  if (chosen.empty()) return 0;
-  Statement& lock = statements_.get_list(texts::lock_rows, chosen.size());
-  lock.add_list(chosen, [](const Candidate* one) { return one->id; }).add(most);
-  std::vector<Event> locked = read_locked(lock);
+  std::vector<std::int64_t> ids;
+  ids.reserve(chosen.size());
+  for (const Candidate* one : chosen) ids.push_back(one->id);
+  // lock_rows skips what is locked in the delivery table only, and the claim would wait at the user's row.
+  if (table_.shows_claims())
+    std::erase_if(ids, [others = table_.try_lock_rows(ids)](std::int64_t id) { return others.contains(id); });
+  if (ids.empty()) return 0;
+  std::vector<Event> locked = read_locked(statements_.get_list(texts::lock_rows, ids.size()).add_list(ids).add(most));
   if (request_->ordering == Ordering::aggregate) {
     std::unordered_set<std::int64_t> got;
     for (const Event& event : locked) got.insert(event.id);

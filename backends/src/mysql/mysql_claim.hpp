@@ -13,6 +13,7 @@
 
 #include "common/claim_terms.hpp"
 #include "common/new_event_cursor.hpp"
+#include "common/table.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
@@ -44,8 +45,8 @@ namespace waybill::mysql {
 class ClaimScanner final : private backends::NewEventCursor::Rows {
  public:
   /// `seed_index`: idx_status_retry_time has retry_count as third column (seed 000).
-  ClaimScanner(Connection& connection, Statements& statements, bool seed_index)
-      : connection_(connection), statements_(statements), seed_index_(seed_index) {}
+  ClaimScanner(Connection& connection, backends::Table& table, bool seed_index)
+      : connection_(connection), table_(table), statements_(table.rows()), seed_index_(seed_index) {}
 
   [[nodiscard]] ClaimResult claim(const ClaimRequest& request);
   /// Their aggregates may move.
@@ -132,6 +133,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   [[nodiscard]] std::string_view fresh() const { return seed_index_ ? "AND retry_count = 0" : ""; }
 
   Connection& connection_;
+  backends::Table& table_;
   Statements& statements_;
   bool seed_index_;
   // Of the running claim:

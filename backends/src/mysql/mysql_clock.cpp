@@ -1,11 +1,23 @@
 // Leases and retry times on a server, for the watch over the clock.
 
+#include <deque>
+#include <map>
+
 #include "common/questions.hpp"
 #include "common/stored_waits.hpp"
 #include "mysql/mysql_delivery.hpp"
+#include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
 namespace {
+
+/// One pass over the events in progress notes so many expired leases, for the looks that follow.
+constexpr std::size_t kMostNoted = 50'000;
+/// Fewer notes than this are not worth keeping: a new pass is cheap, and has the present order.
+constexpr std::size_t kFewestNoted = 500;
+/// What the holder of a lease has to renew or settle it, once its row is no longer locked. A relay tries twice a
+/// second.
+constexpr std::chrono::seconds kGraceAfterLock{2};
 
 class Waits final : public backends::StoredWaits {
  public:
@@ -28,7 +40,62 @@ class Waits final : public backends::StoredWaits {
     });
   }
 
+  bool is_indexed(Status status) const override { return status != Status::in_progress; }
+
+  std::vector<ExpiredLease> run_out(std::size_t limit) override {
+    std::vector<ExpiredLease> leases;
+    if (noted_.size() >= kFewestNoted) leases = first_noted(limit);
+    if (leases.size() == limit) return leases;
+    const std::vector<std::int64_t> ids = store_.guarded(
+        "expired", [&] { return integers(store_.rows().get(sql::mysql::expired).add(std::max(limit, kMostNoted))); });
+    noted_.assign(ids.begin(), ids.end());
+    if (!spared_.empty()) {
+      const std::set<std::int64_t> over(ids.begin(), ids.end());
+      std::erase_if(spared_, [&](const auto& one) { return !over.contains(one.first); });
+    }
+    return first_noted(limit);
+  }
+
  private:
+  /// The first of the noted leases that can be recovered. They stay noted; those passed over are left to the next pass.
+  std::vector<ExpiredLease> first_noted(std::size_t limit) {
+    std::vector<ExpiredLease> leases;
+    while (leases.size() < limit && !noted_.empty()) {
+      const std::size_t count = std::min({noted_.size(), limit - leases.size(), backends::kMostPlaces});
+      const auto end = noted_.begin() + static_cast<std::ptrdiff_t>(count);
+      for (ExpiredLease& lease : recoverable({noted_.begin(), end})) leases.push_back(std::move(lease));
+      noted_.erase(noted_.begin(), end);
+    }
+    for (auto lease = leases.rbegin(); lease != leases.rend(); ++lease) noted_.push_front(lease->token.id);
+    return leases;
+  }
+
+  std::vector<ExpiredLease> recoverable(const std::vector<std::int64_t>& ids) {
+    std::vector<ExpiredLease> leases = store_.guarded("expired", [&] {
+      return rows_of(store_.rows().get_list(sql::mysql::expired_rows, ids.size()).add_list(ids), read_lease);
+    });
+    if (leases.empty() || store_.options().mode == OpenMode::read_only) return leases;
+    // Outside of a transaction the locks that this takes end with their statement.
+    const std::set<std::int64_t> locked = store_.guarded("expired", [&] { return store_.table().try_lock_rows(ids); });
+    const Timestamp time = store_.now();
+    std::erase_if(leases,
+                  [&](const ExpiredLease& one) { return spares(one.token.id, locked.contains(one.token.id), time); });
+    return leases;
+  }
+
+  // The holder of a locked row can neither renew its lease nor record its outcome. To recover the event in the moment
+  // when the lock ends would repeat a delivery that went well.
+  bool spares(std::int64_t id, bool is_locked, Timestamp time) {
+    if (is_locked) {
+      spared_[id].reset();
+      return true;
+    }
+    const auto found = spared_.find(id);
+    if (found == spared_.end()) return false;
+    if (!found->second) found->second = time;
+    return std::chrono::abs(time - *found->second) < kGraceAfterLock;
+  }
+
   Statement& statement(std::string_view text, Status status) override {
     const bool seeds = store_.seed_index();
     const std::string number = std::to_string(static_cast<int>(status));
@@ -44,6 +111,9 @@ class Waits final : public backends::StoredWaits {
   }
 
   Store& store_;
+  std::deque<std::int64_t> noted_;  ///< expired as of the last pass, the longest first
+  /// Expired leases whose rows were seen locked, and when they were first seen free again.
+  std::map<std::int64_t, std::optional<Timestamp>> spared_;
 };
 
 }  // namespace

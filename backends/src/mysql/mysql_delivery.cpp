@@ -9,6 +9,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "mysql/mysql_locks.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -17,6 +18,8 @@ namespace {
 namespace texts = sql::mysql;
 
 constexpr std::int64_t kTrimEvery = 100;  // attempts
+/// More ids than this are left over from settlements that nobody tried again, and are forgotten.
+constexpr std::size_t kMostApart = 100'000;
 
 /// Consecutive tokens of one owner and one version, at most kMostPlaces of them.
 std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
@@ -93,6 +96,9 @@ ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
 
 /// Of settlements written together, some were fenced. Never leaves this file.
 struct SomeFenced {};
+/// A statement has waited in vain, for a lock that SKIP LOCKED does not show: one on a range of an index. Never leaves
+/// this file.
+struct WaitedInVain {};
 
 /// Settlements that differ in nothing but the event.
 struct Group {
@@ -241,45 +247,119 @@ std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> 
   return statuses;
 }
 
-std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, bool together) {
+/// Of the settlements that are not to wait, the events that others have locked. The rest is locked by this transaction.
+std::set<std::int64_t> locked_among(Store& store, std::span<const Settlement> settlements) {
+  std::vector<std::int64_t> ids;
+  for (const Settlement& one : settlements)
+    if (one.skip_locked) ids.push_back(one.token.id);
+  return store.table().try_lock_rows(ids);
+}
+
+std::vector<SettleStatus> settle_unlocked(Store& store, std::span<const Settlement> settlements, bool together) {
   std::vector<SettleStatus> statuses = settle_each(store, settlements, together);
   remember(store, settlements, statuses);
   store.table().show_settled(settlements, statuses);
   return statuses;
 }
 
-/// A transaction of `work(together)`; when some turn out to be fenced, it is rolled back and done again row by row.
+std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, bool together) {
+  const std::set<std::int64_t> locked = locked_among(store, settlements);
+  if (locked.empty()) return settle_unlocked(store, settlements, together);
+  const auto is_free = [&](const Settlement& one) { return !one.skip_locked || !locked.contains(one.token.id); };
+  std::vector<Settlement> free;
+  std::copy_if(settlements.begin(), settlements.end(), std::back_inserter(free), is_free);
+  const std::vector<SettleStatus> of_free = settle_unlocked(store, free, together);
+  std::vector<SettleStatus> statuses;
+  auto next = of_free.begin();
+  for (const Settlement& one : settlements) statuses.push_back(is_free(one) ? *next++ : SettleStatus::locked);
+  return statuses;
+}
+
+/// Runs `work`. If one of the settlements is not to wait, a lock wait time-out is WaitedInVain, and is not repeated.
 template <class Work>
-void settling(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
+void giving_way(std::span<const Settlement> settlements, Work work) {
   try {
-    store.transact(doing, [&] { work(!names_one_twice(settlements)); });
-  } catch (const SomeFenced&) {
-    store.transact(doing, [&] { work(false); });
+    work();
+  } catch (const ServerError& error) {
+    const auto skips = [](const Settlement& one) { return one.skip_locked; };
+    if (error.number() != kLockWaitTimeout || std::none_of(settlements.begin(), settlements.end(), skips)) throw;
+    throw WaitedInVain{};
   }
 }
 
-// A COMMIT without an answer: what stands as we would have left it was ours. FOR UPDATE waits for a COMMIT that is
-// still under way on the lost connection.
-std::vector<SettleStatus> settle_after_lost_commit(Store& store, std::span<const Settlement> settlements) {
-  store.memory().settle_in_doubt = true;  // until it is known
-  std::vector<SettleStatus> statuses = store.write("settle", [&] {
-    std::vector<SettleStatus> found;
-    for (const Settlement& settlement : settlements) {
-      const bool was_ours = [&] {
-        Statement& look = store.rows().get_list(texts::outcome_rows, 1);
-        const Query row(look.add_list(std::array{settlement.token.id}));
-        if (!row->next()) return false;
-        return stands_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))},
-                              settlement);
-      }();
-      const bool done = was_ours || applied(store.rows(), settlement, std::span(&settlement.token, 1));
-      found.push_back(done ? SettleStatus::applied : SettleStatus::fenced);
-      if (!was_ours) remember(store, std::span(&settlement, 1), std::span(&found.back(), 1));
-    }
-    store.table().show_settled(settlements, found);
-    return found;
-  });
-  store.memory().settle_in_doubt = false;
+/// A transaction of `work(together)`; when some turn out to be fenced, it is rolled back and done again row by row.
+template <class Work>
+void settling(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
+  const auto run = [&](bool together) {
+    store.transact(doing, [&] { giving_way(settlements, [&] { work(together); }); });
+  };
+  try {
+    run(!names_one_twice(settlements));
+  } catch (const SomeFenced&) {
+    run(false);
+  }
+}
+
+// What stands as we would have left it was ours. FOR UPDATE waits for a COMMIT that is still under way on a lost
+// connection.
+SettleStatus settle_unless_done(Store& store, const Settlement& settlement) {
+  const std::span one(&settlement, 1);
+  if (!locked_among(store, one).empty()) return SettleStatus::locked;
+  const bool was_ours = [&] {
+    const Query row(store.rows().get_list(texts::outcome_rows, 1).add_list(std::array{settlement.token.id}));
+    if (!row->next()) return false;
+    return stands_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))},
+                          settlement);
+  }();
+  return was_ours ? SettleStatus::applied : settle_unlocked(store, one, false).front();
+}
+
+SettleStatus settle_alone(Store& store, const Settlement& settlement) {
+  SettleStatus status = SettleStatus::locked;
+  try {
+    store.write("settle", [&] {
+      std::optional<ShortLockWait> brief;
+      if (settlement.skip_locked) brief.emplace(store.connection());
+      giving_way(std::span(&settlement, 1), [&] { status = settle_unless_done(store, settlement); });
+    });
+  } catch (const WaitedInVain&) {
+    return SettleStatus::locked;
+  }
+  return status;
+}
+
+void put_apart(Store& store, std::span<const Settlement> settlements) {
+  std::set<std::int64_t>& apart = store.memory().settled_apart;
+  if (apart.size() > kMostApart) apart.clear();
+  for (const Settlement& one : settlements) apart.insert(one.token.id);
+}
+
+// The slow way, for settlements whose COMMIT got no answer or whose transaction waited in vain: each has a transaction
+// of its own, and may have been recorded already. Those that are locked come this way again.
+std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements) {
+  put_apart(store, settlements);  // A failure leaves them all in doubt.
+  std::vector<SettleStatus> statuses;
+  for (const Settlement& one : settlements) statuses.push_back(settle_alone(store, one));
+  for (std::size_t at = 0; at < settlements.size(); ++at)
+    if (statuses[at] != SettleStatus::locked) store.memory().settled_apart.erase(settlements[at].token.id);
+  return statuses;
+}
+
+bool must_settle_apart(Store& store, std::span<const Settlement> settlements) {
+  return std::any_of(settlements.begin(), settlements.end(),
+                     [&](const Settlement& one) { return store.memory().settled_apart.contains(one.token.id); });
+}
+
+std::vector<SettleStatus> settle_together(Store& store, std::span<const Settlement> settlements) {
+  std::vector<SettleStatus> statuses;
+  try {
+    settling(store, "settle", settlements,
+             [&](bool together) { statuses = settle_within(store, settlements, together); });
+  } catch (const LostCommit& lost) {
+    return store.look_up("settle", lost, [&] { return settle_apart(store, settlements); });
+  } catch (const WaitedInVain&) {
+    return settle_apart(store, settlements);
+  }
   return statuses;
 }
 
@@ -314,14 +394,8 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
 
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};
-  std::vector<SettleStatus> statuses;
-  try {
-    if (store.memory().settle_in_doubt) return settle_after_lost_commit(store, settlements);
-    settling(store, "settle", settlements,
-             [&](bool together) { statuses = settle_within(store, settlements, together); });
-  } catch (const LostCommit& lost) {
-    return store.look_up("settle", lost, [&] { return settle_after_lost_commit(store, settlements); });
-  }
+  std::vector<SettleStatus> statuses =
+      must_settle_apart(store, settlements) ? settle_apart(store, settlements) : settle_together(store, settlements);
   store.scanner().hint(settlements);
   store.memory().signs.reset();
   trim_attempts(store);
@@ -329,7 +403,7 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
 }
 
 ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
-  if (store.memory().settle_in_doubt) return {settle_events(store, settlements), claim_events(store, request)};
+  if (must_settle_apart(store, settlements)) return {settle_events(store, settlements), claim_events(store, request)};
   ExchangeResult result;
   bool claimed_before = false;
   try {
@@ -341,11 +415,13 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
       result.claimed = outrun ? outrun_claim() : claim_within(store, request);
     });
   } catch (const LostCommit& lost) {
-    store.memory().settle_in_doubt = true;
+    put_apart(store, settlements);
     store.look_up("exchange", lost, [&] {
       result.claimed = claim_after_lost_commit(store, result.claimed);
-      result.settled = settle_after_lost_commit(store, settlements);
+      result.settled = settle_apart(store, settlements);
     });
+  } catch (const WaitedInVain&) {
+    result = {settle_apart(store, settlements), outrun_claim()};
   }
   trim_attempts(store);
   return result;
@@ -354,16 +430,25 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
 std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease) {
   if (tokens.empty()) return {};
   return store.write("extend", [&] {
-    const std::vector<Token> ours = held(store, tokens);
+    std::vector<std::int64_t> ids;
+    for (const Token& token : tokens) ids.push_back(token.id);
+    // Leases are in rows() alone, so a lock on the row in a user's table does not hinder this.
+    const std::set<std::int64_t> locked = try_lock_rows(store.rows(), ids);
+    std::vector<Token> free(tokens.begin(), tokens.end());
+    std::erase_if(free, [&](const Token& token) { return locked.contains(token.id); });
+    const std::vector<Token> ours = held(store, free);
     if (!ours.empty()) {
       Statement& rows = store.rows().get_list(texts::extend, ours.size());
       rows.add(lease.count());
       rows.add_list(ours, [](const Token& token) { return token.id; }).run();
     }
     std::vector<SettleStatus> statuses;
-    for (const Token& token : tokens)
-      statuses.push_back(std::find(ours.begin(), ours.end(), token) != ours.end() ? SettleStatus::applied
-                                                                                  : SettleStatus::fenced);
+    for (const Token& token : tokens) {
+      const bool is_ours = std::find(ours.begin(), ours.end(), token) != ours.end();
+      statuses.push_back(is_ours                     ? SettleStatus::applied
+                         : locked.contains(token.id) ? SettleStatus::locked
+                                                     : SettleStatus::fenced);
+    }
     return statuses;
   });
 }

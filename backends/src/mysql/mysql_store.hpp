@@ -29,7 +29,8 @@ class Store final : public backends::OpenStore {
   /// What the functions over the store keep from call to call, whatever becomes of the connection.
   struct Memory {
     DigitWatch digits;
-    bool settle_in_doubt{false};  ///< a settle's COMMIT was lost and could not be looked up yet
+    /// Events whose settlement lost its COMMIT or waited in vain for a lock, and is not known to be recorded yet.
+    std::set<std::int64_t> settled_apart{};
     std::int64_t newest_attempt{0};
     std::int64_t trimmed_at{0};    ///< the newest attempt when the oldest were removed
     bool short_claim{false};       ///< the last claim saw all and brought less than asked for

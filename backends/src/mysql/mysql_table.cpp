@@ -2,6 +2,7 @@
 
 #include "common/adopted_store.hpp"
 #include "common/own_table.hpp"
+#include "mysql/mysql_locks.hpp"
 #include "mysql/mysql_queries.hpp"
 #include "mysql/mysql_writer.hpp"
 
@@ -14,6 +15,9 @@ class Own final : public backends::OwnTable {
 
   std::vector<AppendResult> append(backends::Batch& batch) override { return BatchWriter(batch, facts_).run(rows()); }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
+  std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
+    return mysql::try_lock_rows(rows(), ids);
+  }
 
  private:
   InsertFacts facts_;
@@ -25,6 +29,11 @@ class Adopted final : public backends::AdoptedStore {
       : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model), writable),
         connection_(connection),
         facts_(connection.statements()) {}
+
+  std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
+    return mysql::try_lock_rows(rows(), ids, text("adopted_lockable_rows"), text("adopted_present_rows"));
+  }
+  bool shows_claims() const override { return table().shows_claims(); }
 
   std::int64_t sign() override {
     return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));

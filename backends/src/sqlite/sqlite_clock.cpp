@@ -19,6 +19,11 @@ class Waits final : public backends::StoredWaits {
     return count;
   }
 
+  std::vector<ExpiredLease> run_out(std::size_t limit) override {
+    return store_.guarded("expired",
+                          [&] { return rows_of(store_.rows().named("expired").add_now().add(limit), read_lease); });
+  }
+
  private:
   Statement& statement(std::string_view text, Status status) override {
     const bool lease = status == Status::in_progress;

@@ -90,11 +90,16 @@ struct Settlement {
   // For the history of attempts only:
   std::string route{};  ///< fail, reject: where the event was to go
   Duration took{0};     ///< and how long its batch took
+  /// If another transaction has locked the event's row, answer SettleStatus::locked instead of waiting for it.
+  bool skip_locked{false};
 };
 
 enum class SettleStatus {
   applied,
   fenced,  ///< the token is no longer valid: nothing was changed
+  /// Another transaction has locked the row: nothing was changed, so try again later. Only stores with row locks say
+  /// so, and only of extend() and of a settlement with `skip_locked`.
+  locked,
 };
 
 struct ExchangeResult {
@@ -126,9 +131,10 @@ class IDeliveryStore {
   [[nodiscard]] virtual std::vector<SettleStatus> settle(std::span<const Settlement> settlements) = 0;
   /// Settles, then claims; stores that can do both in one write transaction (one fsync) override it.
   [[nodiscard]] virtual ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request);
-  /// Heartbeat: the leases end `lease` after now. A fenced token is not extended.
+  /// Heartbeat: the leases end `lease` after now. A token that is fenced or locked is not extended.
   [[nodiscard]] virtual std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) = 0;
   /// Events in progress whose lease has run out, longest first. Settle them with Command::expire.
+  /// Leaves out those whose rows are locked, or were a moment ago: their holders could not renew them.
   /// Also starts again, from now, leases and retry times that began in the future (wait.hpp).
   [[nodiscard]] virtual std::vector<ExpiredLease> expired(std::size_t limit) = 0;
 

@@ -75,10 +75,11 @@ struct StepResult {
   std::size_t recovered{0};           ///< expired leases taken back
   bool more{false};                   ///< step again at once
   bool looked{true};                  ///< false: every route was shut, so nothing was looked for
-  bool limited{false};                ///< a route that is up takes no more before next_due: its rate, or a ramp
+  bool limited{false};                ///< work is left that must wait for next_due: for a rate, a ramp or a lock
   std::optional<Timestamp> next_due;  ///< when something will be due or a probe may run
   std::string finished;               ///< a destination is gone for good: stop, and say this
-  bool at_rest{false};  ///< time alone brings no work, but for next_due: no step is needed until the store has news
+  bool at_rest{false};    ///< time alone brings no work, but for next_due: no step is needed until the store has news
+  std::size_t locked{0};  ///< outcomes that wait for rows that others have locked; a step at next_due tries again
 };
 
 /// Thread-confined. The repository must outlive it.
@@ -94,6 +95,7 @@ class Relay {
   /// One round. On a StorageError everything delivered is kept and settled by the next step.
   [[nodiscard]] StepResult step();
   /// Settles what was delivered and gives back what was claimed and not delivered; claims nothing. No attempt counted.
+  /// It waits for rows that others have locked only after all the rest is settled.
   StepResult finish();
 
   [[nodiscard]] InFlight& in_flight() noexcept { return in_flight_; }
@@ -118,7 +120,10 @@ class Relay {
   void give_back_ahead(StepResult& result);
   void keep(Outcomes done, StepResult& result);
   void settle_and_claim(const ClaimRequest& request, StepResult& result);
-  void account(std::span<const SettleStatus> statuses, StepResult& result);
+  void settle(Outcomes& outcomes, StepResult& result);
+  void retry_locked(StepResult& result);
+  void say_when_locked(StepResult& result) const;
+  void account(Outcomes& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
   void log(LogLevel level, const std::string& line) const;
 
   IEventRepository& repository_;

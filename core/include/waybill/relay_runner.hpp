@@ -100,7 +100,8 @@ class RelayRunner {
   [[nodiscard]] std::vector<Token> in_flight() const;
   void release_stuck(IEventRepository& keeper);
   void finish(Worker& worker);
-  void heartbeat(IEventRepository& repository);
+  /// False: a row was locked, so its lease is still to be extended.
+  [[nodiscard]] bool heartbeat(IEventRepository& repository);
   void await_workers(IEventRepository& keeper);
   void merge(const StepResult& step);
   void note_step(Worker& worker, std::string problem);

@@ -79,7 +79,8 @@ SELECT COUNT(*) FROM (SELECT 1 FROM {source} AS t{by_status} WHERE {pending} LIM
 
 -- name: adopted_refresh
 -- ids… Failed events say what their rows say now. IGNORE: as in adopted_register.
-UPDATE IGNORE {delivery} AS d FORCE INDEX (PRIMARY) JOIN {source} AS t{by_key} ON {link}
+-- STRAIGHT_JOIN: as in adopted_show.
+UPDATE IGNORE {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link}
 SET {refreshed}, d.fail_reason = COALESCE({flaw}, d.fail_reason),
     d.publish_status = CASE WHEN {flaw} IS NULL THEN 3 ELSE {flawed} END
 WHERE d.id IN ({list}) AND d.publish_status = 3
@@ -106,7 +107,8 @@ ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version
 
 -- name: adopted_show
 -- ids… The table's rows say what became of their events, unless somebody has finished them by hand.
-UPDATE {delivery} AS d FORCE INDEX (PRIMARY) JOIN {source} AS t{by_key} ON {link}
+-- STRAIGHT_JOIN: else MariaDB scans a small table, and waits for every row of it that somebody has locked.
+UPDATE {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link}
 SET {assignments}
 WHERE d.id IN ({list}) AND {live}
 

@@ -38,6 +38,24 @@ SET publish_status = {to:succeed}, published_time = UTC_TIMESTAMP(6), update_tim
     fail_reason = NULL, locked_by = NULL, lock_until = NULL
 WHERE id IN ({list}) AND version = ? AND locked_by = ? AND {from:succeed}
 
+-- name: lockable_rows
+-- ids…: locks those that nobody else has locked.
+SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list}) FOR UPDATE SKIP LOCKED
+
+-- name: present_rows
+-- ids…: those that exist, locked or not.
+SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})
+
+-- name: adopted_lockable_rows
+-- ids…: as lockable_rows, together with their rows in the user's table.
+SELECT d.id FROM {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link}
+WHERE d.id IN ({list}) FOR UPDATE SKIP LOCKED
+
+-- name: adopted_present_rows
+-- ids…: those that have a row in the user's table, locked or not.
+SELECT d.id FROM {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link}
+WHERE d.id IN ({list})
+
 -- name: held
 -- ? owner.
 SELECT publish_channel, topic, last_publish_time, id FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
@@ -61,11 +79,17 @@ SET lock_until = UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND, update_time = UTC_TI
 WHERE id IN ({list})
 
 -- name: expired
--- ? limit. Not locked: the settling UPDATE looks again.
-SELECT id, version, COALESCE(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic
-FROM biz_outbox_event
+-- ? limit. No index has lock_until, so this reads every event in progress.
+SELECT id FROM biz_outbox_event
 WHERE publish_status = 1 AND deleted = 0 AND lock_until <= UTC_TIMESTAMP(6)
 ORDER BY lock_until, id LIMIT ?
+
+-- name: expired_rows
+-- ids…: those whose lease is still over. Not locked: the settling UPDATE looks again.
+SELECT id, version, COALESCE(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic
+FROM biz_outbox_event FORCE INDEX (PRIMARY)
+WHERE id IN ({list}) AND publish_status = 1 AND deleted = 0 AND lock_until <= UTC_TIMESTAMP(6)
+ORDER BY lock_until, id
 
 -- name: waits
 -- ? those that end after this; go on before ? end, ? ? end and tries, ? ? ? end, tries and id; ? limit. The farthest
