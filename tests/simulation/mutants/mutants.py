@@ -142,10 +142,10 @@ MUTANTS = [
     outcomes = sent;
   }""")]),
     Mutant("a relay that ends keeps what it holds", "shutdown",
-           code=[(RELAY, "if (settled()) return result;", "if (MUTANT || settled()) return result;")], seed=35),
+           code=[(RELAY, "if (settled()) return result;", "if (MUTANT || settled()) return result;")], seed=58),
     Mutant("a relay that ends keeps what it has claimed ahead", "shutdown",
            code=[(RELAY, "StepResult result;\n  give_back_ahead(result);",
-                  "StepResult result;\n  if (!MUTANT) give_back_ahead(result);")], seed=188),
+                  "StepResult result;\n  if (!MUTANT) give_back_ahead(result);")], seed=227),
     Mutant("recovery rests until the clock is where it was", "recovery",
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
     Mutant("a route stays shut until the clock is where it was", "drain",
