@@ -353,7 +353,6 @@ void Courier::release(const Event& event, Outcomes& done) const {
 
 void Courier::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {
   const std::size_t route = first_match(routes_, lease.publish_channel, lease.topic);
-  telemetry_.count("leases_recovered_total", {name_of(route), lease.event_type}, 1);
   Settlement settlement{lease.token, Command::expire, now, std::string(kLeaseExpired),
                         cancels_dead(lease.event_type, route)};
   if (std::int64_t{lease.retry_count} + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();

@@ -8,8 +8,10 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   collision_test.cpp
   command_test.cpp
   doctor_test.cpp
+  failover_test.cpp
   ids_test.cpp
   list_test.cpp
+  locked_row_test.cpp
   lost_commit_test.cpp
   mysql_fixture.cpp
   outbox_test.cpp
@@ -18,6 +20,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   private_server.cpp
   proxy.cpp
   reconnect_test.cpp
+  recovery_test.cpp
   refusal_test.cpp
   relay_test.cpp
   rights_test.cpp
@@ -40,6 +43,9 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   ../support/process.cpp
   ../support/sql_texts.cpp
   ../support/store_tour.cpp)
+if(WAYBILL_WITH_MQTT)
+  target_sources(waybill_mysql_tests PRIVATE consume_test.cpp)
+endif()
 target_compile_definitions(waybill_mysql_tests PRIVATE
   WAYBILL_COMMAND="$<TARGET_FILE:waybill_command>"
   WAYBILL_MYSQL_SERVER_SCRIPT="${PROJECT_SOURCE_DIR}/tools/mysql-server")

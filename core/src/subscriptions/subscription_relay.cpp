@@ -326,7 +326,11 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   for (const auto& [batch, place] : done.died)
     telemetry.count("events_dead_total", {batch->courier->name_of(0), batch->done.origins[place].event_type}, 1);
   result.dead = done.died.size();
-  for (const auto& batch : done.recovered) result.recovered += batch->claim.events.size();
+  for (const auto& batch : done.recovered) {
+    result.recovered += batch->claim.events.size();
+    for (const Event& event : batch->claim.events)
+      telemetry.count("leases_recovered_total", {batch->courier->name_of(0), event.event_type}, 1);
+  }
   for (const Batch* batch : done.fenced) {
     const std::size_t count = batch->done.settlements.size();
     result.fenced += count;
