@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "waybill/backlog_age.hpp"
+
 namespace waybill {
 
 ExchangeResult IDeliveryStore::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {

@@ -1,5 +1,7 @@
 // Subscriptions beside an application that brings its own ids and times, and changes its rows with plain SQL.
 
+#include <future>
+
 #include "adopted/tables.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/backends/open.hpp"
@@ -221,6 +223,23 @@ TEST_CASE_METHOD(PlainWriterOfOutbox,
   REQUIRE(deliver_all(*store).size() == 1);
   CHECK(store->purge(store->now() + 48h, 10) == 0);
   CHECK(arrivals() == Numbers{"behind its mark"});
+}
+
+// The test plays a replay that has the subscriptions' lock and commits only after the purge has found the event.
+TEST_CASE_METHOD(PlainWriterOfOutbox, "a purge leaves an event alone that a replay queues at the same moment") {
+  subscribe("one");
+  write(1, "a1");
+  REQUIRE(deliver_all(*store).size() == 1);
+  REQUIRE(arrivals().size() == 1);
+  const auto elsewhere = open_store(shop->url()).connect();
+  std::future<std::size_t> purged;
+  ISubscriptionTables& tables = *store->subscription_tables();
+  tables.write([&] {
+    tables.enqueue(tables.rows().at(0).id, std::vector<std::int64_t>{1}, Timestamp{});
+    purged = std::async(std::launch::async, [&] { return elsewhere->purge(elsewhere->now() + 48h, 10); });
+    (void)purged.wait_for(300ms);  // It can't end before the commit, so this only gives it time to search.
+  });
+  CHECK(purged.get() == 0);
 }
 
 // The texts are as release 4bbc355 wrote them. Its relays marked the old events only after they had started.

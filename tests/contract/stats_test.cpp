@@ -2,6 +2,7 @@
 #include <map>
 
 #include "contract/contract_fixture.hpp"
+#include "waybill/backlog_age.hpp"
 
 namespace waybill::test {
 namespace {

@@ -75,6 +75,7 @@ case("event_ids", rows(lambda e: e.id >= ONE, limit=LIMIT), [ONE, LIMIT])
 case("unmarked_ids", lambda w: [e.id for e in w.event if 3 <= e.id <= 9 and not marked(w, e)], [3, 9, "a", 99])
 case("unowed", unowed, [], names={"event_table": "'a'", "event_id": "biz_outbox_event.id", "changed_queue": "0",
                                   "event_deleted": "biz_outbox_event.deleted"})
+case("still_unowed", rows(lambda e: e.id in SOME), [])
 NEW = {"names": {"due": "IS NULL", "order": "id"}, "columns": 2}
 case("pending_marks", with_marks(lambda e: new(e) and e.id >= ONE), sqlite=["a", ONE, LIMIT], **NEW)
 case("pending_marks", with_marks(lambda e: new(e) and e.id >= ONE and e.retry_count == 0), mysql=["a", ONE, LIMIT],

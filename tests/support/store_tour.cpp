@@ -52,6 +52,8 @@ void subscribe_in_every_way(IEventRepository& store, ManualClock& clock) {
   finish_by_route(store);
   clock.advance(1s);
   CHECK(store.purge(clock.now(), 1) == 0);
+  CHECK(subscriptions.cancel("tour", {}) == 2);
+  CHECK(store.purge(clock.now(), 1) == 1);
   REQUIRE(subscriptions.remove("tour"));
 }
 

@@ -36,6 +36,11 @@ Statement& walk_of(Statements& statements, std::string_view name, const Key& key
   return add_walk(for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
 }
 
+// On a server the note is the lock. In a cluster it is the write to it that makes one of two transactions begin again.
+void lock_subscriptions(Table& table) {
+  table.rows().named("add_note").add(note_name(table, kSubscriptionsNote), "").run();
+}
+
 constexpr std::string_view kOwnId = "biz_outbox_event.id";
 
 // Not by render_sql(): the id may be names of an adopted table. Its name has no quote: require_valid().
@@ -72,6 +77,22 @@ std::string unowed(Table& table, std::string_view event_id) {
 
 std::string unowed(Statements& statements) { return unowed_in(statements, "", kOwnId); }
 
+std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids) {
+  const std::string condition = ids.empty() ? std::string{} : unowed(table);
+  if (condition.empty()) return ids;
+  lock_subscriptions(table);
+  std::vector<std::int64_t> free;
+  in_parts(ids, [&](std::span<const std::int64_t> part) {
+    std::string places = "?";
+    for (std::size_t at = 1; at < part.size(); ++at) places += ", ?";
+    const auto look = table.upkeep().prepare(table.upkeep().text("still_unowed"),
+                                             {{"list", places}, {"unowed", " AND " + condition}});
+    for (const std::int64_t id : part) table.traits().signed_ids ? look->add(id) : look->add_id(id);
+    for (const std::int64_t id : integers(*look)) free.push_back(id);
+  });
+  return free;
+}
+
 Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition, const char* table) {
   return statements.get(
       text, table, {{"unowed", condition.empty() ? "" : " AND " + condition}, {"table", table == nullptr ? "" : table}},
@@ -92,10 +113,9 @@ SubscriptionRows::Id SqlSubscriptionTables::queue_of(Id subscription) {
 
 bool SqlSubscriptionTables::has_fixed_create_time() { return backends::has_fixed_create_time(open_.table()); }
 
-// On a server the note is the lock. In a cluster it is the write to it that makes one of two transactions begin again.
 void SqlSubscriptionTables::write(const Task& task) {
   open_.write("subscriptions", [&] {
-    named("add_note").add(note_name(open_.table(), kSubscriptionsNote), "").run();
+    lock_subscriptions(open_.table());
     task();
   });
 }

@@ -10,6 +10,9 @@ namespace waybill::backends {
 [[nodiscard]] std::string unowed(Table& table, std::string_view event_id = "biz_outbox_event.id");
 /// The same of biz_outbox_event, on anybody's connection.
 [[nodiscard]] std::string unowed(Statements& statements);
+/// Within the transaction that removes these events: those that no subscription needs even now, since a replay may have
+/// queued one after they were found. It takes the subscriptions' lock, so no replay can do so until the commit.
+[[nodiscard]] std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids);
 /// Statements::get() of a text in which {unowed} ends a WHERE. {table} is replaced by a constant.
 [[nodiscard]] Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition,
                                      const char* table = nullptr);

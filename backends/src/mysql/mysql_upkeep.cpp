@@ -13,19 +13,24 @@ namespace {
 
 namespace texts = sql::mysql;
 
+/// The first finished events that may leave the table, locked.
+std::vector<std::int64_t> removable(backends::Table& events, Timestamp before, std::size_t limit) {
+  return still_unowed(events,
+                      integers(unless_owed(events.upkeep(), texts::finished, unowed(events)).add(before, limit)));
+}
+
 /// Of a table with an archive and daily counts.
 std::size_t purge_booked(backends::Table& events, Timestamp before, std::size_t limit) {
   Statements& statements = events.upkeep();
   const std::int64_t cursor = lock_rollup_cursor(statements);
-  const auto purge = [&](backends::EventTable table, Statement& resting, std::size_t most) {
-    const std::vector<std::int64_t> ids = integers(resting.add(before, most));
+  const auto purge = [&](backends::EventTable table, const std::vector<std::int64_t>& ids) {
     purge_rows(statements, table, cursor, ids);
     return ids.size();
   };
-  const std::size_t count = purge(backends::EventTable::archive, statements.get(texts::old_archived), limit);
+  const std::size_t count =
+      purge(backends::EventTable::archive, integers(statements.get(texts::old_archived).add(before, limit)));
   if (count == limit) return count;
-  return count +
-         purge(backends::EventTable::main, unless_owed(statements, texts::finished, unowed(events)), limit - count);
+  return count + purge(backends::EventTable::main, removable(events, before, limit - count));
 }
 
 }  // namespace
@@ -52,8 +57,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
 std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Manner /*manner*/) {
   return store.write("archive", [&] {
     Statements& statements = store.table().require(backends::Table::Use::archive);
-    const std::vector<std::int64_t> ids =
-        integers(unless_owed(statements, texts::finished, unowed(store.table())).add(before, limit));
+    const std::vector<std::int64_t> ids = removable(store.table(), before, limit);
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
       note_gone(statements, part);
       statements.get_list(texts::archive_copy, part.size()).add_list(part).run();

@@ -108,9 +108,11 @@ void add_resting(Store& store, std::string_view text, Timestamp before, std::siz
   while (rows->next()) found.push_back({rows->integer(0), static_cast<std::size_t>(rows->integer(1))});
 }
 
-Ids still_finished(Statements& statements, EventTable table, Timestamp before, const Ids& ids) {
+Ids still_finished(backends::Table& events, EventTable table, Timestamp before, const Ids& ids) {
   const char* name = table == EventTable::main ? backends::kMainTable : backends::kArchiveTable;
-  return integers(statements.get(texts::still_finished, name, {{"table", name}}).add(before).add_list(ids));
+  const Ids finished =
+      integers(events.upkeep().get(texts::still_finished, name, {{"table", name}}).add(before).add_list(ids));
+  return table == EventTable::main ? still_unowed(events, finished) : finished;
 }
 
 void vacuum_some(Store& store, std::int64_t most = INT64_MAX) {
@@ -151,7 +153,7 @@ std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Mann
   const auto change = [&](const Ids& found) {
     std::size_t count = 0;
     for (const EventTable table : {EventTable::archive, EventTable::main}) {
-      const Ids ids = still_finished(store.table().upkeep(), table, before, found);
+      const Ids ids = still_finished(store.table(), table, before, found);
       purge_finished(store.table().upkeep(), table, ids);
       count += ids.size();
     }
@@ -200,7 +202,7 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
   };
   const auto change = [&](const Ids& found) {
     const Timestamp time = store.now();
-    const Ids ids = still_finished(store.table().upkeep(), EventTable::main, before, found);
+    const Ids ids = still_finished(store.table(), EventTable::main, before, found);
     note_gone(store.table().upkeep(), ids);
     for (const std::int64_t id : ids) {
       store.table().upkeep().get(texts::archive_copy).add(id, time).run();

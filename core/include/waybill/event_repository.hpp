@@ -244,8 +244,4 @@ class IEventUpkeep {
 
 class IEventRepository : public IDeliveryStore, public IEventQueries, public IEventUpkeep {};
 
-/// backlog(), for those who watch its age: `oldest` is the earliest create_time among its first 1,000 events. Where
-/// producers bring their own ids, the smallest id may be a new event, which would hide older ones that do not move.
-[[nodiscard]] Backlog aged_backlog(IEventQueries& store);
-
 }  // namespace waybill

@@ -285,15 +285,17 @@ std::size_t queue_again(Ledger& ledger, const Definition& definition, const std:
   Queue(ledger, definition.id).revive(dead);
   Ids unoffered;
   Marks marks = marks_of_offered(ledger.tables, events, unoffered);
-  note_changed(ledger, std::move(unoffered));
+  // The events were read before the lock was taken, so upkeep may have removed some of those without a mark.
+  const Ids coming = ids_in(events_among(ledger.tables, {}, unoffered, false));
+  note_changed(ledger, coming);
   Offer offer(ledger);
   std::size_t count = 0;
   for (const Event& event : events) {
     const bool is_finished = !unfinished.contains(event.id);
     if (!definition.subscription.wants.wants(event) || (is_finished && is_withdrawn(event))) continue;
-    ++count;
-    if (const auto mark = marks.find(event.id); is_finished && mark != marks.end())
-      offer.give(definition.id, event, std::move(mark->second));
+    const auto mark = marks.find(event.id);
+    if (mark != marks.end() || std::find(coming.begin(), coming.end(), event.id) != coming.end()) ++count;
+    if (mark != marks.end() && is_finished) offer.give(definition.id, event, std::move(mark->second));
   }
   offer.save();
   return count;

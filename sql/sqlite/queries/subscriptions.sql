@@ -206,6 +206,9 @@ UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? 
 UPDATE waybill_subscription_held SET due = due - changed + ?, changed = ?
 WHERE subscription = ? AND due < ? AND changed > ?
 
+-- name: still_unowed
+SELECT id FROM biz_outbox_event WHERE id IN ({list}){unowed} ORDER BY id
+
 -- name: unowed
 -- A condition: no subscription needs the event any more. Queues have no index by event, so each that is not empty
 -- is asked.

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "server/subscription_figures.hpp"
+#include "waybill/backlog_age.hpp"
 
 namespace waybill::server {
 namespace {

@@ -10,6 +10,7 @@
 #include "subscriptions/report.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/backlog_age.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::cli {

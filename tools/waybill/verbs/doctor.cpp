@@ -13,6 +13,7 @@
 #include "subscriptions/report.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/backlog_age.hpp"
 
 namespace waybill::cli {
 namespace {
