@@ -77,7 +77,9 @@ class Intake {
     std::optional<Event> event{};  ///< Without its payload.
     std::string mark{};            ///< As it is to be.
     Ids takers{};                  ///< The subscriptions that are to get the event now.
-    bool is_gone{false};           ///< The event that had this id before is, if there was any.
+    Ids losers{};                  ///< Those that may still wait for an event that had this id and is gone.
+    Ids cancellers{};              ///< Those that may still wait for this event, though it was withdrawn.
+    bool has_old_mark{false};      ///< The mark is that of an event that is gone.
     bool is_new{false};
     bool is_restored{false};
     bool has_predecessors_read{false};
@@ -106,8 +108,7 @@ class Intake {
       const std::size_t part = ledger_.catalog.looks_into_events() ? kFirstPart : std::max(kFirstPart, 4 * count);
       if (!items_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
       const Item& item = items_.at(ids_[count]);
-      const bool concerns_all = item.is_gone || (item.event && is_withdrawn(*item.event));
-      deliveries += item.takers.size() + (concerns_all ? ledger_.catalog.all().size() : 0);
+      deliveries += item.takers.size() + item.losers.size() + item.cancellers.size();
       bytes += item.bytes;
     }
     return count;
@@ -123,18 +124,21 @@ class Intake {
     for (const Id id : ids) {
       const auto [place, is_first] = items_.try_emplace(id);
       if (!is_first) continue;
+      Item& item = place->second;
       const auto event = read_.find(id);
       const auto mark = marks.find(id);
-      if (event == read_.end())
-        place->second.is_gone = true;
-      else
-        compare(std::move(event->second), mark == marks.end() ? nullptr : &mark->second, place->second);
+      item.has_old_mark =
+          mark != marks.end() && (event == read_.end() || !is_mark_of(mark->second, event->second, with_time_));
+      if (item.has_old_mark) item.losers = Takers(mark->second).given();
+      if (event != read_.end())
+        compare(std::move(event->second), mark == marks.end() || item.has_old_mark ? nullptr : &mark->second, item);
+      else if (mark == marks.end())  // A delivery may have outlived its mark, so every subscription is asked.
+        for (const Definition& one : ledger_.catalog.all()) item.losers.push_back(one.id);
     }
   }
 
   void compare(Event event, std::string* mark, Item& item) {
-    item.is_gone = mark != nullptr && !is_mark_of(*mark, event, with_time_);
-    item.is_new = mark == nullptr || item.is_gone;
+    item.is_new = mark == nullptr;
     item.is_restored = !item.is_new && !is_offered(*mark, event, with_time_);
     if (item.is_new) {
       item.mark = new_mark(event, with_time_);
@@ -144,6 +148,7 @@ class Intake {
       item.mark = std::move(*mark);
       item.takers = Takers(item.mark).restore();
     }
+    if (is_withdrawn(event)) item.cancellers = item.is_new ? item.takers : Takers(*mark).given();
     item.bytes = event.event_payload.size();
     std::string().swap(event.event_payload);
     item.event = std::move(event);
@@ -164,14 +169,16 @@ class Intake {
   }
 
   void apply(Tables::IdList ids) {
-    Ids gone;
-    Ids withdrawn;
+    Ids old_marks;
+    std::map<Id, Ids> lost;  // by subscription
+    std::map<Id, Ids> withdrawn;
     Offer offer(ledger_);
     for (const Id id : ids) {
       Item& item = items_.at(id);
-      if (item.is_gone) gone.push_back(id);
+      if (item.has_old_mark) old_marks.push_back(id);
+      for (const Id subscription : item.losers) lost[subscription].push_back(id);
+      for (const Id subscription : item.cancellers) withdrawn[subscription].push_back(id);
       if (!item.event) continue;
-      if (is_withdrawn(*item.event)) withdrawn.push_back(id);
       if (item.is_new || item.is_restored) offer.mark(id, std::move(item.mark));
       if (item.is_new && item.takers.empty()) ++ledger_.unwanted;
       for (const Id subscription : item.takers) {
@@ -179,14 +186,11 @@ class Intake {
         offer.queue(subscription, *item.event);
       }
     }
-    // Every subscription is asked, since a delivery may have outlived its mark.
-    for (std::size_t at = 0; !gone.empty() && at < ledger_.catalog.all().size(); ++at)
-      Queue(ledger_, ledger_.catalog.all()[at].id).lose(gone);
-    tables_.erase_marks(gone);
+    for (const auto& [subscription, events] : lost) Queue(ledger_, subscription).lose(events);
+    tables_.erase_marks(old_marks);
     offer.save();
-    for (std::size_t at = 0; !withdrawn.empty() && at < ledger_.catalog.all().size(); ++at)
-      Queue(ledger_, ledger_.catalog.all()[at].id).withdraw(withdrawn);
-    ledger_.changed = ledger_.changed || !gone.empty();
+    for (const auto& [subscription, events] : withdrawn) Queue(ledger_, subscription).withdraw(events);
+    ledger_.changed = ledger_.changed || !old_marks.empty();
   }
 
   /// Returns false when the subscription was removed.

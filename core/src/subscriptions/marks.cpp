@@ -61,6 +61,13 @@ std::optional<Takers::Fate> Takers::find(Id subscription) const {
   return entry ? std::optional(static_cast<Fate>(text_[entry->fate])) : std::nullopt;
 }
 
+Ids Takers::given() const {
+  Ids ids;
+  for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end))
+    if (text_[entry->fate] == static_cast<char>(Fate::given)) ids.push_back(entry->subscription);
+  return ids;
+}
+
 std::string Takers::reason(Id subscription) const {
   const std::optional<Entry> entry = entry_of(subscription);
   return entry && entry->end > entry->fate + 3 ? text_.substr(entry->fate + 2, entry->end - entry->fate - 3) : "";

@@ -28,6 +28,8 @@ class Takers {
 
   explicit Takers(std::string& text) : text_(text) {}
   [[nodiscard]] std::optional<Fate> find(Id subscription) const;
+  /// Those whose deliveries may be unfinished.
+  [[nodiscard]] Ids given() const;
   /// Empty when none was given with its fate.
   [[nodiscard]] std::string reason(Id subscription) const;
   /// Appends a subscription that is not among them.

@@ -158,16 +158,18 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
   for (const Candidate& one : candidates) ids.push_back(one.row.event);
   std::vector<const Event*> events = cache.read(ids, request.max_bytes);
   Ids changed;
+  Ids withdrawn;
   std::size_t unchanged = events.size();
   for (std::size_t at = 0; at < events.size(); ++at) {
     if (!has_changed(events[at], candidates[at].row)) {
       candidates[at].row.aggregate = aggregate_of(*events[at]);
       continue;
     }
-    changed.push_back(ids[at]);
+    (events[at] == nullptr ? changed : withdrawn).push_back(ids[at]);
     unchanged = std::min(unchanged, at);
   }
   note_changed(ledger_, std::move(changed));
+  withdraw(withdrawn);
   events.resize(unchanged);
   return events;
 }
@@ -177,9 +179,9 @@ Claim Queue::claim(const ClaimRequest& request, std::optional<std::int32_t> atte
   adopt_terms(request);
   const bool ordered = request.ordering == Ordering::aggregate;
   Claim claim{.time = ledger_.now};
-  if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
   std::vector<Candidate> candidates = choose(request, turn, claim);
   const std::vector<const Event*> events = read(candidates, request, cache);
+  if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
 
   std::vector<Held> fresh;
   for (std::size_t at = 0; ordered && at < events.size(); ++at)

@@ -29,7 +29,7 @@ class EventCache {
   std::unordered_map<Id, std::optional<Event>> events_;
 };
 
-/// Whether take_in() has to see the event of this delivery, as EventCache has read it, before it may be attempted.
+/// Whether the delivery may not be attempted as it is, because of what has become of its event as EventCache read it.
 [[nodiscard]] inline bool has_changed(const Event* event, const Held& delivery) noexcept {
   return event == nullptr || (is_withdrawn(*event) && !has_begun(delivery));
 }
