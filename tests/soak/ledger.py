@@ -1,134 +1,170 @@
-"""The books of a soak: which events were put, and what each destination has written down of them."""
+"""What producers committed, what receivers wrote down, and what was done meanwhile. Times are monotonic seconds."""
 
-import json
+import math
 import random
-import re
 from collections import defaultdict
 from dataclasses import dataclass, field
 
 LETTERS = "abc XYZ 0123 \"\\/\n\t{}[]:, äßñ €漢字 😀"
-NUMBER = re.compile(r"(.+)-([1-9][0-9]*)")  # aggregate, place within it
-
-
-def payload_of(seed, number):
-    """The same for a number each time, so that nobody has to remember it."""
-    chance = random.Random(f"{seed}/{number}")
-    return {"event": number, "text": "".join(chance.choices(LETTERS, k=chance.randrange(400))),
-            "cents": chance.randrange(10**12), "ratio": chance.randrange(1000) / 8,
-            "list": [None, True, {"none": []}]}
+OWED, OPTIONAL = "owed", "optional"
 
 
 @dataclass
-class Aggregate:
-    """Its events are numbered 1, 2, 3 … and put one after the other: the order they are to come in."""
+class Event:
+    number: str
+    store: str
+    aggregate: str
+    place: int = 0                 # Places rise with the ids of an aggregate, and in the order of its commits.
+    type: str = "PAID"
+    id: int | None = None          # The database assigns it unless the producer does.
+    size: int = 100
+    outcome: str = "open"          # It ends as "committed", "rolled back", "refused" or "in doubt".
+    begun: float = 0
+    committing: float = math.inf   # It became visible between this time and the next.
+    committed: float = math.inf
+    due: float = 0
+    deleted: float | None = None
+    put_back: float | None = None
+    cancelled: set = field(default_factory=set)  # These destinations must not get it. None stands for all.
 
-    put: int = 0
-    latest: int = 0
-    received: set = field(default_factory=set)
+    def payload(self):
+        """The same each time, so that nobody has to remember it."""
+        chance = random.Random(self.number)
+        return {"event": self.number, "text": "".join(chance.choices(LETTERS, k=40)), "padding": "x" * self.size,
+                "cents": chance.randrange(10**12), "list": [None, True, {"none": []}]}
+
+
+@dataclass(frozen=True)
+class Destination:
+    """A route, or a subscription whose `add` ran from `adding` to `added`."""
+
+    store: str
+    name: str
+    type: str | None = None
+    adding: float = -math.inf
+    added: float = -math.inf
+    acknowledges: bool = True      # The store cannot know what a subscriber of zmq+pub still lacks.
+
+    @property
+    def is_route(self):
+        return self.name == "route"
 
 
 @dataclass
-class Account:
-    """What became of the events of one store for one destination."""
-
-    put: int = 0
-    acknowledged: int = 0
-    received: int = 0
-    again: int = 0
-    missing: set = field(default_factory=set)  # acknowledged, and not received so far
+class Arrival:
+    time: float
+    acknowledged: bool = True
+    intact: bool = True
 
 
+@dataclass
+class Cause:
+    """Allows one repetition of each event that arrived between `start` and `end`, up to `limit` for a destination."""
+
+    what: str
+    start: float
+    end: float
+    limit: float = math.inf
+    destination: str | None = None
+
+
+@dataclass
+class Replay:
+    """It queued `queued` events. If it named one, that event has to arrive once more."""
+
+    destination: Destination
+    start: float
+    end: float
+    queued: int
+    number: str | None = None
+
+
+@dataclass
+class Pause:
+    destination: Destination
+    start: float
+    end: float = math.inf
+
+
+@dataclass
+class Deadline:
+    """These deliveries, as pairs of event and destination, were awaited until `time`."""
+
+    deliveries: list
+    time: float
+    circumstance: str
+
+
+@dataclass
+class Probe:
+    """A run of `waybill check` that was to warn of anything older than `age`."""
+
+    store: str
+    start: float
+    end: float
+    age: float
+    is_ok: bool
+
+
+@dataclass
 class Ledger:
-    def __init__(self, seed):
-        self.seed = seed
-        self.aggregates = defaultdict(Aggregate)  # by name: STORE-DESTINATION-WRITER
-        self.accounts = defaultdict(Account)      # by store and destination
-        self.faults = []
+    """Threads only add to it, and each event has one writer, so it needs no lock."""
 
-    def new_event(self, name):
-        """The next event of an aggregate, as `waybill put` takes it."""
-        store, destination, writer = name.split("-", 2)
-        self.aggregates[name].put += 1
-        self.accounts[store, destination].put += 1
-        number = f"{name}-{self.aggregates[name].put}"
-        # Destinations fail all the time here: no number of failures is to make an event dead.
-        return {"event_no": number, "aggregate_type": "SOAK", "aggregate_id": name, "event_type": "SOAKED",
-                "topic": f"{destination}.{writer}", "max_retry_count": 1_000_000,
-                "event_payload": payload_of(self.seed, number)}
+    ordered: bool = False
+    keeps_all: bool = True         # No retention and no bound removes rows.
+    may_drop: bool = False
+    events: dict = field(default_factory=dict)
+    destinations: list = field(default_factory=list)
+    arrivals: dict = field(default_factory=lambda: defaultdict(list))  # The key is number and destination's name.
+    causes: list = field(default_factory=list)
+    replays: list = field(default_factory=list)
+    pauses: list = field(default_factory=list)
+    deadlines: list = field(default_factory=list)
+    probes: list = field(default_factory=list)
+    stats: dict = field(default_factory=dict)  # This is the latest `stats --json` of each store.
+    notes: list = field(default_factory=list)  # Time and text of what was done, for the story of an event.
 
-    def acknowledge(self, numbers):
-        for number in numbers:
-            name, place = NUMBER.fullmatch(number).groups()
-            account = self.accounts[tuple(name.split("-")[:2])]
-            account.acknowledged += 1
-            if int(place) not in self.aggregates[name].received:
-                account.missing.add(number)
+    def arrivals_of(self, event, destination):
+        return self.arrivals.get((event.number, destination.name), [])
 
-    def read(self, record):
-        """What a destination has written down since the last call."""
-        for delivery in record.new_deliveries():
-            for fault in self.receive(record.store, record.destination, *delivery):
-                self.faults.append(f"{record.store} to {record.destination}: {fault}")
+    def first_arrival(self, event, destination):
+        arrivals = self.arrivals_of(event, destination)
+        return arrivals[0].time if arrivals else math.inf
 
-    def receive(self, store, destination, number, name, payload):
-        """Yields what is wrong with a delivery."""
-        match = NUMBER.fullmatch(number)
-        if not match or match[1] not in self.aggregates or int(match[2]) > self.aggregates[match[1]].put:
-            yield f"{number} was delivered and never put"
-            return
-        aggregate, place = self.aggregates[match[1]], int(match[2])
-        if name != match[1] or not name.startswith(f"{store}-{destination}-"):
-            yield f"{number} of aggregate {name} is not for this place"
-        if payload != payload_of(self.seed, number):
-            yield f"{number} was delivered with another payload: {json.dumps(payload)}"
-        account = self.accounts[store, destination]
-        if place in aggregate.received:
-            account.again += 1
-            return
-        if place < aggregate.latest:
-            yield f"{number} came for the first time behind number {aggregate.latest} of its aggregate"
-        aggregate.received.add(place)
-        aggregate.latest = max(aggregate.latest, place)
-        account.received += 1
-        account.missing.discard(number)
+    def dropped(self, store):
+        """So many events may be missing at each destination."""
+        return self.stats[store]["dropped"] if self.may_drop and store in self.stats else 0
 
-    def missing(self, store):
-        """Numbers of acknowledged events of a store that no destination has got so far."""
-        return [number for (name, _), account in self.accounts.items() if name == store for number in account.missing]
+    def replays_of(self, event, destination):
+        return [replay for replay in self.replays if replay.destination == destination and replay.queued
+                and replay.number in (None, event.number) and event.committing < replay.end]
 
-    def total(self, what, store=None):
-        """The sum of "put", "acknowledged", "received" or "again", of one store or of all."""
-        return sum(getattr(account, what) for (name, _), account in self.accounts.items() if store in (None, name))
+    def duty(self, event, destination):
+        """OWED, OPTIONAL, or the reason why the event must not arrive there."""
+        if event.outcome in ("rolled back", "refused"):
+            return f"it was {event.outcome}"
+        if event.store != destination.store or destination.type not in (None, event.type):
+            return "it is not wanted there"
+        is_queued_anew = event.deleted is not None or bool(self.replays_of(event, destination))
+        if event.cancelled & {None, destination.name}:
+            return OPTIONAL if is_queued_anew else "it was cancelled"
+        if event.committed < destination.adding:
+            return OPTIONAL if is_queued_anew else "it is older than the subscription"
+        if event.outcome != "committed" or event.committing < destination.added:
+            return OPTIONAL
+        return OPTIONAL if event.deleted is not None and event.put_back is None else OWED
 
+    def owed(self, events=None, destinations=None):
+        """Pairs of event and destination, arrived or not."""
+        events = list(self.events.values()) if events is None else events
+        return [(event, destination) for destination in (self.destinations if destinations is None else destinations)
+                for event in events if self.duty(event, destination) == OWED]
 
-class Record:
-    """A file in which a destination writes what it gets, a line of JSON an event, read as it grows."""
-
-    # How the lines of `format=event` and those of CloudEvents begin. No payload has such a member.
-    START = re.compile(rb'\{"(?:id|specversion)":"')
-
-    def __init__(self, store, destination, path):
-        self.store, self.destination, self.path = store, destination, path
-        self.offset = 0
-        self.torn = 0
-
-    def new_deliveries(self):
-        """Event number, aggregate and payload of each."""
-        if not self.path.exists():
-            return
-        with self.path.open("rb") as file:
-            file.seek(self.offset)
-            for line in file:
-                if not line.endswith(b"\n"):
-                    return  # its writer is not ready yet, or was killed over it: then the next line goes on behind it
-                self.offset += len(line)
-                yield self.parse(line)
-
-    def parse(self, line):
-        starts = [match.start() for match in self.START.finditer(line)]
-        if len(starts) > 1:
-            self.torn += 1
-        event = json.loads(line[starts[-1]:])
-        if "specversion" in event:
-            return event["id"], event["subject"].partition("/")[2], event["data"]
-        return event["event_no"], event["aggregate_id"], event["event_payload"]
+    def missing(self, deliveries, time=math.inf):
+        """Those that had not arrived before that time, at destinations that lack more than was dropped."""
+        lacking = defaultdict(list)
+        for event, destination in deliveries:
+            if self.first_arrival(event, destination) >= time:
+                lacking[destination].append((event, destination))
+        return [delivery for destination, some in lacking.items() if len(some) > self.dropped(destination.store)
+                for delivery in some]

@@ -1,243 +1,188 @@
-#!/usr/bin/env python3
-"""Producers, relays, every transport and every database on one machine, and always something that is being killed."""
+#!/usr/bin/python3
+"""The trial of the whole promise: producers, relays and receivers in cases that cover all pairs of their factors."""
 
 import argparse
-import json
 import os
 import random
+import shlex
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
+import traceback
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import ExitStack
 from pathlib import Path
 
-import report
-import stage
-from gauges import Gauges, files_of, use_of
-from ledger import Ledger, Record
-from parts import Scene
-from workers import DESTINATIONS, Keeper, Producer, Relay, Service, Subscriber, accepted
+import audit
+from cases import VALUES, case_of, covering_cases, known_failures, name_of
+from factors import FACTORS, LONG_CASES
+from processes import Abandoned
+from stores import kind_of
+from trial import Trial
 
-EXPLANATION = """\
-What runs: an SQLite file, a MariaDB and a MySQL 9; for each two producers, two relays to six destinations (stdout:,
-exec:, http: event by event and in batches, zmq+pub: and zmq+ack:), two subscribers, and a keeper that archives and
-purges. All of them, the receiver of the webhooks and the servers are killed, stopped and frozen at random moments, and
-come back.
-
-Then nothing fails any more, and the books are closed, from what the destinations have written down: every acknowledged
-event was delivered with its payload, none that nobody put, and those of an aggregate in their order; `waybill stats`
-counts the same events; memory, open files, threads, tables and WAL have not grown. A soak ends with the first thing
-that is wrong, or 60 seconds after the last delivery when some are missing.
-
-Exit status: 0 all is right; 1 something is not: it says what, and where the logs are; 2 wrong usage.
+MYSQL_SERVER = Path(__file__).parents[2] / "tools" / "mysql-server"
+SERVERS = {"mariadb", "mysql9"}
+# No server is killed here, so none has to wait for its disk.
+SERVER_OPTIONS = ["--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync", "--innodb-doublewrite=0",
+                  "--performance-schema=OFF", "--innodb-file-per-table=0"]
+EXPLANATION = "The factors and their values, of which the first is the default:\n" + "".join(
+    f"  {factor:<11}{values}\n" for factor, values in FACTORS.items()) + """
+It starts the servers that it needs, unless WAYBILL_TEST_MYSQL has their URLs.
+Exit status: 0 all cases passed or are known to fail; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
+  tools/soak
+  tools/soak --waybill build/dev/bin/waybill --seed 4711 --only mariadb,own-ids
+  tools/soak --seed 4711 --case device,both,ordered,kill --keep
   tools/soak --minutes 60
-  tools/soak --minutes 2.5 --without-mysql9 --keep
-  tools/soak --waybill build/dev/bin/waybill --seed 4711
 """
 
-# How much more often one kind of part is struck than another, and how.
-STRIKES = {"put": 15, "relay": 18, "subscriber": 12, "receiver": 5, "keeper": 3, "server": 1}
-HOW = {"kill": 3, "stop": 2, "freeze": 2}
-PATIENCE = 60  # seconds without a delivery until what is missing counts as lost
+
+def parser_of_arguments():
+    parser = argparse.ArgumentParser(prog="tools/soak", description=__doc__, epilog=EXPLANATION, allow_abbrev=False,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
+        help="the command to run; without it tools/soak builds one (default: $WAYBILL_COMMAND)")
+    add("--seed", type=int, default=os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6), metavar="N",
+        help="picks the cases and all chance in them, but not the timing (default: $WAYBILL_TEST_SEED, or a new one)")
+    add("--case", action="append", metavar="VALUES", help="run this case instead; may be repeated")
+    add("--only", metavar="VALUES", help="run the cases that have all of these values")
+    add("--first", type=int, metavar="N", help="run the first N cases, which cover most pairs")
+    add("--list", action="store_true", help="print the cases and run none")
+    add("--minutes", type=float, default=0, metavar="N",
+        help="a long run: a case for each store, one incident after another, and nothing may grow")
+    add("--jobs", type=int, default=4, metavar="N", help="cases at a time (default: 4)")
+    add("--lease", type=float, default=2, metavar="SECONDS", help="in cases that lose leases (default: 2)")
+    add("--patience", type=float, default=5, metavar="SECONDS",
+        help="how long a delivery may take beyond leases and delays (default: 5)")
+    add("--given-servers", action="store_true", help="start no server: WAYBILL_TEST_MYSQL has to name them")
+    add("--keep", action="store_true", help="keep the folders of all cases, with their logs")
+    return parser
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="tools/soak", description=__doc__, epilog=EXPLANATION, allow_abbrev=False,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--minutes", type=float, default=5, metavar="N", help="how long things fail (default: 5)")
-    parser.add_argument("--seed", type=int, default=random.randrange(10**6), metavar="S",
-                        help="of all chance: the same parts are struck, but not at quite the same moments")
-    parser.add_argument("--rate", type=float, default=50, metavar="N",
-                        help="events a second for each store (default: 50)")
-    parser.add_argument("--pause", type=float, default=1, metavar="SECONDS",
-                        help="from one strike to the next, on average (default: 1)")
-    parser.add_argument("--without-mysql9", action="store_true", help="SQLite and MariaDB only")
-    parser.add_argument("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
-                        help="the command to run; without it tools/soak builds one (default: $WAYBILL_COMMAND)")
-    parser.add_argument("--keep", action="store_true", help="keep the folder with all logs and records")
-    parser.add_argument("--go-on", action="store_true", help="do not end with the first thing that is wrong")
+    parser = parser_of_arguments()
     options = parser.parse_args()
-    if not options.waybill or not shutil.which(options.waybill):
-        parser.error("--waybill PATH is to be the waybill command")
-    if min(options.minutes, options.rate, options.pause) <= 0:
-        parser.error("--minutes, --rate and --pause have to be more than 0")
-    options.waybill = str(Path(shutil.which(options.waybill)).resolve())
+    if options.minutes < 0 or min(options.jobs, options.lease, options.patience) <= 0:
+        parser.error("--minutes, --jobs, --lease and --patience have to be more than 0")
+    try:
+        names = options.case or (LONG_CASES if options.minutes else None)
+        cases = [case_of(name) for name in names] if names else covering_cases(options.seed)
+    except ValueError as error:
+        parser.error(str(error))
+    wanted = set(options.only.split(",") if options.only else [])
+    options.cases = [case for case in cases if wanted <= case][:options.first]
+    if not options.cases:
+        parser.error("no case has these values" if wanted.difference(*VALUES) == set() else "--only: unknown value")
+    if not options.list:
+        if not options.waybill or not shutil.which(options.waybill):
+            parser.error("--waybill PATH is to be the waybill command")
+        options.waybill = str(Path(shutil.which(options.waybill)).resolve())
     return options
 
 
-class Pace:
-    """Says when something is due that happens every so many seconds."""
-
-    def __init__(self, seconds):
-        self.seconds = seconds
-        self.next = 0
-
-    def is_due(self):
-        if time.monotonic() < self.next:
-            return False
-        self.next = time.monotonic() + self.seconds
-        return True
-
-
-class Soak:
-    def __init__(self, options, folder, stack):
-        self.options = options
-        chance = random.Random(f"{options.seed}/parts")
-        self.scene = Scene(options.waybill, chance, Ledger(options.seed), stack)
-        servers = ["mariadb"] if options.without_mysql9 else ["mariadb", "mysql9"]
-        self.stores = stage.make_stores(self.scene, folder, servers)
-        self.receiver = stage.enter_people(self.scene, folder, self.stores, options.rate)
-        self.records = [Record(store.name, destination, store.folder / f"{destination}.ndjson")
-                        for store in self.stores for destination in DESTINATIONS]
-        self.strikes = random.Random(f"{options.seed}/strikes")
-        self.books = {}  # what `stats` has said last of each store
-        self.gauges = Gauges()
-        self.started = time.monotonic()
-        self.reading, self.measuring = Pace(0.5), Pace(min(5, options.minutes))
-        self.telling = Pace(1 if sys.stderr.isatty() else 60)
-
-    def faults(self):
-        return self.scene.faults + self.scene.ledger.faults
-
-    def is_over(self):
-        return bool(self.faults()) and not self.options.go_on
-
-    def go_on(self):
-        """One turn of all that happens anyway."""
-        for part in self.scene.parts:
-            part.tend()
-        if self.reading.is_due():
-            for record in self.records:
-                self.scene.ledger.read(record)
-        if self.measuring.is_due():
-            self.measure()
-        if self.telling.is_due():
-            self.tell()
-        time.sleep(0.02)
-
-    def measure(self):
-        for part in self.scene.parts:
-            if isinstance(part, (Relay, Subscriber)) and part.process:
-                self.gauges.add(part.place, use_of(part.process.pid))
-            elif isinstance(part, Keeper) and not self.scene.over:
-                self.gauges.add(part.store.name, files_of(part.store), part.rows)
-
-    def tell(self):
-        ledger, minutes = self.scene.ledger, (time.monotonic() - self.started) / 60
-        text = (f"{minutes:.1f} min: {ledger.total('put')} events put, {ledger.total('received')} delivered, "
-                f"{ledger.total('again')} of them again; {self.scene.strikes.total()} strikes")
-        print(f"\r{text}\x1b[K" if sys.stderr.isatty() else f"{text}\n", end="", file=sys.stderr, flush=True)
-
-    def fail(self):
-        """Parts are struck, until the time is over or something is wrong."""
-        strike_at = 0
-        while time.monotonic() < self.started + 60 * self.options.minutes and not self.is_over():
-            if time.monotonic() > strike_at:
-                strike_at = time.monotonic() + self.strikes.expovariate(1 / self.options.pause)
-                kind, = self.strikes.choices(list(STRIKES), list(STRIKES.values()))
-                how, = self.strikes.choices(list(HOW), list(HOW.values()))
-                self.strikes.choice([part for part in self.scene.parts if part.kind == kind]).strike(how)
-            self.go_on()
-
-    def settle(self):
-        """Nothing fails any more: everybody comes back and delivers what is left."""
-        self.scene.closing = True
-        for part in self.scene.parts:
-            part.calm()
-        self.receiver.hit("kill")  # to come back as one that is always well
-        asking, left, received, give_up = Pace(1), True, 0, 0
-        while left and not self.is_over():
-            self.go_on()
-            if self.scene.ledger.total("received") > received or not give_up:
-                received, give_up = self.scene.ledger.total("received"), time.monotonic() + PATIENCE
-            if asking.is_due():
-                left = [point for store in self.stores for point in self.open_points(store)]
-            if time.monotonic() > give_up:
-                self.scene.faults += left
-                return
-
-    def open_points(self, store):
-        """What is not yet as it has to be when all is delivered."""
-        ledger = self.scene.ledger
-        missing = ledger.missing(store.name)
-        if store.was_away(time.monotonic()) or any(
-                part.chunk for part in self.scene.parts if isinstance(part, Producer) and part.store is store):
-            yield f"{store.name}: the producers have not put all their events"
-        elif missing:
-            yield (f"{store.name}: {len(missing)} acknowledged events were not delivered, the first of them: "
-                   + self.ask(store, "show", missing[0]))
+def find_servers(options, folder, stack):
+    """The URLs by kind."""
+    servers = {kind_of(url): url for url in os.environ.get("WAYBILL_TEST_MYSQL", "").split()}
+    for kind in sorted(SERVERS.intersection(set().union(*options.cases)) - servers.keys()):
+        if not options.given_servers:
+            subprocess.run([MYSQL_SERVER, "install", kind], check=True)
+            stack.callback(shutil.rmtree, folder / kind, ignore_errors=True)
+            stack.callback(subprocess.run, [MYSQL_SERVER, "stop", folder / kind], check=False, start_new_session=True)
+            servers[kind] = subprocess.check_output([MYSQL_SERVER, "start", kind, folder / kind, "--", *SERVER_OPTIONS],
+                                                    text=True).strip()
+        elif servers and not os.environ.get("CI"):  # That is `tools/test --without-mysql9`, which says the same.
+            print(f"Not tested: {kind}")
+            options.cases = [case for case in options.cases if kind not in case]
         else:
-            books = self.books[store.name] = json.loads(self.ask(store, "stats"))
-            received = ledger.total("received", store.name)
-            if accepted(books) != received:
-                yield f"{store.name}: {received} events were delivered, and not as many accepted: {books}"
-            if accepted(books) != books["by_status"]["succeeded"] + books["archived"] + books["purged"]:
-                yield f"{store.name}: not all have succeeded: {books}"
-
-    def ask(self, store, *words):
-        done = subprocess.run([self.options.waybill, *words, "--store", store.url, "--json"], capture_output=True,
-                              text=True, timeout=120, check=False)
-        if done.returncode != 0:
-            self.scene.faults.append(f"{store.name}: {words} ended with {done.returncode}: {done.stdout}{done.stderr}")
-        return done.stdout
-
-    def finish(self):
-        """Everybody stops when told to, the stores are sound, and nothing has grown."""
-        self.scene.over = True
-        for part in self.scene.parts:
-            if isinstance(part, Service):
-                part.lives_long = False
-                part.hit("stop")
-        while any(part.process for part in self.scene.parts):  # who does not stop is killed, and reported
-            self.go_on()
-        for store in self.stores:
-            self.ask(store, "doctor")
-        self.scene.faults += self.gauges.growth()
+            sys.exit(f"WAYBILL_TEST_MYSQL names no server of the kind {kind}")
+    return servers
 
 
-def run(options, folder):
-    """Returns what is wrong."""
+def command_for(case, options):
+    words = ["tools/soak", "--waybill", options.waybill, "--seed", options.seed, "--case", name_of(case)]
+    for name in ("minutes", "lease", "patience"):
+        if getattr(options, name) != parser_of_arguments().get_default(name):
+            words += [f"--{name}", f"{getattr(options, name):g}"]
+    return shlex.join(map(str, words))
+
+
+def failure_report(trial, findings):
+    """The first finding of each check, and the story of one event."""
+    counts = Counter(finding.check for finding in findings)
+    firsts = [next(finding for finding in findings if finding.check == check) for check in counts]
+    lines = [f"{finding.check} ({counts[finding.check]}): {finding.text}" for finding in firsts]
+    if number := next((finding.number for finding in firsts if finding.number), None):
+        lines += [f"the story of {number}:", *audit.story(trial.ledger, number)]
+    return [*lines, f"seed {trial.options.seed}, logs in {trial.folder}", command_for(trial.case, trial.options)]
+
+
+def run_case(case, options, folder, servers, interrupted):
+    """Returns "passed", "known" or "FAILED", and the text to print."""
+    folder.mkdir()
+    started = time.monotonic()
+    trial = Trial(case, options, folder, next((servers[kind] for kind in case & SERVERS), None), interrupted)
+    try:
+        findings = trial.run()
+    except Abandoned:
+        findings = trial.findings
+    except Exception:
+        findings = [*trial.findings, audit.Finding("trial", traceback.format_exc())]
+    failed = {finding.check for finding in findings}
+    known = [known for known in known_failures(case) if not failed.isdisjoint(known.checks.split())]
+    new = [finding for finding in findings if not any(finding.check in one.checks.split() for one in known)]
+    verdict = "FAILED" if new else "known" if known else "passed"
+    lines = [f"{one.name}: {one.reason}" for one in known] + (failure_report(trial, new) if new else [])
+    if options.minutes:
+        lines.append(str(trial.gauges))
+    if not options.keep and (not new or interrupted.is_set()):
+        shutil.rmtree(folder)
+    head = f"{verdict:<6} {time.monotonic() - started:5.1f} s {len(trial.ledger.events):5} events  {name_of(case)}"
+    return verdict, "\n    ".join([head, *lines])
+
+
+def run_all(options, folder):
+    verdicts, interrupted = Counter(), threading.Event()
     with ExitStack() as stack:
-        try:
-            soak = Soak(options, folder, stack)
-            soak.fail()
-            soak.settle()
-            if not soak.is_over():
-                soak.finish()
-        finally:
-            for number in (signal.SIGINT, signal.SIGTERM):  # a second one would leave processes behind
-                signal.signal(number, signal.SIG_IGN)
-    if sys.stderr.isatty():
-        print(file=sys.stderr)
-    print(report.text_of(soak))
-    return soak.faults()
+        servers = find_servers(options, folder, stack)
+        pool = ThreadPoolExecutor(options.jobs)
+        stack.callback(pool.shutdown, cancel_futures=True)
+        stack.callback(interrupted.set)
+        for number in (signal.SIGINT, signal.SIGTERM):  # A second signal would leave processes behind.
+            stack.callback(signal.signal, number, signal.SIG_IGN)
+        for future in as_completed(pool.submit(run_case, case, options, folder / str(index), servers, interrupted)
+                                   for index, case in enumerate(options.cases)):
+            verdict, text = future.result()
+            verdicts[verdict] += 1
+            print(text, flush=True)
+    return verdicts
 
 
 def main():
     options = arguments()
+    if options.list:
+        for case in options.cases:
+            print(name_of(case), *(f"(known to fail: {known.name})" for known in known_failures(case)))
+        return
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    folder = Path(tempfile.mkdtemp(prefix="waybill-soak."))
-    print(f"{options.minutes:g} minutes, seed {options.seed}, in {folder}", file=sys.stderr)
-    keep = True
+    folder, started = Path(tempfile.mkdtemp(prefix="waybill-soak.")), time.monotonic()
+    print(f"{len(options.cases)} cases with seed {options.seed}, in {folder}", flush=True)
     try:
-        faults = run(options, folder)
-        keep = options.keep or faults
+        verdicts = run_all(options, folder)
     except KeyboardInterrupt:
-        keep = options.keep
         sys.exit("interrupted")
     finally:
-        if keep:
-            print(f"logs and records are in {folder}", file=sys.stderr)
-        else:
-            shutil.rmtree(folder)
-    if faults:
-        sys.exit("\n".join([f"\nWrong, with seed {options.seed}:", *faults[:20]]))
-    print("\nAll is right.")
+        if not any(folder.iterdir()):
+            folder.rmdir()
+    print(f"{verdicts['passed']} passed, {verdicts['known']} known to fail, {verdicts['FAILED']} failed "
+          f"with seed {options.seed} in {time.monotonic() - started:.0f} s")
+    sys.exit(1 if verdicts["FAILED"] else 0)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,193 @@
+"""The checks of the promise. Each is a function of the ledger alone, and yields a text and maybe an event's number."""
+
+import math
+from bisect import bisect_left
+from collections import Counter, defaultdict
+from dataclasses import dataclass
+
+from ledger import OPTIONAL, OWED
+
+CLOCK_TOLERANCE = 0.05  # Due times are wall-clock times, and the ledger's are monotonic.
+
+
+@dataclass
+class Finding:
+    check: str
+    text: str
+    number: str | None = None
+
+
+def received(ledger):
+    """Event, destination and arrivals of everything that has arrived."""
+    return [(event, destination, arrivals) for destination in ledger.destinations for event in ledger.events.values()
+            if event.store == destination.store and (arrivals := ledger.arrivals_of(event, destination))]
+
+
+def none_lost(ledger):
+    for event, destination in ledger.missing(ledger.owed()):
+        yield f"{event.number} never reached {destination.name}", event.number
+    for replay in ledger.replays:
+        if replay.number and replay.queued and not ledger.dropped(replay.destination.store):
+            if ledger.arrivals[replay.number, replay.destination.name][-1].time < replay.start:
+                yield f"{replay.number} was replayed and did not reach {replay.destination.name} again", replay.number
+
+
+def none_unwanted(ledger):
+    for (number, name), arrivals in ledger.arrivals.items():
+        if number not in ledger.events:
+            yield f"{number} reached {name}, and nobody wrote it", None
+        elif not all(arrival.intact for arrival in arrivals):
+            yield f"{number} reached {name} with another payload or aggregate", number
+    for event, destination, _ in received(ledger):
+        if (duty := ledger.duty(event, destination)) not in (OWED, OPTIONAL):
+            yield f"{event.number} reached {destination.name}, though {duty}", event.number
+
+
+def in_order(ledger):
+    """First arrivals count. A row that was away for a while has lost its place."""
+    if not ledger.ordered:
+        return
+    latest = {}
+    for event, destination, _ in sorted(received(ledger), key=lambda delivery: delivery[2][0].time):
+        if event.deleted is None and ledger.duty(event, destination) == OWED:
+            ahead = latest.setdefault((destination, event.aggregate), event)
+            if event.place < ahead.place:
+                yield f"{event.number} reached {destination.name} behind {ahead.number}", event.number
+            else:
+                latest[destination, event.aggregate] = event
+
+
+def none_repeated(ledger):
+    """Each repetition uses up the fitting cause that ends first, which leaves most for the others."""
+    causes, used, spent = sorted(ledger.causes, key=lambda cause: cause.end), set(), Counter()
+    for time, event, destination in sorted(repetitions(ledger), key=lambda repetition: repetition[0]):
+        for index, cause in enumerate(causes):
+            use = index, destination, event.number
+            if (cause.start <= time <= cause.end and cause.destination in (None, destination.name)
+                    and use not in used and spent[index, destination] < cause.limit):
+                used.add(use)
+                spent[index, destination] += 1
+                break
+        else:
+            if use_allowance(ledger, event, destination, spent):
+                continue
+            yield f"{event.number} reached {destination.name} again without a cause", event.number
+
+
+def repetitions(ledger):
+    """The times of the arrivals that were acknowledged and still followed by another."""
+    for event, destination, arrivals in received(ledger):
+        replays = ledger.replays_of(event, destination)
+        for earlier, later in zip(arrivals, arrivals[1:], strict=False):
+            replay = next((replay for replay in replays if replay.start < later.time), None)
+            if earlier.acknowledged and replay:
+                replays.remove(replay)
+            elif earlier.acknowledged:
+                yield earlier.time, event, destination
+
+
+def use_allowance(ledger, event, destination, spent):
+    """A row that was put back may be sent once more."""
+    spent[event.number, destination] += 1
+    return event.put_back is not None and spent[event.number, destination] == 1
+
+
+def none_early(ledger):
+    for event, destination, arrivals in received(ledger):
+        first = arrivals[0].time
+        if first < event.committing:
+            yield f"{event.number} reached {destination.name} before its commit", event.number
+        elif first < event.due - CLOCK_TOLERANCE:
+            yield f"{event.number} reached {destination.name} {event.due - first:.2f} s before its time", event.number
+        elif any(pause.destination == destination and pause.start < event.begun and first < pause.end
+                 for pause in ledger.pauses):
+            yield f"{event.number} was written and reached {destination.name} during a pause", event.number
+
+
+def none_late(ledger):
+    for deadline in ledger.deadlines:
+        for event, destination in ledger.missing(deadline.deliveries, deadline.time):
+            yield f"{event.number} did not reach {destination.name} in time {deadline.circumstance}", event.number
+
+
+def counts_add_up(ledger):
+    for store, stats in ledger.stats.items():
+        events = [event for event in ledger.events.values() if event.store == store]
+        figures = list(store_figures(ledger, events, stats))
+        said = {subscription["name"]: subscription["figures"] for subscription in stats.get("subscriptions", [])}
+        for destination in ledger.destinations:
+            if destination.store == store and not destination.is_route:
+                figures += subscription_figures(ledger, events, destination, said[destination.name])
+        for what, value, least, most in figures:
+            if not least <= value <= most:
+                yield f"{store} counts {value} as {what}, not {least}" + (f" to {most}" if most > least else ""), None
+
+
+def store_figures(ledger, events, stats):
+    """What is counted, its value, and the least and the most that it may be."""
+    by_status = stats["by_status"]
+    kept = Counter(event.outcome for event in events if event.deleted is None or event.put_back is not None)
+    accepted = sum(by_status.values()) + stats["archived"] + stats["purged"] + stats["dropped"]
+    yield "accepted", accepted, kept["committed"], kept["committed"] + kept["in doubt"]
+    for status in ("pending", "in_progress", "failed"):
+        yield status, by_status[status], 0, 0
+    cancelled = sum(None in event.cancelled for event in events)
+    yield "cancelled", by_status["cancelled"], cancelled if ledger.keeps_all else 0, cancelled
+    yield "dropped", stats["dropped"], 0, accepted if ledger.may_drop else 0
+
+
+def subscription_figures(ledger, events, destination, said):
+    """A delivery whose row vanished under way may count as lost, and one cancelled before its queueing not at all."""
+    name = destination.name
+    arrived = sum(bool(ledger.arrivals_of(event, destination)) for event in events)
+    deleted = sum(event.deleted is not None for event in events)
+    vanished = deleted + ledger.dropped(destination.store)
+    replayed = sum(replay.queued for replay in ledger.replays if replay.destination == destination)
+    for state in ("waiting", "retrying", "dead", "expired"):
+        yield f"{state} for {name}", said[state], 0, 0
+    yield f"delivered to {name}", said["delivered"], max(0, arrived - vanished), arrived + replayed + deleted
+    yield f"lost for {name}", said["lost"], 0, vanished
+    yield (f"cancelled for {name}", said["cancelled"], sum(name in event.cancelled for event in events),
+           sum(bool(event.cancelled & {None, name}) for event in events))
+
+
+def check_tells(ledger):
+    """A probe must not be OK if a delivery had been owed for its age when it began, and still was when it ended."""
+    probes = sorted((probe for probe in ledger.probes if probe.is_ok), key=lambda probe: probe.start)
+    starts, waiting = [probe.start for probe in probes], defaultdict(list)
+    for event, destination in ledger.owed():
+        if destination.acknowledges and event.deleted is None:
+            since, until = max(event.committed, event.due), ledger.first_arrival(event, destination)
+            for index in range(bisect_left(starts, since), bisect_left(starts, until)):
+                probe = probes[index]
+                if probe.store == event.store and since + probe.age + CLOCK_TOLERANCE < probe.start:
+                    waiting[index].append((event, destination))
+    for index, deliveries in sorted(waiting.items()):
+        for event, destination in ledger.missing(deliveries, probes[index].end)[:1]:
+            waited = probes[index].start - max(event.committed, event.due)
+            yield f"check was OK when {event.number} had waited {waited:.1f} s for {destination.name}", event.number
+
+
+CHECKS = {"lost": none_lost, "unwanted": none_unwanted, "order": in_order, "repeated": none_repeated,
+          "early": none_early, "late": none_late, "counts": counts_add_up, "check": check_tells}
+
+
+def audit(ledger):
+    return [Finding(name, *found) for name, check in CHECKS.items() for found in check(ledger)]
+
+
+def story(ledger, number):
+    """The lines of an event's life, among all that was done, in seconds since the first note."""
+    event = ledger.events[number]
+    key = "" if event.id is None else f" with id {event.id}"
+    entries = [(event.begun, f"* written to aggregate {event.aggregate}{key}"),
+               (event.committed, f"* {event.outcome}"), (event.due or None, "* due"),
+               (event.deleted, "* deleted"), (event.put_back, "* put back")]
+    for destination in ledger.destinations:
+        if destination.store == event.store:
+            entries += [(arrival.time, f"* reached {destination.name}" + ("" if arrival.acknowledged else ", unanswered"))
+                        for arrival in ledger.arrivals_of(event, destination)]
+    entries = [entry for entry in entries if entry[0] not in (None, math.inf)]
+    origin = ledger.notes[0][0] if ledger.notes else event.begun
+    entries += [(time, f"  {text}") for time, text in ledger.notes if -10 < time - event.begun < 30]
+    return [f"{time - origin:8.3f} {text}" for time, text in sorted(entries)]

@@ -1,0 +1,121 @@
+"""The processes that run throughout a case: relays, and subscribers of ZeroMQ."""
+
+import json
+import os
+import signal
+import subprocess
+
+STOP_SECONDS = 60
+BATCH = 5
+WORKERS = 3
+RETRY, BREAKER = "100ms,300ms", "100ms,500ms"
+
+
+class Abandoned(Exception):
+    """The case cannot go on, for a reason that is among its findings."""
+
+
+class Process:
+    """Runs until it is told to end. All its lives append to one log and one output."""
+
+    def __init__(self, trial, name, words, output):
+        self.trial, self.name, self.words, self.output = trial, name, words, output
+        self.log = trial.folder / f"{name}.log"
+        self.process = None
+        trial.processes.append(self)
+        trial.stack.callback(self.kill)
+
+    def start(self):
+        with self.log.open("ab") as log, self.output.open("ab") as output:
+            self.process = subprocess.Popen([self.trial.options.waybill, *map(str, self.words)], cwd=self.trial.folder,
+                                            env=self.trial.environment, stdin=subprocess.DEVNULL, stdout=output,
+                                            stderr=log, start_new_session=True)
+
+    def signal(self, number):
+        if self.process:
+            self.process.send_signal(number)
+
+    def kill(self):
+        process, self.process = self.process, None
+        if process:
+            process.kill()
+            process.wait()
+
+    def stop(self):
+        process, self.process = self.process, None
+        if not process:
+            return
+        process.send_signal(signal.SIGTERM)
+        try:
+            if process.wait(STOP_SECONDS) != 0:
+                self.complain(f"ended with {process.returncode} when told to stop")
+        except subprocess.TimeoutExpired:
+            self.complain(f"still runs {STOP_SECONDS} s after SIGTERM")
+            process.kill()
+            process.wait()
+
+    def watch(self):
+        process = self.process
+        if process and process.poll() is not None and process is self.process:
+            self.complain(f"ended by itself with {process.returncode}")
+            raise Abandoned
+
+    def complain(self, text):
+        last = self.log.read_text(errors="replace").splitlines()[-1:]
+        self.trial.complain("process", ": ".join([f"{self.name} {text}", *last]))
+
+
+class Relay(Process):
+    """An unlike relay has the opposite of each option in which relays may differ."""
+
+    def __init__(self, trial, name, is_unlike):
+        super().__init__(trial, name, ["relay", "--config", f"{name}.toml"], trial.folder / "stdout.ndjson")
+        self.is_unlike = is_unlike
+        self.batch, self.old_threads = BATCH, set()
+        self.configure(BATCH)
+
+    def has(self, value):
+        return (value in self.trial.case) != self.is_unlike
+
+    def settings(self, batch):
+        trial = self.trial
+        # Order holds only if all relays keep it. Where none is asked for, one may keep it all the same.
+        settings = {"order": "aggregate" if "ordered" in trial.case or self.is_unlike else "none", "batch": batch,
+                    "overlap": self.has("overlap"), "partitions": self.has("partitions"), "retry": RETRY,
+                    "workers": WORKERS if self.has("workers") else 1, "lease": f"{trial.lease * 1000:.0f}ms",
+                    "poll": "200ms", "recovery": "200ms",
+                    "allow-destination": [receiver.allowed for receiver in trial.receivers.values()]}
+        if "retention" in trial.case and not self.is_unlike:
+            settings |= {"purge-after": "1500ms", "upkeep-every": "1s"}
+            if not trial.stores[0].is_existing:
+                settings["archive-after"] = "300ms"
+        return settings
+
+    def configure(self, batch):
+        self.batch = batch
+        stores, receivers = self.trial.stores, self.trial.receivers
+        text = stores[0].config.read_text() if len(stores) == 1 else "".join(
+            f'[[store]]\nname = "{store.name}"\nurl = {json.dumps(store.url)}\n{store.mapping("store.table")}'
+            for store in stores)
+        text += "[relay]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in self.settings(batch).items())
+        if "route" in receivers:
+            text += f'[[route]]\nto = {json.dumps(receivers["route"].url)}\nbreaker = "{BREAKER}"\n'
+        path = self.trial.folder / f"{self.name}.toml"
+        path.touch(mode=0o600)
+        path.write_text(text)
+
+    def threads(self):
+        try:
+            return set(os.listdir(f"/proc/{self.process.pid}/task")) - {str(self.process.pid)}
+        except (OSError, AttributeError):
+            return set()
+
+    def reload(self):
+        self.old_threads = self.threads()
+        self.configure(BATCH - 1 if self.batch == BATCH else BATCH)
+        self.signal(signal.SIGHUP)
+
+    def is_up(self):
+        """It logs no start. But it prepares for signals before it has threads, and a reload replaces those."""
+        threads = self.threads()
+        return not self.process or (threads and threads.isdisjoint(self.old_threads))

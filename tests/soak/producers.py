@@ -1,0 +1,154 @@
+"""Applications that write events, and note in the ledger what became of each transaction."""
+
+import json
+import random
+import subprocess
+import threading
+import time
+from collections import Counter
+from datetime import datetime, timedelta, timezone
+
+from ledger import Event
+from stores import ATTEMPTS, ERRORS
+
+AGGREGATES = 4
+# The ids of a service begin here. Each aggregate has a range of its own below that, the newest one the lowest.
+FIRST_IDS = {"high": 9 * 10**18, "low": 2 * 10**17, "incident": 10**16}
+AGGREGATE_RANGE = 10**12
+ID_STEP = 2**22  # Snowflake ids of successive milliseconds are so far apart.
+
+
+class Producer:
+    """A service with aggregates of its own, so that the ids of each rise in the order of its commits.
+
+    Thread-compatible: whoever writes holds `lock`.
+    """
+
+    def __init__(self, trial, store, name, style="plain"):
+        self.trial, self.store, self.name, self.style = trial, store, name, style
+        self.chance = random.Random(f"{trial.seed}/{store.name}/{name}")
+        self.lock = threading.Lock()
+        self.places = Counter()
+
+    def new_event(self, aggregate=None, delay=0):
+        aggregate = self.chance.randrange(AGGREGATES) if aggregate is None else aggregate
+        self.places[aggregate] += 1
+        name, place, now = f"{self.store.name}-{self.name}{aggregate}", self.places[aggregate], time.monotonic()
+        event = Event(f"{name}-{place}", self.store.name, name, place, self.chance.choice(["PAID", "SHIPPED"]),
+                      begun=now, due=delay and now + delay)
+        if "own-ids" in self.store.case and self.style != "put":
+            event.id = FIRST_IDS[self.name] - aggregate * AGGREGATE_RANGE + place * ID_STEP
+        if "max-bytes" in self.store.case and self.style == "put":
+            event.size = 20_000
+        self.trial.ledger.events[event.number] = event
+        return event
+
+    def new_events(self, count=None):
+        return [self.new_event() for _ in range(count or self.chance.randint(1, 3))]
+
+    def new_aggregates(self, count, delay=0):
+        """The first events of so many aggregates, which wait for nothing that was written before."""
+        return [self.new_event(AGGREGATES + len(self.places), delay) for _ in range(count)]
+
+    def successor(self, event):
+        return self.new_event(int(event.aggregate.removeprefix(f"{self.store.name}-{self.name}")))
+
+    def commit(self, events, meanwhile=None, roll_back=False):
+        """Inserts the events in one transaction, which stays open while `meanwhile` runs."""
+        outcome = "rolled back"
+        try:
+            with self.store.transaction() as cursor:
+                for event in events:
+                    self.store.insert(cursor, event)
+                if meanwhile:
+                    meanwhile()
+                if roll_back:
+                    cursor.execute("ROLLBACK")
+                else:
+                    outcome = "in doubt"
+                    mark(events, committing=time.monotonic())
+            outcome = "rolled back" if roll_back else "committed"
+        except ERRORS as error:
+            self.trial.note(f"a transaction of {self.name} failed: {error}")
+        mark(events, committed=time.monotonic(), outcome=outcome)
+        return events
+
+    def run(self, stop):
+        while not stop.wait(self.chance.uniform(0.02, 0.2)):
+            with self.lock:
+                STYLES[self.style](self)
+
+    def write_plain(self):
+        self.commit(self.new_events())
+
+    def write_long(self):
+        """A transaction on SQLite keeps every other writer out, so there it is shorter, and one service writes none."""
+        seconds = self.chance.uniform(0, 0.3 if self.store.is_file else 1.5) if self.name == "low" else 0
+        self.commit(self.new_events(), meanwhile=lambda: time.sleep(seconds))
+
+    def write_rolled_back(self):
+        self.commit(self.new_events(), lambda: time.sleep(0.02), roll_back=self.chance.random() < 0.4)
+
+    def write_delayed(self):
+        self.commit([self.new_event(delay=self.chance.choice([0, self.chance.uniform(0.2, 1.5)])) for _ in range(2)])
+
+    def write_put_back(self):
+        """Deletes a row at any stage of its delivery, and mostly writes it again as it was, with the same key."""
+        event = self.commit(self.new_events())[0]
+        if event.outcome != "committed" or self.chance.random() < 0.5:
+            return
+        time.sleep(self.chance.choice([0, 0.01, 0.3]))
+        try:
+            with self.store.transaction() as cursor:
+                if (key := self.store.lock(cursor, event)) is None:
+                    return
+                self.store.delete(cursor, event)
+                event.id, event.deleted = key, time.monotonic()
+            if self.chance.random() < 0.8:
+                time.sleep(self.chance.choice([0, 0.3]))
+                with self.store.transaction() as cursor:
+                    self.store.insert(cursor, event)
+                    event.put_back = time.monotonic()
+        except ERRORS:
+            if event.deleted is not None:
+                mark([event], outcome="in doubt", put_back=time.monotonic())
+
+    def write_put(self, count=8):
+        """Repeats `put` until it has an answer. A number that was purged or dropped would be written anew."""
+        events = self.new_events(count)
+        lines = "".join(json.dumps(self.line_of(event)) + "\n" for event in events)
+        mark(events, committing=time.monotonic())
+        if "kill" in self.store.case and self.trial.ledger.keeps_all and self.chance.random() < 0.5:
+            self.put(lines, kill_after=self.chance.uniform(0, 0.05))
+        answer = self.put(lines)
+        while "disconnect" in self.store.case and self.trial.ledger.keeps_all and not answer.get("complete"):
+            answer = self.put(lines)
+        stored = answer.get("inserted", 0) + answer.get("duplicates", 0)
+        mark(events[:stored], committed=time.monotonic(), outcome="committed")
+        mark(events[stored:], committed=time.monotonic(), outcome="refused" if self.store.is_file else "in doubt")
+        time.sleep(0.2)
+
+    def put(self, lines, kill_after=None):
+        try:
+            done = self.trial.command(self.store, "put", "--batch", 3, input=lines, timeout=kill_after or 120)
+        except subprocess.TimeoutExpired:
+            return {}
+        if done.returncode and "unbounded" in self.store.case and "disconnect" not in self.store.case:
+            self.trial.complain("process", f"put ended with {done.returncode}: {done.stderr.strip()}")
+        return json.loads(done.stdout or "{}")
+
+    def line_of(self, event):
+        now = datetime.fromtimestamp(time.time() + self.store.clock_offset, timezone(timedelta(hours=self.store.zone)))
+        return {"event_no": event.number, "aggregate_type": "ORDER", "aggregate_id": event.aggregate,
+                "event_type": event.type, "event_payload": event.payload(), "max_retry_count": ATTEMPTS,
+                "create_time": now.isoformat()}
+
+
+# These are the values of the factor "writes".
+STYLES = {"plain": Producer.write_plain, "long": Producer.write_long, "rolled-back": Producer.write_rolled_back,
+          "delayed": Producer.write_delayed, "put-back": Producer.write_put_back, "put": Producer.write_put}
+
+
+def mark(events, **fields):
+    for event in events:
+        vars(event).update(fields)

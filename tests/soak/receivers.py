@@ -1,0 +1,148 @@
+"""The far ends of the transports. Each passes what it has taken, as CloudEvents, to Trial.arrive()."""
+
+import json
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from ledger import Cause
+from processes import Process
+
+# Whether a receiver that fails in this way keeps the events, and its answer. None closes the connection.
+FAILURES = {"error": (False, 500), "unavailable": (False, 503), "throttled": (False, 429),
+            "error after taking": (True, 500), "silence after taking": (True, None)}
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        length = int(self.headers["Content-Length"])
+        body = self.rfile.read(length)
+        status = self.server.receiver.take(self.events_of(body)) if len(body) == length else None
+        if status is None:
+            self.close_connection = True
+            return
+        self.send_response(status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def events_of(self, body):
+        if self.headers["Content-Type"].startswith("application/cloudevents-batch+json"):
+            return json.loads(body)
+        return [{"id": self.headers["ce-id"], "subject": self.headers["ce-subject"], "data": json.loads(body)}]
+
+    def log_message(self, *_):
+        pass
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 128
+
+    def handle_error(self, *_):
+        """Relays are killed in the middle of requests."""
+
+
+class HttpReceiver:
+    def __init__(self, trial, name, query=""):
+        self.trial, self.name, self.failure = trial, name, None
+        server = Server(("127.0.0.1", 0), Handler)
+        server.receiver = self
+        self.allowed = f"http://127.0.0.1:{server.server_port}"
+        self.url = f"{self.allowed}/{name}{query}"
+        trial.spawn(server.serve_forever, 0.1)
+        trial.stack.callback(server.server_close)
+        trial.stack.callback(server.shutdown)
+
+    def take(self, events):
+        keeps, status = FAILURES.get(self.failure, (True, 200))
+        if keeps:
+            self.trial.arrive(self.name, events, acknowledged=status == 200)
+        return status
+
+    def collect(self):
+        pass
+
+    def fail(self):
+        self.failure = self.trial.chance.choice(list(FAILURES))
+        self.trial.note(f"{self.name} fails: {self.failure}")
+
+    def recover(self):
+        self.failure = None
+
+
+class FileReceiver:
+    """Reads a file as it grows, a line of JSON for each event. This one is the relays' standard output."""
+
+    START = b'{"specversion":'
+
+    def __init__(self, trial, name, file="stdout.ndjson"):
+        self.trial, self.name, self.path = trial, name, trial.folder / file
+        self.url = self.allowed = "stdout:"
+        self.offset, self.lock = 0, threading.Lock()
+        self.path.touch()
+        trial.spawn(self.follow)
+
+    def follow(self):
+        while not self.trial.over.wait(0.02):
+            self.collect()
+
+    def collect(self):
+        with self.lock, self.path.open("rb") as file:
+            file.seek(self.offset)
+            for line in file:
+                if not line.endswith(b"\n"):
+                    break
+                self.offset += len(line)
+                # A writer that was killed may have left the beginning of a line in front of this one.
+                self.trial.arrive(self.name, [json.loads(line[line.rindex(self.START):])])
+
+    def fail(self):
+        pass
+
+    def recover(self):
+        pass
+
+
+class ProgramReceiver(FileReceiver):
+    def __init__(self, trial, name):
+        super().__init__(trial, name, "exec.ndjson")
+        self.flag = trial.folder / "failing"
+        (trial.folder / "receive").write_text("[ ! -e failing ] || exit 75\nexec cat >> exec.ndjson\n")
+        self.url, self.allowed = "exec:sh receive?env=PATH", "exec:sh receive"
+
+    def fail(self):
+        self.trial.note(f"{self.name} fails")
+        self.flag.touch()
+
+    def recover(self):
+        self.flag.unlink()
+
+
+class ZeromqReceiver(FileReceiver):
+    def __init__(self, trial, name, scheme):
+        super().__init__(trial, name, "zeromq.ndjson")
+        address = f"{scheme}+ipc://{trial.folder}/events"
+        if scheme == "zmq+pub":
+            query, words = f"replay={trial.folder}/replay&heartbeat=300ms", ["--from", "start", "--state", "position"]
+        else:
+            query, words = f"required=reader&resend={trial.options.lease * 1000:.0f}ms", ["--name", "reader"]
+        self.url, self.allowed = f"{address}?{query}", "stdout:"
+        self.subscriber = Process(trial, "subscriber", ["subscribe", address, *words], self.path)
+        self.subscriber.start()
+
+    def fail(self):
+        self.trial.note("the subscriber is killed")
+        self.subscriber.kill()
+        now, lease = time.monotonic(), self.trial.options.lease
+        self.trial.ledger.causes.append(Cause("a killed subscriber", now - lease, now + lease, destination=self.name))
+
+    def recover(self):
+        self.subscriber.start()
+
+
+# These are the values of the factor "transport".
+RECEIVERS = {"http": HttpReceiver, "http-batch": lambda trial, name: HttpReceiver(trial, name, "?mode=batch"),
+             "exec": ProgramReceiver, "stdout": FileReceiver,
+             "zmq-ack": lambda trial, name: ZeromqReceiver(trial, name, "zmq+ack"),
+             "zmq-pub": lambda trial, name: ZeromqReceiver(trial, name, "zmq+pub")}

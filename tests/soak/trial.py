@@ -1,0 +1,357 @@
+"""Runs one case from an empty folder to its findings."""
+
+import json
+import os
+import random
+import subprocess
+import sys
+import threading
+import time
+import traceback
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import audit
+from cases import fits, name_of
+from gauges import Gauges, use_of
+from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
+from ledger import Arrival, Cause, Deadline, Destination, Ledger, Probe
+from processes import BATCH, BREAKER, RETRY, WORKERS, Relay
+from producers import STYLES, Producer
+from receivers import RECEIVERS, HttpReceiver
+from stores import ATTEMPTS, MAX_EVENTS, Store
+
+sys.path.append(str(Path(__file__).parents[1] / "interop"))
+from wrong_clock import wrong_clock  # noqa: E402
+
+LONG_LEASE = 120
+AGE_WARN = 0.3
+IDLE = 1.2  # After so many seconds without work a relay has finished every look that earlier events set off.
+# The subscription "late" is added while events flow, and wants one type only.
+NAMES = {"route": ["route"], "subscriptions": ["all", "late"], "both": ["route", "all", "late"]}
+# A route with replay= needs this on MySQL, as `waybill doctor` says.
+REPLAY_INDEX = "ALTER TABLE biz_outbox_event ADD KEY idx_published (publish_status, last_publish_time)"
+
+
+class Trial:
+    """Its methods belong to the thread of run(), but for those that producers and receivers call."""
+
+    def __init__(self, case, options, folder, server, interrupted):
+        self.case, self.options, self.folder, self.server, self.interrupted = case, options, folder, server, interrupted
+        self.seed = f"{options.seed}/{name_of(case)}"
+        self.chance = random.Random(self.seed)
+        self.ledger = Ledger(ordered="ordered" in case, keeps_all={"no-retention", "unbounded"} <= case,
+                             may_drop="drop" in case or "max-bytes" in case)
+        self.loses_leases = bool(options.minutes or case & LOSE_LEASES)
+        self.lease = options.lease if self.loses_leases else LONG_LEASE
+        self.environment = {key: value for key, value in os.environ.items()
+                            if not key.startswith("WAYBILL_") and not key.lower().endswith("_proxy")}
+        self.stack, self.over, self.stop_writing = ExitStack(), threading.Event(), threading.Event()
+        self.stores, self.processes, self.relays, self.producers, self.writing = [], [], [], [], []
+        self.receivers, self.writer = {}, None
+        self.findings, self.hooks, self.gauges, self.next_look = [], [], Gauges(), 0
+
+    def run(self):
+        """Returns the findings."""
+        with self.stack:
+            self.stack.callback(self.over.set)
+            self.set_up()
+            self.write_backlog()
+            self.start_work()
+            self.suffer()
+            self.finish()
+        return audit.audit(self.ledger) + self.findings
+
+    # --- the course of a case
+
+    def set_up(self):
+        self.note("start")
+        if not self.case.isdisjoint({"clock-back", "clock-forward"}):
+            self.set_clock(0)
+            self.environment |= wrong_clock(FAKETIME_TIMESTAMP_FILE=str(self.folder / "clock"), FAKETIME_NO_CACHE="1")
+        for name in ("a", "b") if "many-stores" in self.case else ("a",):
+            self.add_store(name)
+        first, *others = self.chosen(NAMES)
+        self.receivers = {first: self.chosen(RECEIVERS)(self, first)} | {name: HttpReceiver(self, name) for name in others}
+        self.relays = [Relay(self, "relay-1", False)]
+        if "one-relay" not in self.case:
+            self.relays.append(Relay(self, "relay-2", "unlike-relays" in self.case))
+        self.writer = Producer(self, self.stores[0], "incident")
+
+    def add_store(self, name):
+        store = Store(name, self.case, self.folder, self.server)
+        self.stack.callback(store.database.close)
+        self.stores.append(store)
+        if store.is_existing:
+            store.create_existing_table()
+        self.ask(store, "init")
+        if "zmq-pub" in self.case and not store.is_file:
+            with store.transaction() as cursor:
+                cursor.execute(REPLAY_INDEX)
+        style = next(style for style in STYLES if style in self.case)
+        self.producers += [Producer(self, store, "high", style), Producer(self, store, "low", style)]
+        if "unbounded" not in self.case:  # Plain SQL passes every bound.
+            self.producers.append(Producer(self, store, "buffer", "put"))
+
+    def write_backlog(self):
+        """The largest ids are there before the subscription. No relay runs yet, and `check` has to tell."""
+        for store in self.stores:
+            high, low, *buffers = [producer for producer in self.producers if producer.store is store]
+            if "route" in self.receivers:
+                self.ledger.destinations.append(Destination(store.name, "route", acknowledges="zmq-pub" not in self.case))
+            high.commit(high.new_events(3))
+            if "long" in self.case and not store.is_file:
+                low.commit(low.new_events(2), meanwhile=lambda store=store: self.subscribe(store, "all"))
+            else:
+                self.subscribe(store, "all")
+            for producer in (low, high, low):
+                producer.commit(producer.new_events(BATCH))
+            for producer in buffers:
+                self.overfill(producer)
+        self.probe_soon()
+
+    def overfill(self, producer):
+        producer.write_put(MAX_EVENTS)
+        pending = self.ask(producer.store, "stats")["by_status"]["pending"]
+        if "max-bytes" not in self.case and pending > MAX_EVENTS:
+            self.complain("bound", f"{producer.store.name} has {pending} pending events with max_events={MAX_EVENTS}")
+
+    def start_work(self):
+        self.start_relays(self.relays)
+        self.stack.callback(self.stop_producers)
+        self.writing = [self.spawn(producer.run, self.stop_writing) for producer in self.producers]
+        self.pass_time(0.4)
+        for store in self.stores:
+            # A route can be paused only when a relay has made it known.
+            self.until(lambda store=store: self.ask(store, "stats").get("routes"), 60, 0.3)
+            self.subscribe(store, "late", "PAID")
+
+    def suffer(self):
+        if not self.options.minutes:
+            self.chosen(INCIDENTS)(self)
+            return
+        names = [name for name in INCIDENTS if name not in NOT_IN_LONG_RUNS and fits(name, self.case)]
+        end = time.monotonic() + 60 * self.options.minutes
+        while time.monotonic() < end and not self.findings and not self.is_behind():
+            INCIDENTS[self.chance.choice(names)](self)
+            self.await_delivery("after an incident", self.write(1))
+        self.findings += [audit.Finding("growth", text) for text in self.gauges.growth()]
+
+    def finish(self):
+        """Nothing is restarted, drained or written until all has arrived. Then an idle relay meets the smallest id."""
+        self.pass_time(0.5)
+        self.stop_producers()
+        if self.await_delivery("after the last commit") and self.await_counts():
+            self.pass_time(IDLE)
+            self.await_delivery("from an idle relay", self.write(1))
+            self.await_counts()
+        self.probe()
+        for process in self.processes:
+            process.watch()
+            process.stop()
+        self.collect()
+        self.read_stats()
+        for store in self.stores:
+            if (done := self.command(store, "doctor")).returncode > 1:
+                errors = [line for line in done.stdout.splitlines() if '"error"' in line]
+                self.complain("process", f"doctor ended with {done.returncode}: {errors} {done.stderr}")
+
+    # --- what producers and receivers call
+
+    def note(self, text):
+        self.ledger.notes.append((time.monotonic(), text))
+
+    def complain(self, check, text):
+        self.findings.append(audit.Finding(check, text))
+
+    def command(self, store, *words, timeout=120, **arguments):
+        return subprocess.run([self.options.waybill, *map(str, words), "--config", store.config, "--json"],
+                              cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=timeout,
+                              check=False, start_new_session=True, **arguments)
+
+    def arrive(self, name, deliveries, acknowledged=True):
+        for delivery in deliveries:
+            event = self.ledger.events.get(delivery["id"])
+            intact = event and (delivery["data"], delivery["subject"]) == (event.payload(), f"ORDER/{event.aggregate}")
+            self.ledger.arrivals[delivery["id"], name].append(Arrival(time.monotonic(), acknowledged, bool(intact)))
+        for hook in self.hooks[:]:
+            hook(event)
+
+    # --- what incidents are made of
+
+    def chosen(self, table):
+        """The entry for this case's value of a factor."""
+        return next(entry for value, entry in table.items() if value in self.case)
+
+    def spawn(self, function, *arguments):
+        def guarded():
+            try:
+                function(*arguments)
+            except Exception:
+                self.complain("trial", traceback.format_exc())
+
+        thread = threading.Thread(target=guarded, daemon=True)
+        thread.start()
+        return thread
+
+    def ask(self, store, *words, may_fail=False):
+        if words[0] != "stats":
+            self.note(f"waybill {' '.join(map(str, words[:4]))} on {store.name}")
+        done = self.command(store, *words)
+        if done.returncode and not may_fail:
+            self.complain("process", f"{' '.join(map(str, words))} ended with {done.returncode}: {done.stderr.strip()}")
+        return json.loads(done.stdout or "{}")
+
+    def subscribe(self, store, name, event_type=None):
+        if name in self.receivers:
+            start = time.monotonic()
+            self.ask(store, "subscriptions", "add", name, "--to", self.receivers[name].url, "--attempts", ATTEMPTS,
+                     "--retry", RETRY, "--breaker", BREAKER, *(["--type", event_type] if event_type else []))
+            self.ledger.destinations.append(Destination(store.name, name, event_type, start, time.monotonic()))
+
+    def destination(self, name):
+        """That of the first store, which is the one that incidents concern."""
+        return next(destination for destination in self.ledger.destinations if destination.name == name)
+
+    def write(self, count):
+        return self.writer.commit(self.writer.new_aggregates(count))
+
+    def victim(self):
+        """The first relay of a long run lives throughout, so that it shows whether it grows."""
+        return self.relays[-1] if self.options.minutes else self.chance.choice(self.relays)
+
+    def start_relays(self, relays):
+        for relay in relays:
+            relay.start()
+        self.await_relays(relays)
+        self.note(f"started: {', '.join(relay.name for relay in relays)}")
+
+    def await_relays(self, relays):
+        if not self.until(lambda: all(relay.is_up() for relay in relays), 60):
+            self.complain("process", "a relay has not started within a minute")
+
+    def stop_producers(self):
+        self.stop_writing.set()
+        for thread in self.writing:
+            thread.join()
+
+    @contextmanager
+    def producers_held(self):
+        with ExitStack() as stack:
+            for producer in self.producers:
+                stack.enter_context(producer.lock)
+            yield
+
+    @contextmanager
+    def cause(self, what, relays=1):
+        """What so many relays had under way around this time may be repeated: two batches of each worker."""
+        self.note(what)
+        start = time.monotonic()
+        yield
+        limit = relays * 2 * BATCH * (1 if {"one-worker", "one-relay"} <= self.case else WORKERS)
+        self.ledger.causes.append(Cause(what, start - self.lease, time.monotonic() + self.lease, limit))
+
+    def at_next_arrival(self, action, store=None):
+        """Acts when it hurts most: a receiver has an event, and the relay does not know yet."""
+        first, done = threading.Lock(), threading.Event()
+
+        def hook(event):
+            if (not store or event.store == store.name) and first.acquire(blocking=False):
+                try:
+                    action(event)
+                finally:
+                    done.set()
+
+        self.hooks.append(hook)
+        if not done.wait(1):
+            hook(next(event for event in list(self.ledger.events.values()) if event.store == self.stores[0].name))
+        done.wait()
+        self.hooks.remove(hook)
+
+    def set_clock(self, seconds):
+        (self.folder / "clock.next").write_text(f"{seconds:+}\n")
+        (self.folder / "clock.next").replace(self.folder / "clock")
+        self.note(f"the clock is set to {seconds:+} s")
+        for store in self.stores:
+            store.clock_offset = seconds if store.is_file else 0
+
+    # --- waiting and looking
+
+    def until(self, condition, seconds, interval=0.05):
+        """Polls, and meanwhile watches the processes and asks `check`. Returns whether the condition came true."""
+        end = time.monotonic() + seconds
+        while not condition():
+            if self.interrupted.is_set():
+                raise InterruptedError
+            if time.monotonic() >= end:
+                return False
+            for process in self.processes:
+                process.watch()
+            if time.monotonic() > self.next_look:
+                self.probe()
+                self.measure()
+            time.sleep(interval)
+        return True
+
+    def pass_time(self, seconds):
+        self.until(lambda: False, seconds)
+
+    def patience(self):
+        """A stale lease restarts once after a step of the clock, and a partition's may be waited for in addition."""
+        return self.options.patience + (2 * self.lease if self.loses_leases else 0)
+
+    def await_delivery(self, circumstance, events=None, destinations=None):
+        deliveries = self.ledger.owed(events, destinations)
+        delay = max([0, *(event.due - time.monotonic() for event, _ in deliveries)])
+
+        def has_arrived():
+            if self.ledger.may_drop:
+                self.read_stats()
+            return not self.ledger.missing(deliveries)
+
+        if self.until(has_arrived, self.patience() + delay, 0.3 if self.ledger.may_drop else 0.05):
+            return True
+        self.ledger.deadlines.append(Deadline(deliveries, time.monotonic(), circumstance))
+        return False
+
+    def is_behind(self):
+        return bool(self.ledger.deadlines)
+
+    def await_counts(self):
+        def add_up():
+            self.read_stats()
+            self.collect()
+            return not any(audit.counts_add_up(self.ledger))
+
+        if self.until(add_up, self.patience(), 0.3):
+            return True
+        # A relay that stops may yet settle them, and that would be a nudge.
+        self.findings += [audit.Finding("counts", f"while the relays run, {text}")
+                          for text, _ in audit.counts_add_up(self.ledger)]
+        return False
+
+    def read_stats(self):
+        for store in self.stores:
+            self.ledger.stats[store.name] = self.ask(store, "stats")
+
+    def collect(self):
+        for receiver in self.receivers.values():
+            receiver.collect()
+
+    def probe(self):
+        for store in self.stores:
+            start = time.monotonic()
+            done = self.command(store, "check", "--age-warn", f"{AGE_WARN * 1000:.0f}ms")
+            self.collect()
+            self.ledger.probes.append(Probe(store.name, start, time.monotonic(), AGE_WARN, done.returncode == 0))
+        self.next_look = time.monotonic() + 1.5
+
+    def probe_soon(self):
+        """Asks `check` as soon as it has to warn of what waits now."""
+        self.next_look = time.monotonic() + 1.5
+        self.pass_time(AGE_WARN + 0.1)
+        self.probe()
+
+    def measure(self):
+        if self.options.minutes and self.relays[0].process:
+            self.gauges.add(use_of(self.relays[0].process.pid) | self.stores[0].sizes())
