@@ -185,7 +185,8 @@ def story(ledger, number):
                (event.deleted, "* deleted"), (event.put_back, "* put back")]
     for destination in ledger.destinations:
         if destination.store == event.store:
-            entries += [(arrival.time, f"* reached {destination.name}" + ("" if arrival.acknowledged else ", unanswered"))
+            text = f"* reached {destination.name}"
+            entries += [(arrival.time, text if arrival.acknowledged else f"{text}, which did not acknowledge it")
                         for arrival in ledger.arrivals_of(event, destination)]
     entries = [entry for entry in entries if entry[0] not in (None, math.inf)]
     origin = ledger.notes[0][0] if ledger.notes else event.begun

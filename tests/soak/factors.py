@@ -67,5 +67,9 @@ KNOWN_FAILURES = [
                  "Waybill's tables take a due time as UTC, so one in the writer's zone is off by hours"),
     KnownFailure("due-time-in-local-zone-on-sqlite", ("delayed", "east west", "number-keys uuid-keys", "sqlite device"),
                  "lost early late counts check", "an existing table has a `time_zone` on MySQL only"),
+    KnownFailure("age-east-of-utc", ("east", "own-table jobs"), "check",
+                 "a creation time from the east lies in the future, so `check` gives the event no age"),
+    KnownFailure("age-east-of-utc-on-sqlite", ("east", "number-keys uuid-keys", "sqlite device"), "check",
+                 "an existing table has a `time_zone` on MySQL only"),
     KnownFailure("bounds-on-jobs", ("jobs", "reject drop"), "bound", "the job queue ignores `max_events`"),
 ]

@@ -84,14 +84,14 @@ def others_go_on(trial, name, state):
 @contextmanager
 def pause_of(trial, destination):
     store = trial.stores[0]
-    words = (lambda verb: [verb, "*"]) if destination.is_route else lambda verb: ["subscriptions", verb, destination.name]
-    trial.ask(store, *words("pause"))
+    group, name = ([], "*") if destination.is_route else (["subscriptions"], destination.name)
+    trial.ask(store, *group, "pause", name)
     pause = Pause(destination, time.monotonic())
     trial.ledger.pauses.append(pause)
     yield
     trial.collect()
     pause.end = time.monotonic()
-    trial.ask(store, *words("resume"))
+    trial.ask(store, *group, "resume", name)
 
 
 def pause(trial):
@@ -143,8 +143,8 @@ def replay(trial):
 def queue_again(trial, store, destination, number=None):
     entry = Replay(destination, time.monotonic(), math.inf, 1, number)
     trial.ledger.replays.append(entry)
-    entry.queued = trial.ask(store, "replay", destination.name, *(["--event-no", number] if number else ["--all"])).get(
-        "queued", 0)
+    selection = ["--event-no", number] if number else ["--all"]
+    entry.queued = trial.ask(store, "replay", destination.name, *selection).get("queued", 0)
     entry.end = time.monotonic()
 
 
@@ -163,7 +163,7 @@ def backup(trial):
 
 
 def step_clock(trial, seconds):
-    """It steps while there are retry times and a dead relay's leases. A server's clock stays: only the relays' steps."""
+    """It steps while there are retry times and a dead relay's leases. A server's clock stays as it is."""
     with failure_of(trial, list(trial.receivers)[-1]):
         trial.pass_time(0.4)
         kill_one(trial)

@@ -38,6 +38,8 @@ class Producer:
                       begun=now, due=delay and now + delay)
         if "own-ids" in self.store.case and self.style != "put":
             event.id = FIRST_IDS[self.name] - aggregate * AGGREGATE_RANGE + place * ID_STEP
+            if self.name == "high" and not self.store.is_file and not self.store.is_existing:
+                event.id += 2**63  # Waybill's columns on MySQL are unsigned.
         if "max-bytes" in self.store.case and self.style == "put":
             event.size = 20_000
         self.trial.ledger.events[event.number] = event

@@ -109,7 +109,7 @@ class ProgramReceiver(FileReceiver):
         super().__init__(trial, name, "exec.ndjson")
         self.flag = trial.folder / "failing"
         (trial.folder / "receive").write_text("[ ! -e failing ] || exit 75\nexec cat >> exec.ndjson\n")
-        self.url, self.allowed = "exec:sh receive?env=PATH", "exec:sh receive"
+        self.url = self.allowed = "exec:sh receive"
 
     def fail(self):
         self.trial.note(f"{self.name} fails")

@@ -95,8 +95,9 @@ def find_servers(options, folder, stack):
             subprocess.run([MYSQL_SERVER, "install", kind], check=True)
             stack.callback(shutil.rmtree, folder / kind, ignore_errors=True)
             stack.callback(subprocess.run, [MYSQL_SERVER, "stop", folder / kind], check=False, start_new_session=True)
-            servers[kind] = subprocess.check_output([MYSQL_SERVER, "start", kind, folder / kind, "--", *SERVER_OPTIONS],
-                                                    text=True).strip()
+            words = [MYSQL_SERVER, "start", kind, folder / kind, "--", *SERVER_OPTIONS]
+            url = subprocess.check_output(words, text=True).strip()
+            servers[kind_of(url)] = url
         elif servers and not os.environ.get("CI"):  # That is `tools/test --without-mysql9`, which says the same.
             print(f"Not tested: {kind}")
             options.cases = [case for case in options.cases if kind not in case]

@@ -13,6 +13,8 @@ import pymysql
 
 ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError)
 ZONES = {"utc": 0, "east": 8, "west": -5}
+TABLES = {"own-table": "biz_outbox_event", "jobs": "biz_message_event", "number-keys": "shop_events",
+          "uuid-keys": "shop_events"}
 MAX_EVENTS = 25
 BOUNDS = {"reject": f"max_events={MAX_EVENTS}", "drop": f"max_events={MAX_EVENTS}&on_full=drop_oldest",
           "max-bytes": "max_bytes=2MiB&on_full=drop_oldest"}
@@ -34,14 +36,15 @@ columns.create_time = "created"
 """
 
 
-def connect_to(server, database=None):
+def connect_to(server, database=None, **how):
     url = urlsplit(server)
     return pymysql.connect(host=url.hostname, port=url.port or 3306, user=unquote(url.username), database=database,
-                           password=unquote(url.password or ""), charset="utf8mb4", autocommit=True)
+                           password=unquote(url.password or ""), charset="utf8mb4", autocommit=True, **how)
 
 
 def kind_of(server):
-    with closing(connect_to(server)) as connection:
+    """After this login over TLS, MySQL knows the password and takes it over the cheaper plain connections too."""
+    with closing(connect_to(server, ssl={"check_hostname": False})) as connection:
         return "mariadb" if "MariaDB" in connection.get_server_info() else "mysql9"
 
 
@@ -103,7 +106,7 @@ class Store:
         self.database = Mysql(server) if server else Sqlite(folder / f"{name}.db")
         self.is_file = not server
         self.is_existing = not case.isdisjoint(self.database.keys)
-        self.table = "shop_events" if self.is_existing else "biz_message_event" if "jobs" in case else "biz_outbox_event"
+        self.table = next(table for value, table in TABLES.items() if value in case)
         self.number_column = "number" if self.is_existing else "event_no"
         self.zone = next(hours for zone, hours in ZONES.items() if zone in case)
         self.clock_offset = 0  # So many seconds is the store's clock ahead of the true one.

@@ -46,6 +46,8 @@ class Trial:
         self.lease = options.lease if self.loses_leases else LONG_LEASE
         self.environment = {key: value for key, value in os.environ.items()
                             if not key.startswith("WAYBILL_") and not key.lower().endswith("_proxy")}
+        # Reading the public authorities takes a client of MySQL longer than the rest of its work.
+        self.environment["SSL_CERT_FILE"] = "/dev/null"
         self.stack, self.over, self.stop_writing = ExitStack(), threading.Event(), threading.Event()
         self.stores, self.processes, self.relays, self.producers, self.writing = [], [], [], [], []
         self.receivers, self.writer = {}, None
@@ -60,7 +62,17 @@ class Trial:
             self.start_work()
             self.suffer()
             self.finish()
-        return audit.audit(self.ledger) + self.findings
+            findings = audit.audit(self.ledger) + self.findings
+            if findings:
+                self.keep_evidence()
+        return findings
+
+    def keep_evidence(self):
+        """A database on a server is dropped with its case, so a backup has to stand in for it."""
+        for store in self.stores:
+            (self.folder / f"{store.name}.stats").write_text(json.dumps(self.ledger.stats[store.name], indent=2))
+            if not store.is_file:
+                self.command(store, "backup", f"{store.name}.sql")
 
     # --- the course of a case
 
@@ -72,7 +84,8 @@ class Trial:
         for name in ("a", "b") if "many-stores" in self.case else ("a",):
             self.add_store(name)
         first, *others = self.chosen(NAMES)
-        self.receivers = {first: self.chosen(RECEIVERS)(self, first)} | {name: HttpReceiver(self, name) for name in others}
+        self.receivers = {first: self.chosen(RECEIVERS)(self, first)}
+        self.receivers |= {name: HttpReceiver(self, name) for name in others}
         self.relays = [Relay(self, "relay-1", False)]
         if "one-relay" not in self.case:
             self.relays.append(Relay(self, "relay-2", "unlike-relays" in self.case))
@@ -98,7 +111,8 @@ class Trial:
         for store in self.stores:
             high, low, *buffers = [producer for producer in self.producers if producer.store is store]
             if "route" in self.receivers:
-                self.ledger.destinations.append(Destination(store.name, "route", acknowledges="zmq-pub" not in self.case))
+                route = Destination(store.name, "route", acknowledges="zmq-pub" not in self.case)
+                self.ledger.destinations.append(route)
             high.commit(high.new_events(3))
             if "long" in self.case and not store.is_file:
                 low.commit(low.new_events(2), meanwhile=lambda store=store: self.subscribe(store, "all"))
@@ -132,7 +146,7 @@ class Trial:
             return
         names = [name for name in INCIDENTS if name not in NOT_IN_LONG_RUNS and fits(name, self.case)]
         end = time.monotonic() + 60 * self.options.minutes
-        while time.monotonic() < end and not self.findings and not self.is_behind():
+        while time.monotonic() < end and not self.findings and not self.ledger.deadlines:
             INCIDENTS[self.chance.choice(names)](self)
             self.await_delivery("after an incident", self.write(1))
         self.findings += [audit.Finding("growth", text) for text in self.gauges.growth()]
@@ -244,10 +258,13 @@ class Trial:
 
     @contextmanager
     def cause(self, what, relays=1):
-        """What so many relays had under way around this time may be repeated: two batches of each worker."""
         self.note(what)
         start = time.monotonic()
         yield
+        self.add_cause(what, start, relays)
+
+    def add_cause(self, what, start, relays):
+        """What so many relays had under way from then to now may be repeated: two batches of each worker."""
         limit = relays * 2 * BATCH * (1 if {"one-worker", "one-relay"} <= self.case else WORKERS)
         self.ledger.causes.append(Cause(what, start - self.lease, time.monotonic() + self.lease, limit))
 
@@ -301,6 +318,7 @@ class Trial:
         return self.options.patience + (2 * self.lease if self.loses_leases else 0)
 
     def await_delivery(self, circumstance, events=None, destinations=None):
+        """A backlog may take three times the patience, but only as long as some of it arrives."""
         deliveries = self.ledger.owed(events, destinations)
         delay = max([0, *(event.due - time.monotonic() for event, _ in deliveries)])
 
@@ -309,13 +327,13 @@ class Trial:
                 self.read_stats()
             return not self.ledger.missing(deliveries)
 
-        if self.until(has_arrived, self.patience() + delay, 0.3 if self.ledger.may_drop else 0.05):
-            return True
+        for seconds in (self.patience() + delay, self.options.patience, self.options.patience):
+            if self.until(has_arrived, seconds, 0.3 if self.ledger.may_drop else 0.05):
+                return True
+            if self.ledger.missing(deliveries, time.monotonic() - 2) == self.ledger.missing(deliveries):
+                break
         self.ledger.deadlines.append(Deadline(deliveries, time.monotonic(), circumstance))
         return False
-
-    def is_behind(self):
-        return bool(self.ledger.deadlines)
 
     def await_counts(self):
         def add_up():
@@ -344,6 +362,9 @@ class Trial:
             done = self.command(store, "check", "--age-warn", f"{AGE_WARN * 1000:.0f}ms")
             self.collect()
             self.ledger.probes.append(Probe(store.name, start, time.monotonic(), AGE_WARN, done.returncode == 0))
+            # Such a short command has no other reason to be slow, and then a relay may not renew its leases either.
+            if self.loses_leases and time.monotonic() - start > self.lease / 5:
+                self.add_cause("the machine is overloaded", start, len(self.relays))
         self.next_look = time.monotonic() + 1.5
 
     def probe_soon(self):

@@ -1,0 +1,175 @@
+"""Each check fails for a history that breaks its part of the promise, and passes for one that keeps it."""
+
+import unittest
+
+from audit import audit, story
+from gauges import MIB, Gauges
+from ledger import Arrival, Cause, Deadline, Destination, Event, Ledger, Pause, Probe, Replay
+
+ROUTE, ALL = Destination("a", "route"), Destination("a", "all", adding=1, added=2)
+
+
+class History(unittest.TestCase):
+    """Two events of one aggregate were committed at 10 and 11, and arrived everywhere at 20 and 21."""
+
+    def setUp(self):
+        self.ledger = Ledger(ordered=True, destinations=[ROUTE, ALL])
+        self.first, self.second = self.write(1, 10), self.write(2, 11)
+        for name in ("route", "all"):
+            self.arrive("E1", name, 20)
+            self.arrive("E2", name, 21)
+
+    def write(self, place, time, outcome="committed"):
+        event = Event(f"E{place}", "a", "order", place, outcome=outcome, begun=time, committing=time, committed=time)
+        self.ledger.events[event.number] = event
+        return event
+
+    def arrive(self, number, name, time, **fields):
+        self.ledger.arrivals[number, name].append(Arrival(time, **fields))
+
+    def count(self, dropped=0, by_status=(), **figures):
+        """What `stats` says of this history, but for the given differences."""
+        states = dict.fromkeys(["waiting", "retrying", "dead", "expired", "lost", "cancelled"], 0)
+        statuses = {"pending": 0, "in_progress": 0, "succeeded": 2, "failed": 0, "cancelled": 0}
+        self.ledger.stats["a"] = {
+            "by_status": statuses | dict(by_status), "archived": 0, "purged": 0, "dropped": dropped,
+            "subscriptions": [{"name": "all", "figures": {**states, "delivered": 2, **figures}}]}
+
+    def expect(self, *checks):
+        self.assertEqual(sorted({finding.check for finding in audit(self.ledger)}), sorted(checks))
+
+
+class Deliveries(History):
+    def test_a_sound_history_has_no_finding(self):
+        self.count()
+        self.expect()
+
+    def test_an_event_that_one_destination_lacks_is_lost(self):
+        del self.ledger.arrivals["E2", "all"]
+        self.expect("lost")
+        self.assertIn("* reached route", story(self.ledger, audit(self.ledger)[0].number)[-1])
+
+    def test_an_event_in_doubt_or_deleted_need_not_arrive_unless_it_was_put_back(self):
+        self.write(3, 12, "in doubt")
+        event = self.write(4, 13)
+        event.deleted = 14
+        self.expect()
+        event.put_back = 15
+        self.expect("lost")
+
+    def test_only_so_many_may_be_missing_as_were_dropped(self):
+        self.ledger.may_drop = True
+        self.write(3, 12)
+        self.count(dropped=1)
+        self.expect()
+        del self.ledger.arrivals["E2", "route"]
+        self.expect("lost")
+
+    def test_what_was_rolled_back_refused_or_cancelled_must_not_arrive(self):
+        for outcome, cancelled in [("rolled back", []), ("refused", []), ("committed", [None]), ("committed", ["all"])]:
+            self.second.outcome, self.second.cancelled = outcome, set(cancelled)
+            self.expect("unwanted")
+
+    def test_a_subscription_gets_nothing_older_and_nothing_of_another_type(self):
+        for destination in [Destination("a", "all", adding=10.5, added=10.6), Destination("a", "all", "SHIPPED")]:
+            self.ledger.destinations = [destination]
+            self.expect("unwanted")
+
+    def test_an_event_that_nobody_wrote_is_found(self):
+        self.arrive("E9", "route", 22)
+        self.expect("unwanted")
+
+    def test_a_changed_event_is_found(self):
+        self.ledger.arrivals["E1", "route"][0].intact = False
+        self.expect("unwanted")
+
+    def test_order_is_checked_where_it_is_asked_for(self):
+        self.ledger.arrivals["E1", "all"][0].time = 22
+        self.expect("order")
+        self.ledger.ordered = False
+        self.expect()
+
+    def test_an_event_must_not_arrive_before_its_time(self):
+        self.second.due = 22
+        self.expect("early")
+
+    def test_an_event_must_not_arrive_before_its_commit(self):
+        self.second.committing = 22
+        self.expect("early")
+
+    def test_a_pause_holds_back_what_is_written_during_it(self):
+        self.ledger.pauses.append(Pause(ALL, 12, 30))
+        self.expect()
+        self.ledger.pauses.append(Pause(ALL, 10.5, 30))
+        self.expect("early")
+
+    def test_what_arrives_after_a_deadline_is_late(self):
+        self.ledger.deadlines.append(Deadline(self.ledger.owed(), 20.5, "at the end"))
+        self.expect("late")
+
+
+class Repetitions(History):
+    def setUp(self):
+        super().setUp()
+        self.arrive("E1", "all", 25)
+
+    def test_a_repetition_needs_a_cause_at_its_time_and_place(self):
+        self.ledger.causes += [Cause("earlier", 0, 19), Cause("later", 21, 30), Cause("other", 0, 30, 9, "route")]
+        self.expect("repeated")
+        self.ledger.causes.append(Cause("kill", 19, 22))
+        self.expect()
+
+    def test_a_cause_repeats_an_event_once(self):
+        self.ledger.causes.append(Cause("kill", 0, 30))
+        self.arrive("E1", "all", 26)
+        self.expect("repeated")
+
+    def test_a_cause_repeats_no_more_than_was_under_way(self):
+        self.ledger.causes.append(Cause("kill", 0, 30, limit=1))
+        self.arrive("E2", "all", 26)
+        self.expect("repeated")
+
+    def test_an_unknown_outcome_is_a_cause(self):
+        self.ledger.arrivals["E1", "all"][0].acknowledged = False
+        self.expect()
+
+    def test_a_row_that_was_put_back_may_come_once_more(self):
+        self.first.deleted, self.first.put_back = 22, 23
+        self.expect()
+        self.arrive("E1", "all", 26)
+        self.expect("repeated")
+
+    def test_a_replay_is_a_cause_and_has_to_arrive(self):
+        self.ledger.replays.append(Replay(ALL, 23, 24, 1, "E1"))
+        self.expect()
+        self.ledger.replays.append(Replay(ALL, 23, 24, 1, "E2"))
+        self.expect("lost")
+
+
+class Views(History):
+    def test_each_figure_counts(self):
+        for difference in [{"by_status": {"succeeded": 3}}, {"by_status": {"succeeded": 1, "pending": 1}},
+                           {"by_status": {"succeeded": 1, "cancelled": 1}},
+                           {"by_status": {"succeeded": 1}, "dropped": 1},
+                           {"delivered": 1}, {"delivered": 3}, {"waiting": 1}, {"dead": 1}, {"lost": 1},
+                           {"cancelled": 1}]:
+            with self.subTest(difference):
+                self.count(**difference)
+                self.expect("counts")
+
+    def test_check_must_not_be_ok_while_something_has_waited_too_long(self):
+        self.ledger.probes += [Probe("a", 10.5, 10.6, 1, True), Probe("a", 15, 16, 1, False),
+                               Probe("b", 15, 16, 1, True), Probe("a", 19, 22, 1, True)]
+        self.expect()
+        self.ledger.probes.append(Probe("a", 15, 16, 1, True))
+        self.expect("check")
+
+    def test_steady_growth_is_found_and_a_start_is_not(self):
+        gauges = Gauges()
+        for minute in range(40):
+            gauges.add({"memory": (20 + minute) * MIB, "threads": min(minute, 9)})
+        self.assertEqual([text.split()[5] for text in gauges.growth()], ["memory"])
+
+
+if __name__ == "__main__":
+    unittest.main()
