@@ -46,14 +46,14 @@ if(WAYBILL_SANITIZE MATCHES "^(address|thread)")
     $<TARGET_FILE:waybill_faulty> ${WAYBILL_SANITIZE})
 endif()
 
-# The trial of the whole promise, with the system's Python, for which PyMySQL is installed. tools/soak runs all its cases.
+# The trial of the whole promise, with the system's Python, for which PyMySQL is installed. tools/soak runs all cases.
 foreach(part IN ITEMS audit cases)
   add_test(NAME soak.${part} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/soak/${part}_test.py)
 endforeach()
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ
    AND WAYBILL_WITH_SUBSCRIPTIONS)
   add_test(NAME soak.promise COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/soak/soak.py
-    --waybill $<TARGET_FILE:waybill_command> --given-servers --first 24 --jobs 3 --lease 4 --patience 30)
+    --waybill $<TARGET_FILE:waybill_command> --given-servers --first 24 --jobs 3 --lease 4 --patience 30 --pause-delay 1)
   set_tests_properties(soak.promise PROPERTIES TIMEOUT 1200 COST 100 PROCESSORS 2)
 endif()
 

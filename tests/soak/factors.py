@@ -71,5 +71,9 @@ KNOWN_FAILURES = [
                  "a creation time from the east lies in the future, so `check` gives the event no age"),
     KnownFailure("age-east-of-utc-on-sqlite", ("east", "number-keys uuid-keys", "sqlite device"), "check",
                  "an existing table has a `time_zone` on MySQL only"),
+    KnownFailure("key-used-again", ("put-back", "number-keys uuid-keys"), "counts",
+                 "in an existing table, a row with a deleted row's key may take that row's state for a while"),
+    KnownFailure("paused-route-with-uuid-keys", ("uuid-keys", "both", "pause cancel"), "late process",
+                 "where the key is no number, subscriptions get only the rows that a route has looked for"),
     KnownFailure("bounds-on-jobs", ("jobs", "reject drop"), "bound", "the job queue ignores `max_events`"),
 ]

@@ -61,6 +61,8 @@ def parser_of_arguments():
     add("--lease", type=float, default=2, metavar="SECONDS", help="in cases that lose leases (default: 2)")
     add("--patience", type=float, default=5, metavar="SECONDS",
         help="how long a delivery may take beyond leases and delays (default: 5)")
+    add("--pause-delay", type=float, default=0, metavar="SECONDS",
+        help="how long a pause may take to hold, once its command has returned (default: 0)")
     add("--given-servers", action="store_true", help="start no server: WAYBILL_TEST_MYSQL has to name them")
     add("--keep", action="store_true", help="keep the folders of all cases, with their logs")
     return parser
@@ -108,9 +110,9 @@ def find_servers(options, folder, stack):
 
 def command_for(case, options):
     words = ["tools/soak", "--waybill", options.waybill, "--seed", options.seed, "--case", name_of(case)]
-    for name in ("minutes", "lease", "patience"):
+    for name in ("minutes", "lease", "patience", "pause_delay"):
         if getattr(options, name) != parser_of_arguments().get_default(name):
-            words += [f"--{name}", f"{getattr(options, name):g}"]
+            words += [f"--{name.replace('_', '-')}", f"{getattr(options, name):g}"]
     return shlex.join(map(str, words))
 
 
