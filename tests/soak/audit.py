@@ -177,7 +177,7 @@ def audit(ledger):
 
 
 def story(ledger, number):
-    """The lines of an event's life, among all that was done, in seconds since the first note."""
+    """The lines of an event's life, among what was done around it, in seconds since the first note."""
     event = ledger.events[number]
     key = "" if event.id is None else f" with id {event.id}"
     entries = [(event.begun, f"* written to aggregate {event.aggregate}{key}"),
@@ -190,5 +190,6 @@ def story(ledger, number):
                         for arrival in ledger.arrivals_of(event, destination)]
     entries = [entry for entry in entries if entry[0] not in (None, math.inf)]
     origin = ledger.notes[0][0] if ledger.notes else event.begun
-    entries += [(time, f"  {text}") for time, text in ledger.notes if -10 < time - event.begun < 30]
+    at = bisect_left(ledger.notes, (event.begun,))
+    entries += [(time, f"  {text}") for time, text in ledger.notes[max(0, at - 8):at + 20]]
     return [f"{time - origin:8.3f} {text}" for time, text in sorted(entries)]

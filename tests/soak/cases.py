@@ -47,17 +47,19 @@ def known_failures(case):
     return [known for known in KNOWN_FAILURES if known.concerns(case)]
 
 
-def complete(chosen, factors, uncovered, chance):
-    """Adds a value of each of the factors, or returns None if none fit.
+def obstacles(case):
+    """The known failures that stall a case or void an option, and so hide what else is wrong with its pairs."""
+    return sum(not {"late", "bound"}.isdisjoint(known.checks.split()) for known in known_failures(case))
 
-    A known failure is avoided where possible, since it would hide what else is wrong with the pairs of its case.
-    """
+
+def complete(chosen, factors, uncovered, chance):
+    """Adds a value of each of the factors, or returns None if none fit."""
     if not factors:
         return chosen
 
     def rank(value):
         gain = sum(frozenset((value, other)) in uncovered for other in chosen)
-        return len(known_failures(chosen | {value})), -gain, value not in PREFERRED, chance.random()
+        return obstacles(chosen | {value}), -gain, value not in PREFERRED, chance.random()
 
     for value in sorted((value for value in factors[0] if fits(value, chosen)), key=rank):
         if case := complete(chosen | {value}, factors[1:], uncovered, chance):
@@ -70,7 +72,7 @@ def best_case_with(values, uncovered, chance):
     candidates = [complete(values, chance.sample(others, len(others)), uncovered, chance) for _ in range(CANDIDATES)]
     if not all(candidates):
         raise ValueError(f"no case can have {sorted(values)}: declare that as infeasible")
-    return max(candidates, key=lambda case: (-len(known_failures(case)), len(pairs_of(case) & uncovered)))
+    return max(candidates, key=lambda case: (-obstacles(case), len(pairs_of(case) & uncovered)))
 
 
 def covering_cases(seed):

@@ -13,7 +13,7 @@ from stores import ATTEMPTS, ERRORS
 
 AGGREGATES = 4
 # The ids of a service begin here. Each aggregate has a range of its own below that, the newest one the lowest.
-FIRST_IDS = {"high": 9 * 10**18, "low": 2 * 10**17, "incident": 10**16}
+FIRST_IDS = {"high": 9 * 10**18, "low": 2 * 10**17, "incident": 15 * 10**16}
 AGGREGATE_RANGE = 10**12
 ID_STEP = 2**22  # Snowflake ids of successive milliseconds are so far apart.
 
