@@ -155,7 +155,7 @@ def backup(trial):
     trial.ask(store, "backup", "--force", "backup")
     with trial.producers_held():
         trial.write(10)
-        with trial.cause("what follows this backup is undone", relays=math.inf):
+        with trial.cause("what follows this backup is undone", limit=math.inf):
             trial.ask(store, "backup", "--force", "backup")
             for relay in trial.relays:
                 relay.stop()

@@ -12,6 +12,7 @@ from ledger import Event
 from stores import ATTEMPTS, ERRORS
 
 AGGREGATES = 4
+MOST_UNDER_WAY = 30
 # The ids of a service begin here. Each aggregate has a range of its own below that, the newest one the lowest.
 FIRST_IDS = {"high": 9 * 10**18, "low": 2 * 10**17, "incident": 15 * 10**16}
 AGGREGATE_RANGE = 10**12
@@ -29,6 +30,7 @@ class Producer:
         self.chance = random.Random(f"{trial.seed}/{store.name}/{name}")
         self.lock = threading.Lock()
         self.places = Counter()
+        self.recent = []  # These events may not have arrived everywhere.
 
     def new_event(self, aggregate=None, delay=0):
         aggregate = self.chance.randrange(AGGREGATES) if aggregate is None else aggregate
@@ -43,6 +45,7 @@ class Producer:
         if "max-bytes" in self.store.case and self.style == "put":
             event.size = 20_000
         self.trial.ledger.events[event.number] = event
+        self.recent.append(event)
         return event
 
     def new_events(self, count=None):
@@ -78,7 +81,16 @@ class Producer:
     def run(self, stop):
         while not stop.wait(self.chance.uniform(0.02, 0.2)):
             with self.lock:
-                STYLES[self.style](self)
+                if not self.is_far_ahead():
+                    STYLES[self.style](self)
+
+    def is_far_ahead(self):
+        """On a slow machine a backlog would otherwise grow past any deadline. A buffer that drops bounds it itself."""
+        ledger = self.trial.ledger
+        self.recent = [] if ledger.may_drop else [
+            event for event in self.recent
+            if any(not ledger.arrivals_of(*delivery) for delivery in ledger.owed([event]))]
+        return len(self.recent) >= MOST_UNDER_WAY
 
     def write_plain(self):
         self.commit(self.new_events())

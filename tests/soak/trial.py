@@ -257,16 +257,16 @@ class Trial:
             yield
 
     @contextmanager
-    def cause(self, what, relays=1):
+    def cause(self, what, relays=1, limit=None):
         self.note(what)
         start = time.monotonic()
         yield
-        self.add_cause(what, start, relays)
+        self.add_cause(what, start, relays, limit)
 
-    def add_cause(self, what, start, relays):
-        """What so many relays had under way from then to now may be repeated: two batches of each worker."""
-        limit = relays * 2 * BATCH * (1 if {"one-worker", "one-relay"} <= self.case else WORKERS)
-        self.ledger.causes.append(Cause(what, start - self.lease, time.monotonic() + self.lease, limit))
+    def add_cause(self, what, start, relays, limit=None):
+        """Each of so many relays may repeat what it had under way from then to now: two batches of each worker."""
+        limit = limit or 2 * BATCH * (1 if "one-worker" in self.case and "unlike-relays" not in self.case else WORKERS)
+        self.ledger.causes += [Cause(what, start - self.lease, time.monotonic() + self.lease, limit)] * relays
 
     def at_next_arrival(self, action, store=None):
         """Acts when it hurts most: a receiver has an event, and the relay does not know yet."""
