@@ -71,6 +71,8 @@ KNOWN_FAILURES = [
                  "a creation time from the east lies in the future, so `check` gives the event no age"),
     KnownFailure("age-east-of-utc-on-sqlite", ("east", "number-keys uuid-keys", "sqlite device"), "check",
                  "an existing table has a `time_zone` on MySQL only"),
+    KnownFailure("age-after-step-back", ("clock-back", "sqlite device"), "check",
+                 "what was created before the step lies in the future, so `check` gives it no age"),
     KnownFailure("key-used-again", ("put-back", "jobs number-keys uuid-keys"), "counts",
                  "where state is in a side table, a row with a deleted row's key takes its state for a while"),
     KnownFailure("paused-route-with-uuid-keys", ("uuid-keys", "both", "pause cancel"), "late process",
