@@ -5,7 +5,7 @@ from bisect import bisect_left
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 
-from ledger import OPTIONAL, OWED
+from ledger import OLDER, OPTIONAL, OWED
 
 CLOCK_TOLERANCE = 0.05  # Due times are wall-clock times, and the ledger's are monotonic.
 
@@ -39,8 +39,14 @@ def none_unwanted(ledger):
         elif not all(arrival.intact for arrival in arrivals):
             yield f"{number} reached {name} with another payload or aggregate", number
     for event, destination, _ in received(ledger):
-        if (duty := ledger.duty(event, destination)) not in (OWED, OPTIONAL):
+        if (duty := ledger.duty(event, destination)) not in (OWED, OPTIONAL, OLDER):
             yield f"{event.number} reached {destination.name}, though {duty}", event.number
+
+
+def none_older(ledger):
+    for event, destination, _ in received(ledger):
+        if ledger.duty(event, destination) == OLDER:
+            yield f"{event.number} reached {destination.name}, though {OLDER}", event.number
 
 
 def in_order(ledger):
@@ -168,8 +174,9 @@ def check_tells(ledger):
             yield f"check was OK when {event.number} had waited {waited:.1f} s for {destination.name}", event.number
 
 
-CHECKS = {"lost": none_lost, "unwanted": none_unwanted, "order": in_order, "repeated": none_repeated,
-          "early": none_early, "late": none_late, "counts": counts_add_up, "check": check_tells}
+CHECKS = {"lost": none_lost, "unwanted": none_unwanted, "older": none_older, "order": in_order,
+          "repeated": none_repeated, "early": none_early, "late": none_late, "counts": counts_add_up,
+          "check": check_tells}
 
 
 def audit(ledger):

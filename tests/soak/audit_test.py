@@ -71,9 +71,10 @@ class Deliveries(History):
             self.expect("unwanted")
 
     def test_a_subscription_gets_nothing_older_and_nothing_of_another_type(self):
-        for destination in [Destination("a", "all", adding=10.5, added=10.6), Destination("a", "all", "SHIPPED")]:
-            self.ledger.destinations = [destination]
-            self.expect("unwanted")
+        self.ledger.destinations = [Destination("a", "all", adding=10.5, added=10.6)]
+        self.expect("older")
+        self.ledger.destinations = [Destination("a", "all", "SHIPPED")]
+        self.expect("unwanted")
 
     def test_an_event_that_nobody_wrote_is_found(self):
         self.arrive("E9", "route", 22)

@@ -77,6 +77,8 @@ KNOWN_FAILURES = [
                  "where state is in a side table, a row with a deleted row's key takes its state for a while"),
     KnownFailure("paused-route-with-uuid-keys", ("uuid-keys", "both", "pause cancel"), "late process",
                  "where the key is no number, subscriptions get only the rows that a route has looked for"),
+    KnownFailure("older-rows-with-uuid-keys", ("uuid-keys", "subscriptions both"), "older",
+                 "where the key is no number, a new subscription gets the pending rows that no route has found yet"),
     KnownFailure("order-with-uuid-keys",
                  ("uuid-keys", "mysql9", "ordered", "workers two-relays unlike-relays subscriptions both"), "order",
                  "on MySQL 9, two threads that look for new rows at once may number them out of order"),

@@ -74,10 +74,10 @@ def failing(trial):
 
 
 def others_go_on(trial, name, state):
-    """The other destinations get new events, and `check` tells of the one that does not."""
-    events = trial.write(3)
+    """The other destinations get all that was written so far, and `check` tells of the one that does not."""
+    trial.write(3)
     others = [destination for destination in trial.ledger.destinations if destination.name != name]
-    trial.await_delivery(f"while {name} {state}", events, others)
+    trial.await_delivery(f"while {name} {state}", destinations=others)
     trial.probe_soon()
 
 

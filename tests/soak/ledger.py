@@ -6,7 +6,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 LETTERS = "abc XYZ 0123 \"\\/\n\t{}[]:, äßñ €漢字 😀"
-OWED, OPTIONAL = "owed", "optional"
+OWED, OPTIONAL, OLDER = "owed", "optional", "it is older than the subscription"
 
 
 @dataclass
@@ -149,7 +149,7 @@ class Ledger:
         if event.cancelled & {None, destination.name}:
             return OPTIONAL if is_queued_anew else "it was cancelled"
         if event.committed < destination.adding:
-            return OPTIONAL if is_queued_anew else "it is older than the subscription"
+            return OPTIONAL if is_queued_anew else OLDER
         if event.outcome != "committed" or event.committing < destination.added:
             return OPTIONAL
         return OPTIONAL if event.deleted is not None and event.put_back is None else OWED

@@ -319,7 +319,7 @@ class Trial:
 
     def await_delivery(self, circumstance, events=None, destinations=None):
         """A backlog may take three times the patience, but only as long as some of it arrives."""
-        deliveries = self.ledger.owed(events, destinations)
+        deliveries = [one for one in self.ledger.owed(events, destinations) if not self.ledger.arrivals_of(*one)]
         delay = max([0, *(event.due - time.monotonic() for event, _ in deliveries)])
 
         def has_arrived():
