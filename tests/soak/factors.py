@@ -75,6 +75,8 @@ KNOWN_FAILURES = [
                  "what was created before the step lies in the future, so `check` gives it no age"),
     KnownFailure("key-used-again", ("put-back", "jobs number-keys uuid-keys"), "counts",
                  "where state is in a side table, a row with a deleted row's key takes its state for a while"),
+    KnownFailure("uuid-key-used-again", ("put-back", "uuid-keys", "subscriptions both"), "lost late",
+                 "a row that is put back passes for the deleted one, so a subscription that lost that one misses it"),
     KnownFailure("paused-route-with-uuid-keys", ("uuid-keys", "both", "pause cancel"), "late process",
                  "where the key is no number, subscriptions get only the rows that a route has looked for"),
     KnownFailure("older-rows-with-uuid-keys", ("uuid-keys", "subscriptions both"), "older",

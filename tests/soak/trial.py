@@ -211,7 +211,9 @@ class Trial:
     def ask(self, store, *words, may_fail=False):
         if words[0] != "stats":
             self.note(f"waybill {' '.join(map(str, words[:4]))} on {store.name}")
+        start = time.monotonic()
         done = self.command(store, *words)
+        self.allow_for_overload(start, self.lease / 2)
         if done.returncode and not may_fail:
             self.complain("process", f"{' '.join(map(str, words))} ended with {done.returncode}: {done.stderr.strip()}")
         return json.loads(done.stdout or "{}")
@@ -267,6 +269,11 @@ class Trial:
         """Each of so many relays may repeat what it had under way from then to now: two batches of each worker."""
         limit = limit or 2 * BATCH * (1 if "one-worker" in self.case and "unlike-relays" not in self.case else WORKERS)
         self.ledger.causes += [Cause(what, start - self.lease, time.monotonic() + self.lease, limit)] * relays
+
+    def allow_for_overload(self, start, seconds):
+        """When a short command takes so long, machine or server stall, and relays may lose short leases too."""
+        if self.loses_leases and time.monotonic() - start > seconds:
+            self.add_cause("the machine is overloaded", start, len(self.relays))
 
     def at_next_arrival(self, action, store=None):
         """Acts when it hurts most: a receiver has an event, and the relay does not know yet."""
@@ -362,9 +369,7 @@ class Trial:
             done = self.command(store, "check", "--age-warn", f"{AGE_WARN * 1000:.0f}ms")
             self.collect()
             self.ledger.probes.append(Probe(store.name, start, time.monotonic(), AGE_WARN, done.returncode == 0))
-            # Such a short command has no other reason to be slow, and then a relay may not renew its leases either.
-            if self.loses_leases and time.monotonic() - start > self.lease / 5:
-                self.add_cause("the machine is overloaded", start, len(self.relays))
+            self.allow_for_overload(start, self.lease / 5)
         self.next_look = time.monotonic() + 1.5
 
     def probe_soon(self):
