@@ -107,6 +107,8 @@ class Deliveries(History):
     def test_what_arrives_after_a_deadline_is_late(self):
         self.ledger.deadlines.append(Deadline(self.ledger.owed(), 20.5, "at the end"))
         self.expect("late")
+        self.second.deleted = 15
+        self.expect()
 
 
 class Repetitions(History):

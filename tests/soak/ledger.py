@@ -164,7 +164,8 @@ class Ledger:
         """Those that had not arrived before that time, at destinations that lack more than was dropped."""
         lacking = defaultdict(list)
         for event, destination in deliveries:
-            if self.first_arrival(event, destination) >= time:
+            # A row may have been deleted since the list was made.
+            if self.first_arrival(event, destination) >= time and self.duty(event, destination) == OWED:
                 lacking[destination].append((event, destination))
         return [delivery for destination, some in lacking.items() if len(some) > self.dropped(destination.store)
                 for delivery in some]
