@@ -320,7 +320,8 @@ void Relay::account(Outcomes& answered, std::span<const SettleStatus> statuses, 
       if (!is_expiry) state_->locked.add(settlement, origin.route, origin.event_type);
       continue;
     }
-    in_flight_.remove({&settlement, 1});
+    // An expiry may name an event that this relay still holds, and whose lease the heartbeat has just extended.
+    if (!is_expiry) in_flight_.remove({&settlement, 1});
     ++result.settled;
     const Labels labels{state_->courier.name_of(origin.route), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
