@@ -13,7 +13,9 @@ add_subdirectory(cluster)
 add_subdirectory(sql)
 add_subdirectory(transports)
 add_subdirectory(crash)
-add_subdirectory(simulation)
+if(NOT WAYBILL_SANITIZE)  # It has no threads and parses nothing, and the contract suite reaches the same code.
+  add_subdirectory(simulation)
+endif()
 add_subdirectory(device)
 
 # These drive the whole command.

@@ -204,6 +204,21 @@ TEST_CASE_METHOD(PlainWriter, "an event that gets the id of a deleted one is new
   CHECK(counts() == Counts{0, 0, 1});
 }
 
+TEST_CASE_METHOD(PlainWriterOfOutbox, "a delivery does not carry another event that has got its event's id") {
+  Subscription picky = subscription_named("one");
+  picky.wants.event_types = {"T"};
+  REQUIRE(Subscriptions(*store).add(picky));
+  write(1, "wanted");
+  relay = subscribers.relay(*store);
+  (void)relay->step(0);
+  run("DELETE FROM biz_outbox_event");
+  write(1, "other");
+  set("other", "event_type = 'U', create_time = " + std::string(shop->is_sqlite() ? "1000000" : "'1971-01-01'"));
+  CHECK(relay->step(1).deliveries.empty());  // No time has passed, so no scan has run.
+  CHECK(arrivals().empty());
+  CHECK(counts() == Counts{0, 0, 1});
+}
+
 TEST_CASE_METHOD(PlainWriterOfOutbox,
                  "an event that is written again after a purge is sent again, and not purged before") {
   subscribe("one");

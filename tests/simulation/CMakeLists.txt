@@ -32,10 +32,6 @@ target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 
 waybill_test(simulation LIBS waybill_simulation SOURCES simulation_test.cpp)
 
-if(WAYBILL_SANITIZE)
-  return()  # the mutants would take many times as long, and show nothing more
-endif()
-
 # The same simulation on an engine with deliberate faults: copies of these sources, linked in front of the libraries.
 set(core_sources breaker.cpp courier.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp

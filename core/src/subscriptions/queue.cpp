@@ -56,15 +56,25 @@ std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_byte
     std::vector<Event> events = tables_.events(filter, page);
     if (!is_full(page, events))  // Else those that are missing may not have fitted.
       for (const Id id : asked) events_.try_emplace(id);
-    const Marks marks = marks_among(tables_, ids_in(events));
-    const bool with_time = tables_.has_fixed_create_time();
-    for (Event& event : events) {
-      const auto mark = marks.find(event.id);
-      std::optional<Event>& kept = events_[event.id];
-      if (mark != marks.end() && is_offered(mark->second, event, with_time)) kept = std::move(event);
-    }
+    for (Event& event : events) events_[event.id] = std::move(event);
   }
   return found;
+}
+
+void forget_replaced(Tables& tables, std::vector<const Event*>& events,
+                     const std::function<bool(std::size_t)>& is_in_doubt) {
+  std::vector<std::size_t> places;
+  Ids ids;
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    if (events[at] == nullptr || (is_in_doubt && !is_in_doubt(at))) continue;
+    places.push_back(at);
+    ids.push_back(events[at]->id);
+  }
+  const Marks marks = marks_among(tables, ids);
+  for (const std::size_t at : places)
+    if (const auto mark = marks.find(events[at]->id);
+        mark == marks.end() || !is_offered(mark->second, *events[at], tables.has_fixed_create_time()))
+      events[at] = nullptr;
 }
 
 DeadHead Queue::dead_head() {
@@ -143,8 +153,9 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::ui
   for (Held& row : due) candidates.push_back({std::move(row), true});
   for (const Tables::Queued& one : queued)
     candidates.push_back({{.event = one.event, .queued = one.since, .changed = now}, false});
-  std::sort(candidates.begin(), candidates.end(),
-            [&](const auto& a, const auto& b) { return tables_.is_before(a.row.event, b.row.event); });
+  if (!due.empty())
+    std::sort(candidates.begin(), candidates.end(),
+              [&](const auto& a, const auto& b) { return tables_.is_before(a.row.event, b.row.event); });
   // With order the earliest go: one that is held may follow one that is queued.
   candidates.resize(std::min(candidates.size(), request.limit));
   return candidates;
@@ -152,11 +163,18 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::ui
 
 /// The events of the first candidates: as many as fit the claim's bytes, and none from the first that has changed.
 std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const ClaimRequest& request,
-                                      EventCache& cache) {
+                                      const Interest& wants, EventCache& cache) {
   Ids ids;
   ids.reserve(candidates.size());
   for (const Candidate& one : candidates) ids.push_back(one.row.event);
   std::vector<const Event*> events = cache.read(ids, request.max_bytes);
+  // Reading every mark would add half to the time of a claim. It is left out where the event is one that the
+  // subscription wants and nothing suggests that it is new: at worst it is sent once more when take_in() finds it.
+  forget_replaced(tables_, events, [&](std::size_t at) {
+    const Event& event = *events[at];
+    const bool looks_new = event.version == 0 && event.create_time > candidates[at].row.queued;
+    return looks_new || candidates[at].held || !wants.members.empty() || !wants.wants_kind(event);
+  });
   Ids changed;
   Ids withdrawn;
   std::size_t unchanged = events.size();
@@ -174,13 +192,14 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
   return events;
 }
 
-Claim Queue::claim(const ClaimRequest& request, std::optional<std::int32_t> attempts, EventCache& cache,
+Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
                    std::uint64_t turn) {
   adopt_terms(request);
+  const std::optional<std::int32_t> attempts = attempts_of(subscription);
   const bool ordered = request.ordering == Ordering::aggregate;
   Claim claim{.time = ledger_.now};
   std::vector<Candidate> candidates = choose(request, turn, claim);
-  const std::vector<const Event*> events = read(candidates, request, cache);
+  const std::vector<const Event*> events = read(candidates, request, subscription.wants, cache);
   if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
 
   std::vector<Held> fresh;

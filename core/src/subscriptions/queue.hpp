@@ -19,8 +19,8 @@ class EventCache {
  public:
   explicit EventCache(Tables& tables, bool payloads = true) : tables_(tables), payloads_(payloads) {}
 
-  /// The events of these ids, until they have `most_bytes`; the list is shorter than `ids` then. It has nullptr where
-  /// the event that was offered under an id is not there as it was.
+  /// The events of these ids, until they have `most_bytes`; the list is shorter than `ids` then. It has nullptr for one
+  /// that is gone.
   [[nodiscard]] std::vector<const Event*> read(const Ids& ids, std::size_t most_bytes);
 
  private:
@@ -28,6 +28,11 @@ class EventCache {
   bool payloads_;
   std::unordered_map<Id, std::optional<Event>> events_;
 };
+
+/// Puts nullptr in place of the events that are not those that were offered under their ids. Only the marks of the
+/// places for which `is_in_doubt` holds are read; by default, of all.
+void forget_replaced(Tables& tables, std::vector<const Event*>& events,
+                     const std::function<bool(std::size_t)>& is_in_doubt = {});
 
 /// Whether the delivery may not be attempted as it is, because of what has become of its event as EventCache read it.
 [[nodiscard]] inline bool has_changed(const Event* event, const Held& delivery) noexcept {
@@ -49,9 +54,8 @@ class Queue {
  public:
   Queue(Ledger& ledger, Id subscription) : ledger_(ledger), tables_(ledger.tables), id_(subscription) {}
 
-  /// By `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`; the caller takes the lease. `attempts` is
-  /// how many may fail, where the subscription says so.
-  [[nodiscard]] Claim claim(const ClaimRequest& request, std::optional<std::int32_t> attempts, EventCache& cache,
+  /// By `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`; the caller takes the lease.
+  [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
                             std::uint64_t turn);
   /// The claim of another relay, as far as its deliveries are unfinished. Its events have no payloads.
   [[nodiscard]] Claim claim_of(const Ids& batch, std::optional<std::int32_t> attempts);
@@ -75,7 +79,7 @@ class Queue {
 
   [[nodiscard]] std::vector<Candidate> choose(const ClaimRequest& request, std::uint64_t turn, Claim& claim);
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
-                                               EventCache& cache);
+                                               const Interest& wants, EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);
   Ids take_out(const Ids& queued, const std::vector<Held>& held);
   [[nodiscard]] DeadHead dead_head();

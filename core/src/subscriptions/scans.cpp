@@ -61,7 +61,8 @@ bool DeliveryScan::step(Ledger& ledger, Ids& found) {
   }
   const Ids ids = events_of(rows);
   EventCache cache(ledger.tables, false);
-  const std::vector<const Event*> events = cache.read(ids, 0);
+  std::vector<const Event*> events = cache.read(ids, 0);
+  forget_replaced(ledger.tables, events);
   for (std::size_t at = 0; at < events.size(); ++at)
     if (has_changed(events[at], rows[at])) found.push_back(ids[at]);
   if (subscription_ < all.size()) return true;

@@ -307,8 +307,7 @@ void SubscriptionRelay::Impl::claim(Ledger& ledger, Id id, Lane& lane, subscribe
   ClaimRequest request = batch->courier->options().claim;
   batch->passes = batch->courier->admit(request, ledger.now);
   if (request.limit == 0) return;
-  batch->claim =
-      subscribed::Queue(ledger, id).claim(request, subscribed::attempts_of(lane.subscription()), cache, lane.turn++);
+  batch->claim = subscribed::Queue(ledger, id).claim(request, lane.subscription(), cache, lane.turn++);
   done.work_at.emplace_back(id, batch->claim.more ? Timestamp{} : batch->claim.next_due.value_or(Lane::kNoWork));
   if (batch->claim.events.empty()) return;
   subscribed::Progress& progress = ledger.change_progress(id);
