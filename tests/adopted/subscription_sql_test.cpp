@@ -64,7 +64,7 @@ class WithPlainWriter : public Shops {
   void resume(const std::string& name) {
     REQUIRE(Subscriptions(*store).change(name, [](Subscription& one) { one.paused.reset(); }));
   }
-  /// What has arrived there since the last call. A second passes, which is too short for a scan of the whole table.
+  /// What has arrived there since the last call. A second passes on the relay's stopwatch.
   Numbers arrivals(const std::string& name = "one") {
     if (relay == nullptr) relay = subscribers.relay(*store);
     subscribers.drain(*relay);
@@ -102,8 +102,10 @@ TEST_CASE_METHOD(PlainWriter,
 TEST_CASE_METHOD(PlainWriter, "a subscription gets a row that another program has finished") {
   write(kSnowflake, "old");
   subscribe("one");
+  REQUIRE(arrivals().empty());
   write(7, "finished");
   set("finished", "publish_status = 2");
+  subscribers.stopwatch += 1s;
   CHECK(arrivals() == Numbers{"finished"});
 }
 

@@ -71,7 +71,10 @@ Finding transaction_finding(Statements& statements) {
             number(row->integer(0)) + " older than a minute, the oldest " + number(row->integer(1)) +
                 " s: they hold back purge, and claims become slow",
             "see information_schema.innodb_trx; end them, or KILL " + number(row->integer(2))};
-  } catch (const StorageError& error) {
+  } catch (const ServerError& error) {
+    // MySQL lists the statements of all transactions as utf8mb3, and fails while one that runs has an emoji in it.
+    if (error.number() == kCannotConvertString)
+      return {Level::ok, "transactions", "not visible just now: the server can't list a running statement", {}};
     if (error.code() != ErrorCode::denied) throw;
     return {Level::ok, "transactions", "not visible to this user (PROCESS)", {}};
   }

@@ -13,6 +13,7 @@ inline constexpr unsigned kLockWaitTimeout = 1205;
 inline constexpr unsigned kDeadlock = 1213;
 inline constexpr unsigned kStatementLog = 1665;
 inline constexpr unsigned kTlsError = 2026;
+inline constexpr unsigned kCannotConvertString = 3854;
 
 /// A StorageError that remembers the number.
 class ServerError : public StorageError {

@@ -1,6 +1,8 @@
 #pragma once
 // When a relay does the work that no event calls for. All times are the stopwatch's.
 
+#include <utility>
+
 #include "scans.hpp"
 
 namespace waybill::subscribed {
@@ -39,7 +41,8 @@ class Paced {
     return is_midway_ || !commits || commits != begun_at_ ? std::optional(timer_.left(time)) : std::nullopt;
   }
 
-  void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits,
+  /// While the relay `is_busy` with deliveries, the rests are longer, since the scan takes its time from those.
+  void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits, bool is_busy,
                    const std::function<Duration()>& stopwatch, Ids& found) {
     const Duration begun = stopwatch();
     if (left(commits, begun) != Duration{0}) return;
@@ -47,7 +50,8 @@ class Paced {
     is_midway_ = scan_step(store, catalog, scan_, found);
     is_hurrying_ = is_hurrying_ && is_midway_;
     const Duration ended = stopwatch();
-    if (!is_hurrying_) timer_.set(ended + rest_factor_ * (ended - begun) + (is_midway_ ? Duration{0} : between_));
+    const int factor = is_busy ? 4 * rest_factor_ : rest_factor_;
+    if (!is_hurrying_) timer_.set(ended + factor * (ended - begun) + (is_midway_ ? Duration{0} : between_));
   }
 
  private:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <unordered_set>
+#include <utility>
 
 #include "intake.hpp"
 #include "queue.hpp"
@@ -73,21 +74,24 @@ bool DeliveryScan::step(Ledger& ledger, Ids& found) {
 bool TableScan::step(Ledger& ledger, Ids& found) {
   Tables& tables = ledger.tables;
   const Tables::Walk walk{kScannedIds, after_};
-  const Ids ids = in_marks_ ? tables.marked(walk) : tables.event_ids(walk);
-  if (!ids.empty() && in_marks_) {
-    const Ids rows = tables.event_ids(walk);
+  const Ids rows = tables.event_ids(walk);
+  const Ids marked = tables.marked(walk);
+  const Ids& ids = in_marks_ ? marked : rows;
+  const bool differ = rows != marked;
+  has_differed_ = has_differed_ || differ;
+  if (differ && !ids.empty() && in_marks_) {
     std::unordered_set<Id> orphans(ids.begin(), ids.end());
     for (const Id id : rows) orphans.erase(id);
     for (const Event& event : events_among(tables, {}, Ids(orphans.begin(), orphans.end()), false))
       orphans.erase(event.id);
     found.insert(found.end(), orphans.begin(), orphans.end());
-  } else if (!ids.empty()) {
+  } else if (differ && !ids.empty()) {
     // A row that is marked as deleted is no event, and gets no mark: it is offered if it is ever restored.
     for (const Event& event : events_among(tables, {}, tables.unmarked(ids.front(), ids.back(), kScannedIds), false))
       found.push_back(event.id);
   }
   after_ = ids.size() == kScannedIds ? std::optional(ids.back()) : std::nullopt;
-  if (!after_) in_marks_ = !in_marks_;
+  if (!after_) in_marks_ = std::exchange(has_differed_, false) && !in_marks_;
   return after_ || in_marks_;
 }
 

@@ -37,6 +37,7 @@ class TableScan {
 
  private:
   bool in_marks_{false};
+  bool has_differed_{false};  ///< If ids and marks were the same throughout, no mark is without an event.
   std::optional<Id> after_;
 };
 

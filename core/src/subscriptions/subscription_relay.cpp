@@ -121,7 +121,7 @@ class SubscriptionRelay::Impl {
   std::optional<std::int64_t> commits_;
   subscribed::Paced<subscribed::PendingScan> pending_scan_{std::chrono::milliseconds{100}, 10};
   subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{std::chrono::milliseconds{500}, 20};
-  subscribed::Paced<subscribed::TableScan> table_scan_{std::chrono::seconds{10}, 50};
+  subscribed::Paced<subscribed::TableScan> table_scan_{std::chrono::milliseconds{1500}, 50};
   subscribed::Timer survey_timer_;
   subscribed::Timer chore_timer_;
   Timestamp last_time_{};
@@ -375,7 +375,8 @@ void SubscriptionRelay::Impl::scan() {
   if (more_events_) return;
   commits_ = subscribed::tables_of(store_).commits();
   for_each_scan([&](auto& scan) {
-    if (found_.empty()) scan.step_if_due(store_, catalog_, commits_, setting_.options.relay.stopwatch, found_);
+    if (found_.empty())
+      scan.step_if_due(store_, catalog_, commits_, under_way_ > 0, setting_.options.relay.stopwatch, found_);
   });
 }
 
