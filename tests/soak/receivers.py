@@ -1,6 +1,7 @@
 """The far ends of the transports. Each passes what it has taken, as CloudEvents, to Trial.arrive()."""
 
 import json
+import select
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -19,13 +20,19 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         length = int(self.headers["Content-Length"])
         body = self.rfile.read(length)
-        status = self.server.receiver.take(self.events_of(body)) if len(body) == length else None
+        status = self.server.receiver.take(self.events_of(body), self.has_hung_up) if len(body) == length else None
         if status is None:
             self.close_connection = True
             return
         self.send_response(status)
         self.send_header("Content-Length", "0")
         self.end_headers()
+
+    def has_hung_up(self):
+        """A relay sends nothing more before it has the answer, so all that there can be to read is the end."""
+        poll = select.poll()
+        poll.register(self.connection, select.POLLIN)
+        return bool(poll.poll(0))
 
     def events_of(self, body):
         if self.headers["Content-Type"].startswith("application/cloudevents-batch+json"):
@@ -54,10 +61,13 @@ class HttpReceiver:
         trial.stack.callback(server.server_close)
         trial.stack.callback(server.shutdown)
 
-    def take(self, events):
+    def take(self, events, has_hung_up):
         keeps, status = FAILURES.get(self.failure, (True, 200))
         if keeps:
-            self.trial.arrive(self.name, events, acknowledged=status == 200)
+            arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200)
+            if has_hung_up():  # On a busy machine the relay's timeout may end first, and it never hears the answer.
+                for arrival in arrivals:
+                    arrival.acknowledged = False
         return status
 
     def collect(self):

@@ -184,12 +184,15 @@ class Trial:
                               check=False, start_new_session=True, **arguments)
 
     def arrive(self, name, deliveries, acknowledged=True):
+        arrivals = []
         for delivery in deliveries:
             event = self.ledger.events.get(delivery["id"])
             intact = event and (delivery["data"], delivery["subject"]) == (event.payload(), f"ORDER/{event.aggregate}")
-            self.ledger.arrivals[delivery["id"], name].append(Arrival(time.monotonic(), acknowledged, bool(intact)))
+            arrivals.append(Arrival(time.monotonic(), acknowledged, bool(intact)))
+            self.ledger.arrivals[delivery["id"], name].append(arrivals[-1])
         for hook in self.hooks[:]:
             hook(event)
+        return arrivals
 
     # --- what incidents are made of
 
