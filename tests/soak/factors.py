@@ -82,7 +82,7 @@ KNOWN_FAILURES = [
     KnownFailure("older-rows-with-uuid-keys", ("uuid-keys", "subscriptions both"), "older",
                  "where the key is no number, a new subscription gets the pending rows that no route has found yet"),
     KnownFailure("age-with-uuid-keys", ("uuid-keys",), "check",
-                 "where the key is no number, `check` takes the age of any one of the rows that no route has found yet"),
+                 "where the key is no number, `check` takes the age of any row that no route has found yet"),
     KnownFailure("order-with-uuid-keys",
                  ("uuid-keys", "mysql9", "ordered", "workers two-relays unlike-relays subscriptions both"), "order",
                  "on MySQL 9, two threads that look for new rows at once may number them out of order"),
