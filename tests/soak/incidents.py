@@ -117,6 +117,11 @@ def cancel(trial):
                 cancel_event(trial, store, first)
             if "all" in trial.receivers:
                 cancel_event(trial, store, second, "all")
+        # Subscriptions know a row with a UUID key only once a relay has found it.
+        if "all" in trial.receivers and len(trial.relays) == 1 and "uuid-keys" not in trial.case:
+            trial.relays[0].stop()
+            cancel_event(trial, store, trial.write(1)[0], "all")
+            trial.start_relays(trial.relays)
     for event in delayed:
         cancel_event(trial, store, event)
 
