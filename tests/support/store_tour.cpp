@@ -49,6 +49,8 @@ void subscribe_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)subscriptions.stats();
   (void)subscriptions.replay("tour", {});
   REQUIRE(subscriptions.change("tour", [](Subscription& one) { one.rate = "1/s"; }));
+  ISubscriptionTables& tables = *store.subscription_tables();
+  tables.read([&] { (void)tables.unmarked(1, 2, 1); });
   finish_by_route(store);
   clock.advance(1s);
   CHECK(store.purge(clock.now(), 1) == 0);
