@@ -11,7 +11,8 @@ from urllib.parse import unquote, urlsplit
 
 import pymysql
 
-ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError)
+# InternalError is what a session that is killed during its handshake raises.
+ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError)
 ZONES = {"utc": 0, "east": 8, "west": -5}
 TABLES = {"own-table": "biz_outbox_event", "jobs": "biz_message_event", "number-keys": "shop_events",
           "uuid-keys": "shop_events"}
