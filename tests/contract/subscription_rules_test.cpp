@@ -153,6 +153,17 @@ TEST_CASE_METHOD(Subscribed, "a clock that is set forward expires nothing, and t
   CHECK(subscriptions().expire() == 1);
 }
 
+TEST_CASE_METHOD(Subscribed, "a clock that is set forward does not make a waiting backlog look new") {
+  const Timestamp begun = now();
+  subscribe(subscription_named("one"));
+  pause("one", true);
+  append({"e1"});
+  drain();
+  clock().advance(1h);
+  drain();
+  CHECK(stats_of("one").oldest == begun);
+}
+
 TEST_CASE_METHOD(Subscribed, "max_age of a delayed event's delivery counts from its time") {
   subscribe(with_max_age(2h));
   pause("one", GENERATE(false, true));

@@ -8,6 +8,7 @@
 #include "queue.hpp"
 #include "scans.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/wait.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -96,7 +97,9 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
         counts.waiting += more->second.waiting;
         if (!counts.oldest || more->second.oldest < counts.oldest) counts.oldest = more->second.oldest;
       }
-      if (counts.oldest) counts.oldest = ledger.head.age_start(*counts.oldest, ledger.now);
+      // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
+      if (counts.oldest && *counts.oldest < kEarliestSetClock)
+        counts.oldest = ledger.head.age_start(*counts.oldest, ledger.now);
       const Progress* progress = ledger.progress(one.id);
       if (progress == nullptr) continue;
       all.push_back({one.subscription, one.created, counts.waiting, counts.retrying, counts.dead, counts.oldest,
