@@ -5,6 +5,7 @@
 #include <sqlite3.h>
 
 #include <algorithm>
+#include <regex>
 #include <stdexcept>
 
 #include "support/process.hpp"
@@ -137,6 +138,10 @@ class MysqlShop final : public Shop {
                               "waybill_message_delivery", "waybill_counter", "waybill_attempt", "waybill_subscription",
                               "waybill_subscription_mark", "waybill_subscription_queue", "waybill_subscription_held"})
       run(std::string("DELETE FROM ") + table);
+    // An earlier test may have left no ids to give, and a DELETE does not bring them back.
+    for (const std::string table : {"biz_outbox_event", "biz_message_event", "waybill_message_delivery"})
+      if (std::regex_search(value("SHOW CREATE TABLE " + table), std::regex("AUTO_INCREMENT=[0-9]{18}")))
+        run("TRUNCATE TABLE " + table);
     run("DELETE FROM waybill_note WHERE name <> 'table of waybill_message_delivery'");
   }
 

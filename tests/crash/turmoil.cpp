@@ -374,9 +374,10 @@ bool Turmoil::is_of_last_claim(const Delivery& lost, const std::vector<Delivery>
 }
 
 /// An event is delivered again only when its relay was killed between delivery and settling, which takes the last batch
-/// of each worker, or when it had lost the lease (frozen, short of CPU, or kept from the store) and says so.
+/// of each worker, or when it had lost the lease (frozen, short of CPU, or kept from the store) and says so. On a
+/// server the kill also takes earlier outcomes that were put off because another claim had their rows locked.
 void Turmoil::audit_repeats(const std::vector<Delivery>& deliveries) {
-  std::map<std::string, std::size_t> lost_by_kill;
+  std::map<std::pair<std::string, bool>, std::size_t> lost_by_kill;
   for (const Delivery& delivery : unrecorded(deliveries)) {
     ++counts_.repeats;
     const Life& life = life_of(delivery.owner);
@@ -384,8 +385,9 @@ void Turmoil::audit_repeats(const std::vector<Delivery>& deliveries) {
     if (log.find("event " + std::to_string(delivery.id) + ": the lease was lost") != std::string::npos) continue;
     CAPTURE(delivery.event_no, delivery.owner, delivery.claimed_at, log);
     CHECK(life.killed);
-    CHECK(is_of_last_claim(delivery, deliveries));
-    CHECK(++lost_by_kill[delivery.owner] <= kRelayBatch);
+    const bool is_of_last = is_of_last_claim(delivery, deliveries);
+    CHECK((is_of_last || plan_.on_server));
+    CHECK(++lost_by_kill[{delivery.owner, is_of_last}] <= kRelayBatch);
   }
 }
 
