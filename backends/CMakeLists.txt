@@ -11,6 +11,7 @@ waybill_library(backends SOURCES
   src/common/bookmark.cpp
   src/common/books.cpp
   src/common/clock_watch.cpp
+  src/common/column_times.cpp
   src/common/consuming.cpp
   src/common/new_event_cursor.cpp
   src/common/positions.cpp
@@ -23,6 +24,7 @@ waybill_library(backends SOURCES
   src/common/stored_ages.cpp
   src/common/subscription_changes.cpp
   src/common/subscription_tables.cpp
+  src/common/table_facts.cpp
   src/common/unoffered.cpp
   src/memory/memory_repository.cpp
   src/memory/memory_subscriptions.cpp)

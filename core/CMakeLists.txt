@@ -24,6 +24,7 @@ waybill_library(core SOURCES
   src/owner.cpp
   src/partition_lease.cpp
   src/partitions.cpp
+  src/product_layouts.cpp
   src/published.cpp
   src/quick_json.cpp
   src/quoting.cpp

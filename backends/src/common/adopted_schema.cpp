@@ -7,26 +7,9 @@ namespace waybill::backends {
 namespace {
 
 AdoptedTable read_table(Statements& statements, const TableModel& model) {
-  const Dialect dialect = statements.driver().dialect;
-  const bool key_is_index = dialect != Dialect::sqlite;  // there it may be the row's own number
-  TableFacts facts;
-  std::map<std::int64_t, std::string> key;
-  for (const Query row(statements.named("table_columns").add(model.table)); row->next();) {
-    const std::string collation = row->is_null(2) ? "" : " COLLATE " + std::string(row->text(2));
-    facts.columns.push_back({std::string(row->text(0)), std::string(row->text(1)), collation,
-                             static_cast<std::size_t>(row->integer(3)), row->integer(4) != 0});
-    if (!key_is_index && row->integer(5) != 0) key.emplace(row->integer(5), row->text(0));
-  }
-  // Throws `denied` where it only seems to be missing.
-  if (facts.columns.empty()) (void)has_table(statements, model.table);
-  for (auto& [place, name] : key) facts.primary_key.push_back(std::move(name));
-  for (const Query row(statements.named("table_indexes").add(model.table)); row->next();) {
-    if (facts.indexes.empty() || facts.indexes.back().name != row->text(0))
-      facts.indexes.push_back({std::string(row->text(0)), {}, row->integer(1) != 0});
-    facts.indexes.back().columns.emplace_back(row->text(2));
-    if (key_is_index && row->text(0) == "PRIMARY") facts.primary_key.emplace_back(row->text(2));
-  }
-  return AdoptedTable(model, std::move(facts), dialect);
+  TableFacts facts = read_facts(statements, model.table);
+  ColumnTimes times(statements, model, facts);
+  return AdoptedTable(model, std::move(facts), std::move(times), statements.driver().dialect);
 }
 
 /// The note that says which table a delivery table serves.

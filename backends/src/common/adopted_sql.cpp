@@ -61,23 +61,21 @@ std::string AdoptedTable::append_text() const {
     throw StorageError(ErrorCode::invalid, name() +
                                                " has no unique column for event_no, so an event could not be told from "
                                                "its repetition; insert rows in your own transaction");
-  std::string columns = quoted(model_.columns.at("publish_status"));
+  std::string columns = quoted_name(model_.columns.at("publish_status"));
   std::string values = first_of({&model_.status.pending});
   for (const auto& [one, unused] : fields_of(NewEvent{}, Timestamp{})) {
     if (!has(one)) continue;
-    columns += ", " + quoted(model_.columns.at(std::string(one)));
-    values += ", " + (is_time(one) ? time_for(one, "?") : std::string("?"));
+    columns += ", " + quoted_name(model_.columns.at(std::string(one)));
+    values += ", " + (is_time(one) ? times_.written(one, "?") : std::string("?"));
   }
   const bool sqlite = dialect_ == Dialect::sqlite;
-  return "INSERT INTO " + quoted(model_.table) + " (" + columns + ") VALUES (" + values + ")" +
-         (sqlite ? " ON CONFLICT (" + quoted(model_.columns.at("event_no")) + ") DO NOTHING" : "");
+  return "INSERT INTO " + quoted_name(model_.table) + " (" + columns + ") VALUES (" + values + ")" +
+         (sqlite ? " ON CONFLICT (" + quoted_name(model_.columns.at("event_no")) + ") DO NOTHING" : "");
 }
-
-std::string AdoptedTable::quoted(std::string_view name) const { return "`" + std::string(name) + "`"; }
 
 std::string AdoptedTable::own(std::string_view name) const {
   const auto found = model_.columns.find(std::string(name));
-  return found == model_.columns.end() ? std::string{} : "t." + quoted(found->second);
+  return found == model_.columns.end() ? std::string{} : "t." + quoted_name(found->second);
 }
 
 std::string AdoptedTable::literal(const std::string& value, bool text) const {
@@ -113,52 +111,13 @@ std::string AdoptedTable::unicode(const std::string& expression) const {
   return dialect_ == Dialect::mysql ? "CONVERT(" + expression + " USING utf8mb4) COLLATE utf8mb4_bin" : expression;
 }
 
-/// A time of the table as waybill reads it; NULL for what is none. SQLite: texts, and whole numbers of seconds,
-/// milliseconds, microseconds or nanoseconds.
-std::string AdoptedTable::time_of(std::string_view name) const {
-  const std::string value = own(name);
-  if (dialect_ == Dialect::mysql) {
-    const std::string precise = "CAST(CASE WHEN TO_DAYS(" + value + ") > 0 THEN " + value + " END AS DATETIME(6))";
-    return is_zoned(name) ? precise : "CONVERT_TZ(" + precise + ", " + zone() + ", '+00:00')";
-  }
-  const auto below = [&](const std::string& bound, const char* scale) {
-    return " WHEN " + value + " BETWEEN -" + bound + " AND " + bound + " THEN " + value + scale;
-  };
-  return "CASE WHEN typeof(" + value + ") <> 'integer' THEN CAST(round((julianday(" + value +
-         ") - 2440587.5) * 86400000.0) AS INTEGER) * 1000" + below("99999999999", " * 1000000") +
-         below("99999999999999", " * 1000") + below("253402300799999999", "") +  // the year 9999
-         " ELSE " + value + " / 1000 END";
-}
-
-/// A time of ours as the table keeps it.
-std::string AdoptedTable::time_for(std::string_view name, const std::string& value) const {
-  if (dialect_ == Dialect::mysql) return is_zoned(name) ? value : "CONVERT_TZ(" + value + ", '+00:00', " + zone() + ")";
-  const bool number = contains(column(model_.columns.at(std::string(name)))->type, "int");
-  if (!number) return "strftime('%Y-%m-%d %H:%M:%f', " + value + " / 1000000.0, 'unixepoch')";
-  // time_of() tells the unit by the size: microseconds around 1970, from an unset clock, would pass for another.
-  const auto readable = [](const std::string& time) {
-    const std::string seconds = "(" + time + " + 100000000000000) / 1000000 - 100000000";  // rounded down
-    return "iif(abs(" + time + ") > 99999999999999, " + time + ", " + seconds + ")";
-  };
-  return value == "?" ? "(SELECT " + readable("given") + " FROM (SELECT ? AS given))" : readable(value);
-}
-
-/// MySQL: a TIMESTAMP is a point in time, a DATETIME what a clock showed.
-bool AdoptedTable::is_zoned(std::string_view name) const {
-  return column(model_.columns.at(std::string(name)))->type.starts_with("timestamp") || model_.time_zone == "+00:00";
-}
-
-std::string AdoptedTable::zone() const {
-  return model_.time_zone.empty() ? "@@global.time_zone" : "'" + model_.time_zone + "'";
-}
-
 std::string AdoptedTable::now() const { return dialect_ == Dialect::mysql ? "UTC_TIMESTAMP(6)" : "?1"; }
 
 std::string AdoptedTable::content(std::string_view name) const {
   const std::string value = own(name);
   if (name == "event_payload") return "COALESCE(" + as_json(mapped(name)) + ", 'null')";
   if (name == "event_headers") return value.empty() ? text_of("NULL") : as_json(mapped(name));
-  if (!value.empty() && is_time(name)) return time_of(name);
+  if (!value.empty() && is_time(name)) return times_.read(name);
   const auto constant = model_.constants.find(std::string(name));
   const std::string table = "'" + model_.table + "'";
   const std::string key = as_text(*column(key_));
@@ -193,7 +152,7 @@ std::string AdoptedTable::seen_status() const {
 }
 
 std::string AdoptedTable::state(std::string_view name) const {
-  if (name == "id") return key_is_id_ ? "t." + quoted(key_) : "COALESCE(d.id, 0)";
+  if (name == "id") return key_is_id_ ? "t." + quoted_name(key_) : "COALESCE(d.id, 0)";
   if (name == "publish_status") return seen_status();
   static constexpr std::array<std::string_view, 10> kDelivered{
       "retry_count",       "max_retry_count", "next_retry_time", "locked_by", "lock_until",
@@ -269,18 +228,18 @@ std::string AdoptedTable::fitting(const TableFacts::Column& theirs, const std::s
 
 std::string AdoptedTable::assignments() const {
   const std::string alias = dialect_ == Dialect::mysql ? "t." : "";
-  std::string text = alias + quoted(model_.columns.at("publish_status")) + " = " + status_shown();
+  std::string text = alias + quoted_name(model_.columns.at("publish_status")) + " = " + status_shown();
   for (const std::string_view name : kWritten) {
     if (!has(name)) continue;
     const TableFacts::Column& theirs = *column(model_.columns.at(std::string(name)));
     std::string value = "d." + std::string(name);
-    if (is_time(name)) value = time_for(name, value);
+    if (is_time(name)) value = times_.written(name, value);
     if (theirs.max_chars != 0) value = fitting(theirs, value);
     if (is_number(name))
       value = bounded(theirs, value);
     else if (!theirs.nullable)
       value = "COALESCE(" + value + ", " + (is_time(name) ? own(name) : "''") + ")";
-    text += ", " + alias + quoted(theirs.name) + " = " + value;
+    text += ", " + alias + quoted_name(theirs.name) + " = " + value;
   }
   return text;
 }
@@ -290,17 +249,17 @@ void AdoptedTable::name_parts() {
   const bool mysql = dialect_ == Dialect::mysql;
   const auto hint = [&](const std::string& index) {
     if (index.empty()) return std::string{};
-    return mysql ? " FORCE INDEX (" + quoted(index) + ")" : " INDEXED BY " + quoted(index);
+    return mysql ? " FORCE INDEX (" + quoted_name(index) + ")" : " INDEXED BY " + quoted_name(index);
   };
   std::string visible = has("deleted") ? own("deleted") + " = 0" : "";
   if (!model_.filter.empty()) visible += (visible.empty() ? "(" : " AND (") + model_.filter + ")";
   if (visible.empty()) visible = "1 = 1";
-  const std::string order = "t." + quoted(model_.order.empty() ? key_ : model_.order);
-  parts_["source"] = quoted(model_.table);
-  parts_["delivery"] = quoted(model_.delivery_table);
+  const std::string order = "t." + quoted_name(model_.order.empty() ? key_ : model_.order);
+  parts_["source"] = quoted_name(model_.table);
+  parts_["delivery"] = quoted_name(model_.delivery_table);
   parts_["done_index"] = index_stem(model_) + "_done";
-  parts_["key"] = "t." + quoted(key_);
-  parts_["key_name"] = quoted(key_);
+  parts_["key"] = "t." + quoted_name(key_);
+  parts_["key_name"] = quoted_name(key_);
   parts_["key_column"] = key_is_id_ ? "id" : "source_key";
   parts_["visible"] = visible;
   parts_["open"] = status_list({&status.pending, &status.retrying, &status.failed});
@@ -311,18 +270,19 @@ void AdoptedTable::name_parts() {
       {&status.pending, &status.in_progress, &status.retrying, &status.succeeded, &status.failed, &status.cancelled});
   parts_["finished"] = status_list({&status.succeeded, &status.cancelled});
   parts_["finished_by_key"] = (mysql ? "" : "+") + parts_["finished"];
-  parts_["order"] = order + (order == "t." + quoted(key_) ? "" : ", t." + quoted(key_));
+  parts_["order"] = order + (order == "t." + quoted_name(key_) ? "" : ", t." + quoted_name(key_));
   parts_["by_status"] = hint(status_index_);
   parts_["by_key"] = mysql ? hint(key_index_.empty() ? "PRIMARY" : key_index_) : hint(key_index_);
   parts_["status"] = own("publish_status");
   parts_["assignments"] = assignments();
   // Dead and cancelled events whose row says otherwise by now. Only a table with a word for it can say "again".
   parts_["again"] = status.failed.empty() ? "1 = 0" : status_list({&status.pending});
-  parts_["finished_time"] = finished_time().empty() ? "NULL" : finished_time();
+  parts_["finished_time"] = times_.finished_time().empty() ? "NULL" : times_.finished_time();
   std::string& redated = parts_["redated"];
   for (const char* time : {"update_time", "published_time", "last_publish_time"})
     if (redated.empty() && has(time))
-      redated = quoted(model_.columns.at(time)) + " = " + time_for(time, dialect_ == Dialect::mysql ? "?" : "?1");
+      redated =
+          quoted_name(model_.columns.at(time)) + " = " + times_.written(time, dialect_ == Dialect::mysql ? "?" : "?1");
   name_registration();
 }
 
@@ -404,7 +364,8 @@ TableTexts AdoptedTable::view_texts(View view) const {
     columns.push_back((is_registered_id ? "d.id" : moving ? state(name) : content(name)) + " AS " + shown.back());
   }
   // A number in the archive is taken, whatever else its row says.
-  const std::string rows = view == View::archived ? quoted(model_.table + "_archive") + " AS t " : "{source} AS t ";
+  const std::string rows =
+      view == View::archived ? quoted_name(model_.table + "_archive") + " AS t " : "{source} AS t ";
   const std::string is_asked = sqlite ? " IN (?1, CAST(?1 AS BLOB))" : " = ?";
   std::string which = view == View::archived ? own("event_no") + is_asked : "{visible}";
   if (view == View::one) which += " AND " + own("event_no") + is_asked;

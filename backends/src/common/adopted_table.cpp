@@ -19,25 +19,18 @@ constexpr std::array<std::string_view, 6> kLeftOut{"topic",    "routing_key", "e
 
 }  // namespace
 
-AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, Dialect dialect)
-    : model_(std::move(model)), facts_(std::move(facts)), dialect_(dialect) {
+AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect)
+    : model_(std::move(model)), facts_(std::move(facts)), times_(std::move(times)), dialect_(dialect) {
   if (facts_.columns.empty()) refuse("there is no such table");
   check_columns();
   find_key();
   check_status();
-  check_times();
   find_indexes();
   name_parts();
 }
 
 void AdoptedTable::refuse(const std::string& what) const {
   throw StorageError(ErrorCode::schema, name() + ": " + what);
-}
-
-const TableFacts::Column* AdoptedTable::column(std::string_view name) const {
-  const auto same = [&](const TableFacts::Column& one) { return one.name == name; };
-  const auto found = std::find_if(facts_.columns.begin(), facts_.columns.end(), same);
-  return found == facts_.columns.end() ? nullptr : &*found;
 }
 
 void AdoptedTable::check_columns() const {
@@ -82,17 +75,6 @@ void AdoptedTable::check_status() const {
     for (const std::string& value : *values)
       if (!contains(status.type, "'" + value + "'"))
         refuse("its column '" + status.name + "' can't be '" + value + "': it is " + status.type);
-}
-
-void AdoptedTable::check_times() const {
-  if (dialect_ == Dialect::sqlite) return;  // any type holds a time there
-  for (const std::string_view time : kTimes) {
-    if (!has(time)) continue;
-    const TableFacts::Column& one = *column(model_.columns.at(std::string(time)));
-    if (!one.type.starts_with("datetime") && !one.type.starts_with("timestamp"))
-      refuse("its column '" + one.name + "' is of type " + one.type + "; a " + std::string(time) +
-             " must be DATETIME or TIMESTAMP");
-  }
 }
 
 // An index that begins with the status finds new rows beside any number of delivered ones; when the order follows, or
@@ -190,23 +172,13 @@ NewEvent AdoptedTable::as_kept(const Event& stored, NewEvent event) const {
   return event;
 }
 
-std::string AdoptedTable::finished_time() const {
-  // Another program's UPDATE may have set update_time in a time zone that is behind.
-  if (dialect_ == Dialect::mysql && has("update_time") && has("published_time"))
-    return "IF(TIMESTAMPDIFF(SECOND, " + time_of("update_time") + ", " + time_of("published_time") +
-           ") BETWEEN 1 AND 50400, " + time_of("published_time") + ", " + time_of("update_time") + ")";
-  for (const char* time : {"update_time", "published_time", "last_publish_time", "create_time"})
-    if (has(time)) return time_of(time);
-  return {};
-}
-
 void AdoptedTable::refuse_status(std::string_view value) const {
   refuse("there are rows with status '" + std::string(value) +
          "', which means nothing to waybill; say in [table.status] what it means");
 }
 
 void AdoptedTable::require_finished_time() const {
-  if (finished_time().empty())
+  if (times_.finished_time().empty())
     throw StorageError(ErrorCode::invalid, name() +
                                                " has no column that says when a row was finished; map update_time or "
                                                "published_time, or remove old rows yourself");
@@ -231,8 +203,8 @@ std::vector<Finding> AdoptedTable::findings() const {
   const std::string order = model_.order.empty() ? key_ : model_.order;
   // SQLite has one name space for all tables' indexes.
   const std::string index = "idx_waybill" + (dialect_ == Dialect::sqlite ? "_" + model_.table : std::string{});
-  const std::string create =
-      "CREATE INDEX " + index + " ON " + quoted(model_.table) + " (" + quoted(status) + ", " + quoted(order) + ")";
+  const std::string create = "CREATE INDEX " + index + " ON " + quoted_name(model_.table) + " (" + quoted_name(status) +
+                             ", " + quoted_name(order) + ")";
   std::vector<Finding> findings;
   if (status_index_.empty())
     findings.push_back(

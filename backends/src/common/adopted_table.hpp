@@ -10,30 +10,13 @@
 #include <variant>
 #include <vector>
 
+#include "common/column_times.hpp"
 #include "common/table.hpp"
+#include "common/table_facts.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/table_model.hpp"
 
 namespace waybill::backends {
-
-/// What the database says of a table.
-struct TableFacts {
-  struct Column {
-    std::string name;
-    std::string type;          ///< as declared, in small letters
-    std::string collation;     ///< " COLLATE …" or nothing
-    std::size_t max_chars{0};  ///< 0: no bound
-    bool nullable{true};
-  };
-  struct Index {
-    std::string name;
-    std::vector<std::string> columns;
-    bool unique{false};
-  };
-  std::vector<Column> columns;           ///< none: there is no such table
-  std::vector<std::string> primary_key;  ///< its columns, in order
-  std::vector<Index> indexes;            ///< SQLite: without a primary key that is the row's own number
-};
 
 /// Bytes in a column for text: sixteen that are no plain text as a UUID, UTF-8 as it is. nullopt: neither.
 [[nodiscard]] std::optional<std::string> text_of_bytes(std::string_view bytes);
@@ -42,7 +25,7 @@ struct TableFacts {
 class AdoptedTable {
  public:
   /// Throws StorageError `schema`, with what is wrong and what to do.
-  AdoptedTable(TableModel model, TableFacts facts, Dialect dialect);
+  AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect);
 
   [[nodiscard]] const TableModel& model() const noexcept { return model_; }
   /// `table 'outbox'`, for messages.
@@ -68,9 +51,6 @@ class AdoptedTable {
   /// What became of an appended event; content counts as far as the table keeps it. Throws StorageError `invalid` when
   /// the row can't be read.
   [[nodiscard]] AppendResult judged(bool inserted, const std::optional<Event>& stored, const NewEvent& event) const;
-
-  /// When a finished row was last changed, as SQL; empty: no column tells.
-  [[nodiscard]] std::string finished_time() const;
 
   /// The texts of the outbox, on the delivery table.
   [[nodiscard]] TableTexts delivery_texts() const;
@@ -109,25 +89,19 @@ class AdoptedTable {
   void find_key();
   void check_columns() const;
   void check_status() const;
-  void check_times() const;
   void find_indexes();
   void name_parts();
   void name_registration();
   [[noreturn]] void refuse(const std::string& what) const;
 
-  [[nodiscard]] const TableFacts::Column* column(std::string_view name) const;
+  [[nodiscard]] const TableFacts::Column* column(std::string_view name) const { return facts_.column(name); }
   [[nodiscard]] std::string own(std::string_view name) const;  ///< `t`.`column`, or empty
-  [[nodiscard]] std::string quoted(std::string_view name) const;
   [[nodiscard]] std::string literal(const std::string& value, bool text) const;
   [[nodiscard]] std::string status_list(std::initializer_list<const std::vector<std::string>*> values) const;
   [[nodiscard]] std::string first_of(std::initializer_list<const std::vector<std::string>*> values) const;
   [[nodiscard]] std::string joined(const std::string& a, const std::string& b) const;
   [[nodiscard]] std::string text_of(const std::string& expression) const;
   [[nodiscard]] std::string unicode(const std::string& expression) const;
-  [[nodiscard]] std::string time_of(std::string_view name) const;
-  [[nodiscard]] std::string time_for(std::string_view name, const std::string& value) const;
-  [[nodiscard]] bool is_zoned(std::string_view name) const;
-  [[nodiscard]] std::string zone() const;
   [[nodiscard]] std::string now() const;
 
   // Values that are not what their column is for: adopted_values.cpp.
@@ -159,6 +133,7 @@ class AdoptedTable {
 
   TableModel model_;
   TableFacts facts_;
+  ColumnTimes times_;
   Dialect dialect_;
   std::string key_;
   bool key_is_id_{false};

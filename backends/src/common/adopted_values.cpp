@@ -87,7 +87,7 @@ const TableFacts::Column& AdoptedTable::mapped(std::string_view name) const {
   return *column(model_.columns.at(std::string(name)));
 }
 
-std::string AdoptedTable::in_row(const Column& theirs) const { return "t." + quoted(theirs.name); }
+std::string AdoptedTable::in_row(const Column& theirs) const { return "t." + quoted_name(theirs.name); }
 
 bool AdoptedTable::may_hold_bytes(const Column& theirs) const {
   if (dialect_ == Dialect::sqlite) return true;
@@ -188,6 +188,9 @@ std::string AdoptedTable::flaw() const {
       branches += told_when("NOT " + is_utf8(mapped(name)), mapped(name), name, "holds bytes that are not UTF-8");
   if (constexpr std::string_view name = "event_version"; has(name) && !is_int(mapped(name)).empty())
     branches += told_when("NOT " + is_int(mapped(name)), mapped(name), name, "is no whole number of 32 bits");
+  // An event must not go out before its time, and nobody knows when that is.
+  if (constexpr std::string_view name = "next_retry_time"; has(name) && !times_.is_unreadable(name).empty())
+    branches += told_when(times_.is_unreadable(name), mapped(name), name, "holds no time that waybill can read");
   return first_told(branches);
 }
 

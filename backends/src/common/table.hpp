@@ -63,6 +63,9 @@ class Table {
   /// What `doctor` says of this kind of table.
   [[nodiscard]] virtual std::vector<Finding> findings() = 0;
 
+  /// Its share of IStoreCare::writer_findings().
+  [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
+
   /// Locks the rows that a change of these events writes to, without waiting. Returns the events of which another
   /// transaction holds such a lock. A database that has one writer at a time has none.
   [[nodiscard]] virtual std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> /*ids*/) { return {}; }

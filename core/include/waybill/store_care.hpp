@@ -3,7 +3,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
+#include "waybill/finding.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill {
@@ -25,6 +27,9 @@ class IStoreCare {
   [[nodiscard]] virtual std::size_t return_space(std::size_t pages) = 0;
   /// Whether events finished under a wrong clock wait for archive() or purge() to start their age.
   [[nodiscard]] virtual bool has_undated() = 0;
+  /// What other programs have done to the table, or write into it, that keeps events from being delivered as they
+  /// should be: warnings and errors only. It is quick at any size and only reads. diagnose() has these findings too.
+  [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
 };
 
 }  // namespace waybill

@@ -45,6 +45,15 @@ struct TableModel {
   std::string filter;     ///< a further condition in the database's SQL; the table is `t`: `t.tenant = 'eu'`
   std::string time_zone;  ///< MySQL: of its DATETIME columns, `+08:00`; empty: the server's. TIMESTAMP needs none
   std::string order;      ///< a column whose values rise as events happen; empty: the key
+  /// The columns of a key of several, where that is not the table's primary key.
+  std::vector<std::string> key{};
+  /// `event_payload` or `event_headers` -> where it is within its column's JSON, as in `$.Value`.
+  std::map<std::string, std::string> paths{};
+  /// The product whose table this is, such as `debezium`. What the model leaves unsaid is then taken from the first of
+  /// product_layouts() that fits the table.
+  std::string layout{};
+  /// For a table without a status: the rows that are there at the first `init` count as delivered.
+  bool skip_existing{false};
 
   bool operator==(const TableModel&) const = default;
 };
@@ -52,6 +61,10 @@ struct TableModel {
 /// The tables that waybill knows by name: `biz_message_event` (seed 000), `domain_event_outbox` (seed 003) and the
 /// local message table `outbox` (seed 004). nullptr: another name.
 [[nodiscard]] const TableModel* known_table(std::string_view name) noexcept;
+/// The forms that another product's table has, the most specific first. Empty: no product has that name.
+[[nodiscard]] std::vector<TableModel> product_layouts(std::string_view product);
+/// The products that product_layouts() knows.
+[[nodiscard]] std::vector<std::string> product_names();
 /// The table that a store's URL asks for by `table=NAME`: the one described (by a configuration file), or one known by
 /// name. Without a name the described one, if there is one. nullopt: biz_outbox_event, waybill's own. Throws
 /// ConfigError.
