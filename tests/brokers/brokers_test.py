@@ -1,10 +1,16 @@
 """tools/broker-server python brokers_test.py [Kafka[.test_...]]: the contract, and what only one broker has."""
 
+import contextlib
 import ctypes
+import sqlite3
 import unittest
 
 import peers
 from contract import Bounded, Contract, Partitioned
+
+# A payload column, and the values that Debezium 3.7.1 sent for it with the StringConverter and the JsonConverter.
+DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a\":2}"'),
+                   ("<a>no json</a>", b"<a>no json</a>", b'"<a>no json</a>"'), ("", b"", b'""'), (None, None, b"null")]
 
 
 class Kafka(Contract, Partitioned, unittest.TestCase):
@@ -35,6 +41,40 @@ class Kafka(Contract, Partitioned, unittest.TestCase):
             self.finish(self.relay(tombstones=wanted, key="{event_type}"))
         self.assertEqual([(each.native["key"], each.body) for each in self.peer.read(self.topic)],
                          [(b"T", b"null"), (b"T", None)])
+
+    def relay_from_debeziums_table(self, mode):
+        """The rows are deleted in their own transaction. Returns key, headers, value and partition of each record."""
+        store, topic = "sqlite:shop.db?table=debezium", f"outbox.event.{self.topic}"
+        self.peer.create(topic)
+        with contextlib.closing(sqlite3.connect(self.stage.folder / "shop.db")) as shop:
+            shop.execute("CREATE TABLE outboxevent (id TEXT PRIMARY KEY, aggregatetype, aggregateid, type, payload)")
+            self.stage.waybill("init", store=store)
+            with shop:
+                for place, (payload, *_) in enumerate(DEBEZIUM_VALUES):
+                    shop.execute("INSERT INTO outboxevent VALUES (?, ?, '1', 'T', ?)",
+                                 [f"N{9 - place}", self.topic, payload])
+                    shop.execute("DELETE FROM outboxevent")
+        self.stage.waybill("relay", "--order", "aggregate", "--drain", "--to",
+                           self.peer.url("{topic}", mode=mode, timeout="60s"), store=store)
+        return [(each.native["key"], each.headers, each.body, each.native["partition"])
+                for each in self.peer.read(topic)]
+
+    def test_records_are_those_of_debeziums_outbox_router(self):
+        self.assertEqual(self.relay_from_debeziums_table("debezium"),
+                         [(b"1", {"id": f"N{9 - place}"}, row[1], 0) for place, row in enumerate(DEBEZIUM_VALUES)])
+
+    def test_records_are_those_of_debezium_with_the_json_converter(self):
+        self.assertEqual(self.relay_from_debeziums_table("debezium-json"),
+                         [(b'"1"', {"id": f"N{9 - place}"}, row[2], 1) for place, row in enumerate(DEBEZIUM_VALUES)])
+
+    def test_debeziums_mode_keeps_its_id_and_a_payload_that_is_json_within_a_string(self):
+        self.stage.put([{"event_no": "E1", "aggregate_type": "A", "aggregate_id": "1", "event_type": "T",
+                         "topic": self.topic, "event_payload": ["x"], "event_headers": {"id": "no", "tenant": "eu"}}])
+        with contextlib.closing(sqlite3.connect(self.stage.folder / "events.db")) as store, store:
+            store.execute("UPDATE biz_outbox_event SET event_payload = json_quote('' || event_payload)")
+        self.finish(self.relay(mode="debezium"))
+        self.assertEqual([(each.headers, each.body) for each in self.peer.read(self.topic)],
+                         [({"id": "E1", "tenant": "eu"}, rb'"[\"x\"]"')])
 
     def test_a_batch_beyond_the_limit_of_its_topic_kills_no_event(self):
         self.topic = "narrow"

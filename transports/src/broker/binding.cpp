@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "common/header_text.hpp"
+#include "shaping/json_text.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/json.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::brokers {
@@ -49,11 +51,27 @@ std::string_view template_of(const Settings& settings, std::string_view option) 
   return option.empty() ? std::string_view{} : settings.options.text(option);
 }
 
+std::string quoted_as_json(std::string_view text) { return '"' + transports::json_escaped(text) + '"'; }
+
+/// A column's text that is no JSON has become a JSON string. One whose characters are JSON can't have come about so,
+/// and was in the column with its quotes.
+std::string column_text_of(const std::string& payload) {
+  if (!payload.starts_with('"') || !payload.ends_with('"') || json_fault(payload)) return payload;
+  std::string text = json_unquote(payload);
+  return json_fault(text) ? text : payload;
+}
+
 }  // namespace
+
+MessageWriter::Mode MessageWriter::mode_named(std::string_view name) {
+  if (name == "structured") return Mode::structured;
+  if (name == "debezium") return Mode::debezium;
+  return name == "debezium-json" ? Mode::debezium_json : Mode::binary;
+}
 
 MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
     : binding_(broker.binding),
-      structured_(settings.options.text("mode") == "structured"),
+      mode_(mode_named(settings.options.text("mode"))),
       needs_topic_(broker.topic_option.empty()),
       topic_(needs_topic_ ? settings.path : template_of(settings, broker.topic_option)),
       routing_key_(template_of(settings, broker.routing_key_option)),
@@ -72,11 +90,23 @@ Message MessageWriter::write(const Event& event, std::string_view origin) const 
                   .routing_key = routing_key_.fill(event, origin),
                   .key = key_.fill(event, origin),
                   .id = event.event_no,
-                  .type = event.event_type,
-                  .headers = cloudevent_attributes(event)};
+                  .type = event.event_type};
   if (message.topic.find('\0') != std::string::npos) throw InvalidEvent("topic", "its address holds a NUL character");
+  if (mode_ == Mode::binary || mode_ == Mode::structured)
+    put_cloudevent(event, origin, message);
+  else
+    put_as_debezium(event, message);
+  if (event.event_headers) put_own_headers(event, message);
+  if (event.trace_id && header_named(message.headers, "traceparent") == message.headers.end())
+    if (std::string parent = traceparent_of(event); !parent.empty())
+      message.headers.emplace_back("traceparent", std::move(parent));
+  return message;
+}
+
+void MessageWriter::put_cloudevent(const Event& event, std::string_view origin, Message& message) const {
+  message.headers = cloudevent_attributes(event);
   const bool adds_origin = !origin.empty() && header_named(message.headers, "waybillorigin") == message.headers.end();
-  if (structured_) {
+  if (mode_ == Mode::structured) {
     message.headers.clear();
     message.body = to_cloudevent(event);
     if (adds_origin) message.body.insert(message.body.size() - 1, R"(,"waybillorigin":")" + std::string{origin} + '"');
@@ -86,11 +116,15 @@ Message MessageWriter::write(const Event& event, std::string_view origin) const 
     if (adds_origin) message.headers.emplace_back("waybillorigin", origin);
     put_attributes(message);
   }
-  if (event.event_headers) put_own_headers(event, message);
-  if (event.trace_id && header_named(message.headers, "traceparent") == message.headers.end())
-    if (std::string parent = traceparent_of(event); !parent.empty())
-      message.headers.emplace_back("traceparent", std::move(parent));
-  return message;
+}
+
+/// The JsonConverter takes key and payload for the strings that they are to Debezium, and so quotes both.
+void MessageWriter::put_as_debezium(const Event& event, Message& message) const {
+  message.headers.emplace_back("id", event.event_no);
+  message.body = column_text_of(event.event_payload);
+  if (mode_ != Mode::debezium_json) return;
+  if (message.body != "null") message.body = quoted_as_json(message.body);
+  if (!message.key.empty()) message.key = quoted_as_json(message.key);
 }
 
 void MessageWriter::put_content_type(std::string type, Message& message) const {
@@ -121,7 +155,8 @@ void MessageWriter::put_own_headers(const Event& event, Message& message) const 
   for (auto& [name, json] : json_fields(*event.event_headers, kMostOwnHeaders)) {
     if (name.size() > kLongestOwnName || !transports::is_header_name(name) || is_reserved_header(name)) continue;
     if (json == "null" || reads_like(name, binding_.content_type)) continue;
-    if (!structured_ && !attribute_named_by(binding_, name).empty()) continue;
+    if (mode_ == Mode::binary && !attribute_named_by(binding_, name).empty()) continue;
+    if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;  // it is the event number's
     std::string value = json.starts_with('"') ? json_unquote(json) : std::string{json};
     if (printable_line(value) == value) message.headers.emplace_back(std::move(name), std::move(value));
   }

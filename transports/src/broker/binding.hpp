@@ -23,15 +23,21 @@ class MessageWriter {
   [[nodiscard]] bool fields_say_all() const;
 
  private:
+  /// The last two are Debezium's outbox router with Kafka Connect's StringConverter and its JsonConverter.
+  enum class Mode { binary, structured, debezium, debezium_json };
+
+  [[nodiscard]] static Mode mode_named(std::string_view name);
   [[nodiscard]] bool addresses_by(std::string_view name) const {
     return topic_.names(name) || routing_key_.names(name);
   }
+  void put_cloudevent(const Event& event, std::string_view origin, Message& message) const;
+  void put_as_debezium(const Event& event, Message& message) const;
   void put_content_type(std::string type, Message& message) const;
   void put_attributes(Message& message) const;
   void put_own_headers(const Event& event, Message& message) const;
 
   Binding binding_;
-  bool structured_;
+  Mode mode_;
   bool needs_topic_;
   NameTemplate topic_;
   NameTemplate routing_key_;

@@ -12,8 +12,9 @@ namespace waybill::brokers {
 namespace {
 
 constexpr std::array<OptionSpec, 2> kSendingOptions{{
-    {"mode", OptionType::choice, "binary", "binary: attributes as headers; structured: one JSON object",
-     "binary|structured"},
+    {"mode", OptionType::choice, "binary",
+     "binary: attributes as headers; structured: one JSON object; the others: as Debezium's outbox router sends",
+     "binary|structured|debezium|debezium-json"},
     {"in_flight", OptionType::integer, "1000", "unconfirmed messages of a worker; never two of an aggregate",
      "1..10000"},
 }};

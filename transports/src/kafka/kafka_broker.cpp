@@ -31,8 +31,8 @@ void check_kafka(const Settings& settings) {
 
 void check_kafka_producer(const Settings& settings) {
   const Options& options = settings.options;
-  if (options.boolean("tombstones") && (options.text("mode") != "binary" || options.text("key").empty()))
-    throw ConfigError("tombstones=yes needs mode=binary and a key");
+  if (options.boolean("tombstones") && (options.text("mode") == "structured" || options.text("key").empty()))
+    throw ConfigError("tombstones=yes needs a key, and another mode than structured");
   check_kafka(settings);
 }
 

@@ -113,7 +113,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     self.reports_.push_back({tag});
   }
 
-  bool tombstones_{settings_.options.boolean("tombstones")};
+  /// Debezium, too, sends a payload that is NULL as a record without a value.
+  bool tombstones_{settings_.options.boolean("tombstones") || settings_.options.text("mode") == "debezium"};
   std::vector<Receipt> reports_;
   std::set<std::string> known_topics_;
   std::set<std::string> refreshed_;  ///< topics, since the last collect()
