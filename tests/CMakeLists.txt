@@ -59,6 +59,16 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
   set_tests_properties(soak.promise PROPERTIES TIMEOUT 1200 COST 100 PROCESSORS 2)
 endif()
 
+# Other products' tables, on each kind of database.
+if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND NOT WAYBILL_SANITIZE)
+  foreach(kind IN ITEMS sqlite mariadb mysql9)
+    add_test(NAME products.${kind}
+      COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/products/products_test.py ${kind})
+    set_tests_properties(products.${kind} PROPERTIES
+      ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" SKIP_RETURN_CODE 77 TIMEOUT 900)
+  endforeach()
+endif()
+
 if(TARGET waybill_manual AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_SERVE AND WAYBILL_WITH_BENCH AND NOT WAYBILL_SANITIZE)
   add_test(NAME package COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/package_test.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(package PROPERTIES SKIP_REGULAR_EXPRESSION "TEST SKIPPED")

@@ -1,0 +1,191 @@
+"""products_test.py sqlite|mariadb|mysql9 [Products.test_...]: other products' tables deliver as they are."""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+from collections import Counter
+from datetime import UTC, datetime, timedelta
+
+import products
+from products import plain
+from shop import Shop, server_of
+
+ROWS, EARLIER, BATCH = 1000, 100, 20
+LINES_BEFORE_KILLS = (70, 230, 310)
+PATIENCE = 120
+
+
+class Relay:
+    """Its output is a pipe, so it can't get far ahead of who reads it."""
+
+    def __init__(self, shop):
+        words = shop.words("relay", "--to", "stdout:", "--order", "aggregate", "--batch", BATCH, "--lease", "1s",
+                           "--recovery", "200ms", "--retry", "50ms,100ms", "--poll", "50ms", "--quiet")
+        self.process = subprocess.Popen(words, stdout=subprocess.PIPE)
+        self.watchdog = threading.Timer(PATIENCE, self.process.kill)
+        self.watchdog.start()
+        self.events = []
+
+    def read_until(self, condition):
+        while not condition():
+            line = self.process.stdout.readline()
+            if not line.endswith(b"\n"):
+                raise AssertionError(f"the relay has ended or stalled after {len(self.events)} events")
+            self.events.append(json.loads(line))
+
+    def kill(self):
+        """What it has written up to then has arrived."""
+        self.watchdog.cancel()
+        self.process.kill()
+        if not self.process.stdout.closed:
+            with self.process.stdout as rest:
+                self.events += [json.loads(line) for line in rest if line.endswith(b"\n")]
+        self.process.wait()
+
+
+class Products(unittest.TestCase):
+    server = None
+
+    def shop(self, form):
+        if not self.server and not form.sqlite:
+            self.skipTest("the product has no table on SQLite")
+        shop = Shop(form, self.server, self.enterContext(tempfile.TemporaryDirectory(prefix="waybill-products.")))
+        self.addCleanup(shop.close)
+        return shop
+
+    def relay(self, shop):
+        relay = Relay(shop)
+        self.addCleanup(relay.kill)
+        return relay
+
+    def check_events(self, shop, events, numbers):
+        """These have arrived and no others, each with what its row says."""
+        expected = {event["id"]: event for event in map(shop.form.expected, numbers)}
+        self.assertEqual({event["id"] for event in events}, set(expected))
+        for event in events:
+            seen = event | {"time": datetime.fromisoformat(event["time"])}
+            self.assertEqual({name: seen.get(name) for name in expected[event["id"]]}, expected[event["id"]])
+
+    def deliver_through_kills(self, shop):
+        """Returns the events of each relay. Rows are written between the kills, too."""
+        lives, numbers = [], iter(range(EARLIER, ROWS, 300))
+        for lines in LINES_BEFORE_KILLS:
+            relay, first = self.relay(shop), next(numbers)
+            shop.write(range(first, first + 300))
+            relay.read_until(lambda relay=relay, lines=lines: len(relay.events) >= lines or (
+                len({event["id"] for life in [*lives, relay.events] for event in life}) == first + 300))
+            relay.kill()
+            lives.append(relay.events)
+        relay, seen = self.relay(shop), {event["id"] for life in lives for event in life}
+        relay.read_until(lambda: len(seen.union(event["id"] for event in relay.events)) >= ROWS)
+        end = time.monotonic() + PATIENCE
+        while shop.unfinished() and time.monotonic() < end:
+            time.sleep(0.2)
+        relay.kill()
+        return [*lives, relay.events]
+
+    def delivers_each_row_once_through_kills(self, form):
+        shop = self.shop(form)
+        shop.write(range(EARLIER), may_delete=False)
+        earlier = shop.rows()
+        shop.waybill("init")
+        lives = self.deliver_through_kills(shop)
+        events = [event for life in lives for event in life]
+        self.check_events(shop, events, range(ROWS))
+        # A killed relay may not have recorded its last batch.
+        allowed = Counter(event["id"] for life in lives[:-1] for event in life[-BATCH:])
+        counts = Counter(event["id"] for event in events)
+        self.assertEqual({number: count for number, count in counts.items() if count > 1 + allowed[number]}, {})
+        self.check_order(shop, events)
+        self.assertEqual((shop.unfinished(), shop.drain()), (0, []))
+        if form.marked:
+            self.assertEqual(shop.rows("count(*)", form.marked), [(ROWS,)])
+        else:
+            self.assertLessEqual(set(earlier), set(shop.rows()))
+        shop.waybill("doctor", statuses=(0, 1))
+
+    def check_order(self, shop, events):
+        """Rows that were there before `init` have an order only if a column tells it."""
+        places = {shop.form.expected(number)["id"]: number for number in range(ROWS)}
+        latest = {}
+        for number, subject in dict.fromkeys((places[event["id"]], event["subject"]) for event in events):
+            place = max(number, EARLIER - 1) if type(shop.form) is products.Debezium else number
+            self.assertGreaterEqual(place, latest.get(subject, 0), subject)
+            latest[subject] = place
+
+    def test_debezium(self):
+        self.delivers_each_row_once_through_kills(products.Debezium)
+
+    def test_debezium_with_quarkus(self):
+        self.delivers_each_row_once_through_kills(products.Quarkus)
+
+    def test_modulith_1(self):
+        self.delivers_each_row_once_through_kills(products.Modulith1)
+
+    def test_modulith_2(self):
+        self.delivers_each_row_once_through_kills(products.Modulith2)
+
+    def test_modulith_with_jpa(self):
+        self.delivers_each_row_once_through_kills(products.ModulithJpa)
+
+    def test_cap(self):
+        self.delivers_each_row_once_through_kills(products.Cap)
+
+    def test_masstransit(self):
+        self.delivers_each_row_once_through_kills(products.MassTransit)
+
+    def test_rows_that_debezium_has_sent_can_be_skipped(self):
+        shop = self.shop(products.Debezium)
+        shop.url += "&existing=skip"
+        shop.write(range(3))
+        shop.waybill("init")
+        shop.write(range(3, 5))
+        shop.waybill("init")
+        self.check_events(shop, shop.drain(), range(3, 5))
+
+    def test_rows_that_modulith_1_completed_have_no_status_and_stay_finished(self):
+        shop = self.shop(products.Modulith2)
+        shop.write([0], STATUS=None, COMPLETION_DATE=plain(products.START))
+        shop.write([1])
+        shop.waybill("init")
+        self.check_events(shop, shop.drain(), [1])
+
+    def test_a_delayed_message_of_cap_waits_for_its_time(self):
+        shop, local = self.shop(products.Cap), datetime.now(UTC) + timedelta(hours=8)
+        shop.write([0], StatusName="Delayed", ExpiresAt=plain(local + timedelta(minutes=10)))
+        shop.write([1], StatusName="Queued", ExpiresAt=plain(local - timedelta(minutes=10)))
+        shop.waybill("init")
+        self.check_events(shop, shop.drain(), [1])
+        self.assertEqual(shop.rows("StatusName"), [("Delayed",), ("Succeeded",)])
+
+    def test_cap_deletes_no_message_that_is_dead(self):
+        """Its collector takes what is Succeeded or Failed and has an ExpiresAt that has passed."""
+        shop = self.shop(products.Cap)
+        shop.write([0], StatusName="Queued", ExpiresAt=plain(products.START), Retries=4)
+        shop.waybill("init")
+        shop.waybill("relay", "--to", "exec:false", "--drain", statuses=range(9))
+        self.assertEqual(shop.rows("StatusName, ExpiresAt"), [("Failed", None)])
+
+    def test_masstransit_keeps_what_its_consumers_send_and_what_is_not_due(self):
+        shop = self.shop(products.MassTransit)
+        for first in (0, 10):  # before `init` and after it
+            shop.write([first], OutboxId=None, InboxMessageId=shop.form.guid(0), InboxConsumerId=shop.form.guid(1))
+            shop.write([first + 3], EnqueueTime=plain(datetime.now(UTC) + timedelta(minutes=10)))
+            shop.write([first + 6], EnqueueTime=plain(datetime.now(UTC) - timedelta(minutes=10)))
+            shop.waybill("init")
+        self.check_events(shop, shop.drain(), [6, 16])
+
+
+if __name__ == "__main__":
+    kind = sys.argv.pop(1)
+    if kind != "sqlite":
+        Products.server = server_of(kind)
+        if not Products.server:
+            print(f"WAYBILL_TEST_MYSQL names no server of the kind {kind}")
+            sys.exit(1 if os.environ.get("CI") else 77)
+    unittest.main()

@@ -1,0 +1,76 @@
+"""An application that has one product's table in a database of its own, and the waybill command beside it."""
+
+import json
+import os
+import subprocess
+import sys
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
+from stores import Mysql, Sqlite, kind_of  # noqa: E402
+
+WAYBILL = os.environ["WAYBILL_COMMAND"]
+
+
+def server_of(kind):
+    """The URL of the server of that kind, or None."""
+    return next((url for url in os.environ.get("WAYBILL_TEST_MYSQL", "").split() if kind_of(url) == kind), None)
+
+
+class Shop:
+    """Without a server its database is a file in the folder."""
+
+    def __init__(self, form, server, folder):
+        self.form, self.is_file = form(not server), not server
+        self.database = Mysql(server) if server else Sqlite(Path(folder) / "shop.db")
+        self.url = f"{self.database.url}{'&' if '?' in self.database.url else '?'}table={form.product}{form.zone}"
+        self.table = f"`{form.table}`"
+        with self.transaction() as cursor:
+            for statement in form.sqlite if self.is_file else form.mysql:
+                cursor.execute(statement)
+
+    def close(self):
+        self.database.close()
+
+    @contextmanager
+    def transaction(self):
+        with closing(self.database.connect()) as connection:
+            cursor = connection.cursor()
+            if not self.is_file:
+                cursor.execute("SET time_zone = '+00:00'")
+            cursor.execute(self.database.begin)
+            yield cursor
+            connection.commit()
+
+    def write(self, numbers, may_delete=True, **changes):
+        """One transaction inserts these rows, with other values in the columns that `changes` names."""
+        rows = [self.form.row(number) | changes for number in numbers]
+        marks = ", ".join([self.database.mark] * len(rows[0]))
+        with self.transaction() as cursor:
+            cursor.executemany(f"INSERT INTO {self.table} ({', '.join(rows[0])}) VALUES ({marks})",
+                               [list(row.values()) for row in rows])
+            if self.form.deletes_at_once and may_delete:
+                cursor.executemany(f"DELETE FROM {self.table} WHERE id = {self.database.mark}",
+                                   [[row["id"]] for row in rows])
+
+    def rows(self, columns="*", condition="1 = 1"):
+        with self.transaction() as cursor:
+            cursor.execute(f"SELECT {columns} FROM {self.table} WHERE {condition} ORDER BY 1")
+            return list(cursor.fetchall())
+
+    def words(self, verb, *words):
+        return [WAYBILL, verb, "--store", self.url, *map(str, words)]
+
+    def waybill(self, verb, *words, statuses=(0,), timeout=120):
+        done = subprocess.run(self.words(verb, *words), capture_output=True, text=True, timeout=timeout, check=False)
+        if done.returncode not in statuses:
+            raise AssertionError(f"waybill {verb} ended with {done.returncode}: {done.stdout[-2000:]} {done.stderr}")
+        return done.stdout
+
+    def drain(self):
+        return [json.loads(line) for line in self.waybill("relay", "--to", "stdout:", "--drain").splitlines()]
+
+    def unfinished(self):
+        by_status = json.loads(self.waybill("stats", "--json"))["by_status"]
+        return by_status["pending"] + by_status["in_progress"] + by_status["failed"]
