@@ -187,6 +187,7 @@ def story(ledger, number):
     """The lines of an event's life, among what was done around it, in seconds since the first note."""
     event = ledger.events[number]
     key = "" if event.id is None else f" with id {event.id}"
+    key += f" and the key of {event.heir_of.number}" if event.heir_of else ""
     entries = [(event.begun, f"* written to aggregate {event.aggregate}{key}"),
                (event.committed, f"* {event.outcome}"), (event.due or None, "* due"),
                (event.deleted, "* deleted"), (event.put_back, "* put back")]

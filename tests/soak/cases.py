@@ -3,7 +3,7 @@
 import itertools
 import random
 
-from factors import FACTORS, INFEASIBLE, KNOWN_FAILURES, PREFERRED
+from factors import FACTORS, INFEASIBLE, PREFERRED
 
 VALUES = [values.split() for values in FACTORS.values()]
 EXCLUDED = {frozenset(pair): reason for ones, others, reason in INFEASIBLE
@@ -43,15 +43,6 @@ def case_of(name):
     return case
 
 
-def known_failures(case):
-    return [known for known in KNOWN_FAILURES if known.concerns(case)]
-
-
-def obstacles(case):
-    """The known failures that stall a case or void an option, and so hide what else is wrong with its pairs."""
-    return sum(not {"late", "bound"}.isdisjoint(known.checks.split()) for known in known_failures(case))
-
-
 def complete(chosen, factors, uncovered, chance):
     """Adds a value of each of the factors, or returns None if none fit."""
     if not factors:
@@ -59,7 +50,7 @@ def complete(chosen, factors, uncovered, chance):
 
     def rank(value):
         gain = sum(frozenset((value, other)) in uncovered for other in chosen)
-        return obstacles(chosen | {value}), -gain, value not in PREFERRED, chance.random()
+        return -gain, value not in PREFERRED, chance.random()
 
     for value in sorted((value for value in factors[0] if fits(value, chosen)), key=rank):
         if case := complete(chosen | {value}, factors[1:], uncovered, chance):
@@ -72,7 +63,7 @@ def best_case_with(values, uncovered, chance):
     candidates = [complete(values, chance.sample(others, len(others)), uncovered, chance) for _ in range(CANDIDATES)]
     if not all(candidates):
         raise ValueError(f"no case can have {sorted(values)}: declare that as infeasible")
-    return max(candidates, key=lambda case: (-obstacles(case), len(pairs_of(case) & uncovered)))
+    return max(candidates, key=lambda case: len(pairs_of(case) & uncovered))
 
 
 def covering_cases(seed):
@@ -86,7 +77,4 @@ def covering_cases(seed):
         pair = chance.choice([pair for pair in open_pairs if rarest in pair])
         cases.append(best_case_with(frozenset(pair), uncovered, chance))
         uncovered -= pairs_of(cases[-1])
-    for known in KNOWN_FAILURES:
-        if not any(known.concerns(case) for case in cases):
-            cases.append(best_case_with(frozenset(values.split()[0] for values in known.when), uncovered, chance))
     return cases

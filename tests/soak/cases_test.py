@@ -3,12 +3,13 @@
 import itertools
 import unittest
 
-import audit
-from cases import EXCLUDED, VALUES, case_of, covering_cases, fits, known_failures, name_of
-from factors import FACTORS, INFEASIBLE, KNOWN_FAILURES, LONG_CASES, PREFERRED
+from cases import EXCLUDED, VALUES, case_of, covering_cases, fits, name_of
+from factors import EXISTING_TABLES, FACTORS, INFEASIBLE, LONG_CASES, PREFERRED
 from incidents import INCIDENTS
 from producers import STYLES
 from receivers import RECEIVERS
+from stores import ZONES
+from tables import EXISTING
 
 ALL = [value for values in VALUES for value in values]
 SETS = {seed: covering_cases(seed) for seed in (1, 2)}
@@ -32,26 +33,21 @@ class Cases(unittest.TestCase):
     def test_the_cases_of_ci_have_every_value(self):
         self.assertEqual(set().union(*SETS[1][:24]), set(ALL))
 
-    def test_each_known_failure_has_a_case(self):
-        self.assertEqual({known for case in SETS[1] for known in known_failures(case)}, set(KNOWN_FAILURES))
-
     def test_a_wrong_name_is_refused_with_the_reason(self):
         for name, reason in [("oracle", "no factor"), ("sqlite,device", "second"), ("mariadb,drop", "has bounds")]:
             self.assertRaisesRegex(ValueError, reason, case_of, name)
 
     def test_the_tables_name_only_what_exists(self):
         self.assertEqual(len(ALL), len(set(ALL)))
-        lists = [*(f"{ones} {others}" for ones, others, _ in INFEASIBLE), *PREFERRED,
-                 *(values for known in KNOWN_FAILURES for values in known.when)]
+        lists = [*(f"{ones} {others}" for ones, others, _ in INFEASIBLE), *PREFERRED]
         self.assertLessEqual(set(" ".join(lists).split()), set(ALL))
-        for known in KNOWN_FAILURES:
-            self.assertLessEqual(set(known.checks.split()), {*audit.CHECKS, "bound", "process"})
         for name in LONG_CASES:
             self.assertTrue(fits("kill", case_of(name)))
 
     def test_each_value_has_its_code(self):
-        for factor, table in {"writes": STYLES, "transport": RECEIVERS, "incident": INCIDENTS}.items():
+        for factor, table in {"zone": ZONES, "writes": STYLES, "transport": RECEIVERS, "incident": INCIDENTS}.items():
             self.assertEqual(set(FACTORS[factor].split()), set(table))
+        self.assertEqual(set(EXISTING_TABLES.split()), set(EXISTING))
 
 
 if __name__ == "__main__":

@@ -117,8 +117,8 @@ def cancel(trial):
                 cancel_event(trial, store, first)
             if "all" in trial.receivers:
                 cancel_event(trial, store, second, "all")
-        # Subscriptions know a row with a UUID key only once a relay has found it.
-        if "all" in trial.receivers and len(trial.relays) == 1 and "uuid-keys" not in trial.case:
+        # Subscriptions know a row whose key is no number only once a relay has found it.
+        if "all" in trial.receivers and len(trial.relays) == 1 and not (store.existing and store.existing.key):
             trial.relays[0].stop()
             cancel_event(trial, store, trial.write(1)[0], "all")
             trial.start_relays(trial.relays)

@@ -25,6 +25,7 @@ class Event:
     due: float = 0
     deleted: float | None = None
     put_back: float | None = None
+    heir_of: "Event | None" = None  # It was written with the key of that deleted event.
     cancelled: set = field(default_factory=set)  # These destinations must not get it. None stands for all.
 
     def payload(self):

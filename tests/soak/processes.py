@@ -87,7 +87,7 @@ class Relay(Process):
                     "allow-destination": [receiver.allowed for receiver in trial.receivers.values()]}
         if "retention" in trial.case and not self.is_unlike:
             settings |= {"purge-after": "1500ms", "upkeep-every": "1s"}
-            if not trial.stores[0].is_existing:
+            if not trial.stores[0].existing:
                 settings["archive-after"] = "300ms"
         return settings
 

@@ -6,10 +6,10 @@ import subprocess
 import threading
 import time
 from collections import Counter
-from datetime import datetime, timedelta, timezone
 
 from ledger import Event
-from stores import ATTEMPTS, ERRORS
+from stores import ERRORS
+from tables import ATTEMPTS
 
 AGGREGATES = 4
 MOST_UNDER_WAY = 30
@@ -40,7 +40,8 @@ class Producer:
                       begun=now, due=delay and now + delay)
         if "own-ids" in self.store.case and self.style != "put":
             event.id = FIRST_IDS[self.name] - aggregate * AGGREGATE_RANGE + place * ID_STEP
-            if self.name == "high" and not self.store.is_file and not self.store.is_existing:
+            event.id += self.store is not self.trial.stores[0]  # Two filters share the ids of one table.
+            if self.name == "high" and not self.store.is_file and not self.store.existing:
                 event.id += 2**63  # Waybill's columns on MySQL are unsigned.
         if "max-bytes" in self.store.case and self.style == "put":
             event.size = 20_000
@@ -58,11 +59,13 @@ class Producer:
     def successor(self, event):
         return self.new_event(int(event.aggregate.removeprefix(f"{self.store.name}-{self.name}")))
 
-    def commit(self, events, meanwhile=None, roll_back=False):
-        """Inserts the events in one transaction, which stays open while `meanwhile` runs."""
+    def commit(self, events, meanwhile=None, roll_back=False, first=None):
+        """Inserts the events in one transaction, which begins with `first` and stays open while `meanwhile` runs."""
         outcome = "rolled back"
         try:
             with self.store.transaction() as cursor:
+                if first:
+                    first(cursor)
                 for event in events:
                     self.store.insert(cursor, event)
                 if meanwhile:
@@ -106,18 +109,30 @@ class Producer:
     def write_delayed(self):
         self.commit([self.new_event(delay=self.chance.choice([0, self.chance.uniform(0.2, 1.5)])) for _ in range(2)])
 
-    def write_put_back(self):
-        """Deletes a row at any stage of its delivery, and mostly writes it again as it was, with the same key."""
+    def victim(self):
+        """Writes events. Half the time it returns one to be deleted, at any stage of its delivery."""
         event = self.commit(self.new_events())[0]
         if event.outcome != "committed" or self.chance.random() < 0.5:
-            return
+            return None
         time.sleep(self.chance.choice([0, 0.01, 0.3]))
+        return event
+
+    def withdraw(self, cursor, event):
+        """Deletes the event's row and notes its id. Returns False if the row was gone."""
+        if (key := self.store.lock(cursor, event)) is None:
+            return False
+        self.store.delete(cursor, event)
+        event.id, event.deleted = key, time.monotonic()
+        return True
+
+    def write_put_back(self):
+        """Deletes a row, and mostly writes it again as it was, with the same key."""
+        if not (event := self.victim()):
+            return
         try:
             with self.store.transaction() as cursor:
-                if (key := self.store.lock(cursor, event)) is None:
+                if not self.withdraw(cursor, event):
                     return
-                self.store.delete(cursor, event)
-                event.id, event.deleted = key, time.monotonic()
             if self.chance.random() < 0.8:
                 time.sleep(self.chance.choice([0, 0.3]))
                 with self.store.transaction() as cursor:
@@ -126,6 +141,20 @@ class Producer:
         except ERRORS:
             if event.deleted is not None:
                 mark([event], outcome="in doubt", put_back=time.monotonic())
+
+    def write_key_reused(self):
+        """Deletes a row and gives its key to another event in the same transaction, so nobody sees the key free."""
+        if not (event := self.victim()):
+            return
+        heir, = self.new_aggregates(1)
+
+        def take_key(cursor):
+            if self.withdraw(cursor, event):
+                heir.id, heir.heir_of = event.id, event
+
+        self.commit([heir], first=take_key)
+        if heir.heir_of and heir.outcome != "committed":
+            mark([event], outcome="in doubt", put_back=time.monotonic())
 
     def write_put(self, count=8):
         """Repeats `put` until it has an answer. A number that was purged or dropped would be written anew."""
@@ -152,15 +181,15 @@ class Producer:
         return json.loads(done.stdout or "{}")
 
     def line_of(self, event):
-        now = datetime.fromtimestamp(time.time() + self.store.clock_offset, timezone(timedelta(hours=self.store.zone)))
         return {"event_no": event.number, "aggregate_type": "ORDER", "aggregate_id": event.aggregate,
                 "event_type": event.type, "event_payload": event.payload(), "max_retry_count": ATTEMPTS,
-                "create_time": now.isoformat()}
+                "create_time": self.store.now().isoformat()}
 
 
 # These are the values of the factor "writes".
 STYLES = {"plain": Producer.write_plain, "long": Producer.write_long, "rolled-back": Producer.write_rolled_back,
-          "delayed": Producer.write_delayed, "put-back": Producer.write_put_back, "put": Producer.write_put}
+          "delayed": Producer.write_delayed, "put-back": Producer.write_put_back,
+          "key-reused": Producer.write_key_reused, "put": Producer.write_put}
 
 
 def mark(events, **fields):

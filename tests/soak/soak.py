@@ -19,7 +19,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import audit
-from cases import VALUES, case_of, covering_cases, known_failures, name_of
+from cases import VALUES, case_of, covering_cases, name_of
 from factors import FACTORS, LONG_CASES
 from processes import Abandoned
 from stores import kind_of
@@ -33,7 +33,7 @@ SERVER_OPTIONS = ["--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=n
 EXPLANATION = "The factors and their values, of which the first is the default:\n" + "".join(
     f"  {factor:<11}{values}\n" for factor, values in FACTORS.items()) + """
 It starts the servers that it needs, unless WAYBILL_TEST_MYSQL has their URLs.
-Exit status: 0 all cases passed or are known to fail; 1 one failed, and its folder is kept; 2 wrong usage.
+Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
   tools/soak
@@ -127,7 +127,7 @@ def failure_report(trial, findings):
 
 
 def run_case(case, options, folder, servers, interrupted):
-    """Returns "passed", "known" or "FAILED", and the text to print."""
+    """Returns "passed" or "FAILED", and the text to print."""
     folder.mkdir()
     started = time.monotonic()
     trial = Trial(case, options, folder, next((servers[kind] for kind in case & SERVERS), None), interrupted)
@@ -137,14 +137,11 @@ def run_case(case, options, folder, servers, interrupted):
         findings = trial.findings
     except Exception:
         findings = [*trial.findings, audit.Finding("trial", traceback.format_exc())]
-    failed = {finding.check for finding in findings}
-    known = [known for known in known_failures(case) if not failed.isdisjoint(known.checks.split())]
-    new = [finding for finding in findings if not any(finding.check in one.checks.split() for one in known)]
-    verdict = "FAILED" if new else "known" if known else "passed"
-    lines = [f"{one.name}: {one.reason}" for one in known] + (failure_report(trial, new) if new else [])
+    verdict = "FAILED" if findings else "passed"
+    lines = failure_report(trial, findings) if findings else []
     if options.minutes:
         lines.append(str(trial.gauges))
-    if not options.keep and (not new or interrupted.is_set()):
+    if not options.keep and (not findings or interrupted.is_set()):
         shutil.rmtree(folder)
     head = f"{verdict:<6} {time.monotonic() - started:5.1f} s {len(trial.ledger.events):5} events  {name_of(case)}"
     return verdict, "\n    ".join([head, *lines])
@@ -171,7 +168,7 @@ def main():
     options = arguments()
     if options.list:
         for case in options.cases:
-            print(name_of(case), *(f"(known to fail: {known.name})" for known in known_failures(case)))
+            print(name_of(case))
         return
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder, started = Path(tempfile.mkdtemp(prefix="waybill-soak.")), time.monotonic()
@@ -183,7 +180,7 @@ def main():
     finally:
         if not any(folder.iterdir()):
             folder.rmdir()
-    print(f"{verdicts['passed']} passed, {verdicts['known']} known to fail, {verdicts['FAILED']} failed "
+    print(f"{verdicts['passed']} passed, {verdicts['FAILED']} failed "
           f"with seed {options.seed} in {time.monotonic() - started:.0f} s")
     sys.exit(1 if verdicts["FAILED"] else 0)
 

@@ -6,35 +6,22 @@ import sqlite3
 import time
 import uuid
 from contextlib import closing, contextmanager
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta, timezone
 from urllib.parse import unquote, urlsplit
+from zoneinfo import ZoneInfo
 
 import pymysql
+from tables import ATTEMPTS, EXISTING
 
 # InternalError is what a session that is killed during its handshake raises.
 ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError)
-ZONES = {"utc": 0, "east": 8, "west": -5}
-TABLES = {"own-table": "biz_outbox_event", "jobs": "biz_message_event", "number-keys": "shop_events",
-          "uuid-keys": "shop_events"}
+SHANGHAI = timezone(timedelta(hours=8))
+# The writers' zone, and what the store is told of it.
+ZONES = {"utc": (UTC, None), "east": (SHANGHAI, "%2B08:00"), "west": (ZoneInfo("America/New_York"), "America/New_York"),
+         "east-untold": (SHANGHAI, None)}
 MAX_EVENTS = 25
 BOUNDS = {"reject": f"max_events={MAX_EVENTS}", "drop": f"max_events={MAX_EVENTS}&on_full=drop_oldest",
           "max-bytes": "max_bytes=2MiB&on_full=drop_oldest"}
-ATTEMPTS = 1_000_000  # No number of failures and crashes is to make an event dead.
-
-EXISTING = """CREATE TABLE shop_events ({key}, number VARCHAR(64) NOT NULL UNIQUE, customer VARCHAR(64) NOT NULL,
-    what VARCHAR(64) NOT NULL, body TEXT NOT NULL, state VARCHAR(10) NOT NULL DEFAULT 'NEW', due DATETIME(6),
-    created DATETIME(6))"""
-MAPPING = f"""name = "shop_events"
-constants = {{ aggregate_type = "ORDER", max_retry_count = {ATTEMPTS} }}
-status = {{ pending = "NEW", succeeded = "DONE", failed = "DEAD", cancelled = "VOID" }}
-columns.event_no = "number"
-columns.aggregate_id = "customer"
-columns.event_type = "what"
-columns.event_payload = "body"
-columns.publish_status = "state"
-columns.next_retry_time = "due"
-columns.create_time = "created"
-"""
 
 
 def connect_to(server, database=None, **how):
@@ -51,8 +38,6 @@ def kind_of(server):
 
 class Sqlite:
     mark, begin = "?", "BEGIN IMMEDIATE"
-    keys = {"number-keys": "id INTEGER PRIMARY KEY AUTOINCREMENT",
-            "uuid-keys": "uuid CHAR(36) NOT NULL PRIMARY KEY, id INTEGER NOT NULL"}
 
     def __init__(self, path):
         self.path, self.url = path, f"sqlite:{path}"
@@ -70,8 +55,6 @@ class Mysql:
     """A database of its own on a server that others use too."""
 
     mark, begin = "%s", "BEGIN"
-    keys = {"number-keys": "id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY",
-            "uuid-keys": "uuid CHAR(36) NOT NULL PRIMARY KEY, id BIGINT NOT NULL AUTO_INCREMENT UNIQUE"}
 
     def __init__(self, server):
         self.server, self.name = server, f"soak_{os.getpid()}_{uuid.uuid4().hex[:8]}"
@@ -102,34 +85,36 @@ class Mysql:
 class Store:
     """Thread-safe: each transaction has a connection of its own."""
 
-    def __init__(self, name, case, folder, server):
-        self.name, self.case = name, case
-        self.database = Mysql(server) if server else Sqlite(folder / f"{name}.db")
-        self.is_file = not server
-        self.is_existing = not case.isdisjoint(self.database.keys)
-        self.table = next(table for value, table in TABLES.items() if value in case)
-        self.number_column = "number" if self.is_existing else "event_no"
-        self.zone = next(hours for zone, hours in ZONES.items() if zone in case)
+    def __init__(self, name, case, folder, database):
+        self.name, self.case, self.database = name, case, database
+        self.is_file = isinstance(database, Sqlite)
+        self.existing = next((table for value, table in EXISTING.items() if value in case), None)
+        self.table = "shop_events" if self.existing else "biz_message_event" if "jobs" in case else "biz_outbox_event"
+        self.number_column = "number" if self.existing else "event_no"
+        self.zone, told = next(zone for value, zone in ZONES.items() if value in case)
         self.clock_offset = 0  # So many seconds is the store's clock ahead of the true one.
         options = {"device": "profile=device", "jobs": "table=biz_message_event", **BOUNDS}
-        query = "&".join(option for value, option in options.items() if value in case)
+        query = "&".join([*(option for value, option in options.items() if value in case),
+                          *([f"time_zone={told}"] if told else [])])
         self.url = self.database.url + (("&" if "?" in self.database.url else "?") + query if query else "")
         self.config = folder / f"{name}.toml"
         self.config.touch(mode=0o600)
         self.config.write_text(f"store = {json.dumps(self.url)}\n{self.mapping('table')}")
 
     def mapping(self, section):
-        if not self.is_existing:
+        if not self.existing:
             return ""
-        order = 'order = "id"\n' if "uuid-keys" in self.case else ""
-        zone = "" if self.is_file else f'time_zone = "{self.zone:+03}:00"\n'
-        return f"[{section}]\n{MAPPING}{order}{zone}"
+        text = f"[{section}]\n{self.existing.mapping()}"
+        if "utc" in self.case and not self.is_file:  # Or the server's zone would be taken.
+            text += 'time_zone = "+00:00"\n'
+        if "two-filters" in self.case:
+            text += f"""filter = "t.tenant = '{self.name}'"\ndelivery_table = "delivery_{self.name}"\n"""
+        return text
 
     def create_existing_table(self):
-        key = next(key for value, key in self.database.keys.items() if value in self.case)
         with self.transaction() as cursor:
-            cursor.execute(EXISTING.format(key=key))
-            cursor.execute("CREATE INDEX by_state ON shop_events (state, id)")
+            for statement in self.existing.definition(self.is_file):
+                cursor.execute(statement)
 
     @contextmanager
     def transaction(self):
@@ -140,25 +125,25 @@ class Store:
             yield cursor
             connection.commit()
 
-    def time_value(self, ahead, hours):
-        """The clock's reading in so many seconds, as a writer in that zone puts it into a column."""
-        seconds = time.time() + self.clock_offset + ahead + 3600 * hours
-        if self.is_file and not self.is_existing:
-            return int(seconds * 1e6)
-        return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S.%f")
+    def now(self, ahead=0):
+        """The reading of a writer's clock in so many seconds."""
+        return datetime.fromtimestamp(time.time() + self.clock_offset + ahead, self.zone)
+
+    def time_value(self, ahead=0):
+        """Waybill's tables on SQLite take a number, which has no zone. The others take a text that names none."""
+        if self.is_file and not self.existing:
+            return int(self.now(ahead).timestamp() * 1e6)
+        return self.now(ahead).strftime("%Y-%m-%d %H:%M:%S.%f")
 
     def row_of(self, event):
-        payload, now = json.dumps(event.payload(), ensure_ascii=False), self.time_value(0, self.zone)
-        # Only a producer of delayed events gets the zone of a due time wrong. Incidents write what Waybill expects.
-        zone = self.zone if "delayed" in self.case or (self.is_existing and not self.is_file) else 0
-        due = self.time_value(event.due - time.monotonic(), zone) if event.due else None
-        if self.is_existing:
-            key = {"uuid": str(uuid.uuid5(uuid.NAMESPACE_OID, event.number))} if "uuid-keys" in self.case else {}
-            return {**key, "number": event.number, "customer": event.aggregate, "what": event.type, "body": payload,
-                    "due": due, "created": now}
+        payload, now = json.dumps(event.payload(), ensure_ascii=False), self.time_value()
+        due = self.time_value(event.due - time.monotonic()) if event.due else None
+        if self.existing:
+            return {**self.existing.key_of(event), "number": event.number, "tenant": self.name,
+                    "customer": event.aggregate, "what": event.type, "body": payload, "due": due, "created": now}
         row = {"event_no": event.number, "event_type": event.type, "event_source": "shop", "event_payload": payload,
                "max_retry_count": ATTEMPTS, "next_retry_time": due}
-        if self.zone or self.clock_offset:
+        if "utc" not in self.case or self.clock_offset:
             row |= {"create_time": now, "update_time": now}
         if "jobs" in self.case:
             return row | {"biz_type": "ORDER", "biz_id": event.aggregate}
@@ -169,10 +154,12 @@ class Store:
         row = self.row_of(event)
         if event.id is not None:
             row["id"] = event.id
-        elif self.is_file and "uuid-keys" in self.case:
+        elif self.is_file and self.existing and self.existing.key:
             row["id"] = time.monotonic_ns()  # SQLite numbers only a primary key. Under its write lock this rises too.
         marks = ", ".join([self.database.mark] * len(row))
         cursor.execute(f"INSERT INTO {self.table} ({', '.join(row)}) VALUES ({marks})", list(row.values()))
+        if "deleted-at-once" in self.case:  # So do the writers of Debezium's table.
+            self.delete(cursor, event)
 
     def lock(self, cursor, event):
         """Returns the id of the event's row, or None if it is gone."""

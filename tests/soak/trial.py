@@ -19,7 +19,8 @@ from ledger import Arrival, Cause, Deadline, Destination, Ledger, Probe
 from processes import BATCH, BREAKER, RETRY, WORKERS, Relay
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
-from stores import ATTEMPTS, MAX_EVENTS, Store
+from stores import MAX_EVENTS, Mysql, Sqlite, Store
+from tables import ATTEMPTS
 
 sys.path.append(str(Path(__file__).parents[1] / "interop"))
 from wrong_clock import wrong_clock  # noqa: E402
@@ -81,7 +82,7 @@ class Trial:
         if not self.case.isdisjoint({"clock-back", "clock-forward"}):
             self.set_clock(0)
             self.environment |= wrong_clock(FAKETIME_TIMESTAMP_FILE=str(self.folder / "clock"), FAKETIME_NO_CACHE="1")
-        for name in ("a", "b") if "many-stores" in self.case else ("a",):
+        for name in ("a", "b") if "one-store" not in self.case else ("a",):
             self.add_store(name)
         first, *others = self.chosen(NAMES)
         self.receivers = {first: self.chosen(RECEIVERS)(self, first)}
@@ -92,10 +93,15 @@ class Trial:
         self.writer = Producer(self, self.stores[0], "incident")
 
     def add_store(self, name):
-        store = Store(name, self.case, self.folder, self.server)
-        self.stack.callback(store.database.close)
+        is_second_filter = bool(self.stores) and "two-filters" in self.case
+        if is_second_filter:
+            database = self.stores[0].database
+        else:
+            database = Mysql(self.server) if self.server else Sqlite(self.folder / f"{name}.db")
+            self.stack.callback(database.close)
+        store = Store(name, self.case, self.folder, database)
         self.stores.append(store)
-        if store.is_existing:
+        if store.existing and not is_second_filter:
             store.create_existing_table()
         self.ask(store, "init")
         if "zmq-pub" in self.case and not store.is_file:
