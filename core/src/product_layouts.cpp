@@ -39,12 +39,12 @@ std::vector<TableModel> modulith_layouts() {
   first.order = "PUBLICATION_DATE";
   first.time_zone = "+00:00";
 
-  // Modulith 2 takes a row for complete only when both its time and its status say so. COMPLETION_ATTEMPTS counts
-  // the calls of a listener, from 1, and is left alone. Rows that Modulith 1 completed have no status.
+  // Modulith 2 takes a row for complete only when its status says so too. The time still decides, since only that has
+  // an index and rows from Modulith 1 have no status. COMPLETION_ATTEMPTS counts a listener's calls and is left alone.
   TableModel second = first;
   second.columns.emplace("publish_status", "STATUS");
-  second.status = {{"PUBLISHED", "PROCESSING", "RESUBMITTED"}, {}, {}, {"COMPLETED"}, {"FAILED"}, {}, true};
-  second.filter = "t.STATUS IS NOT NULL OR t.COMPLETION_DATE IS NULL";
+  second.status.succeeded = {"COMPLETED"};
+  second.status.text = true;
   return {second, first};
 }
 

@@ -148,12 +148,13 @@ class Products(unittest.TestCase):
         shop.waybill("init")
         self.check_events(shop, shop.drain(), range(3, 5))
 
-    def test_rows_that_modulith_1_completed_have_no_status_and_stay_finished(self):
+    def test_the_time_decides_whatever_status_modulith_2_has_or_lacks(self):
         shop = self.shop(products.Modulith2)
         shop.write([0], STATUS=None, COMPLETION_DATE=plain(products.START))
-        shop.write([1])
+        shop.write([1], STATUS=None)
+        shop.write([2], STATUS="FAILED")
         shop.waybill("init")
-        self.check_events(shop, shop.drain(), [1])
+        self.check_events(shop, shop.drain(), [1, 2])
 
     def test_a_delayed_message_of_cap_waits_for_its_time(self):
         shop, local = self.shop(products.Cap), datetime.now(UTC) + timedelta(hours=8)

@@ -132,9 +132,10 @@ def counts_add_up(ledger):
 def store_figures(ledger, events, stats):
     """What is counted, its value, and the least and the most that it may be."""
     by_status = stats["by_status"]
-    kept = Counter(event.outcome for event in events if event.deleted is None or event.put_back is not None)
+    kept = Counter(event.outcome for event in events if ledger.is_kept(event))
     accepted = sum(by_status.values()) + stats["archived"] + stats["purged"] + stats["dropped"]
-    yield "accepted", accepted, kept["committed"], kept["committed"] + kept["in doubt"]
+    second_copies = sum(ledger.keeps_copies and event.put_back is not None for event in events)
+    yield "accepted", accepted, kept["committed"], kept["committed"] + kept["in doubt"] + second_copies
     for status in ("pending", "in_progress", "failed"):
         yield status, by_status[status], 0, 0
     cancelled = sum(None in event.cancelled for event in events)

@@ -114,6 +114,7 @@ class Ledger:
     ordered: bool = False
     keeps_all: bool = True         # No retention and no bound removes rows.
     may_drop: bool = False
+    keeps_copies: bool = False     # Each INSERT is copied, so deleting its row takes no event back.
     events: dict = field(default_factory=dict)
     destinations: list = field(default_factory=list)
     arrivals: dict = field(default_factory=lambda: defaultdict(list))  # The key is number and destination's name.
@@ -140,6 +141,9 @@ class Ledger:
         return [replay for replay in self.replays if replay.destination == destination and replay.queued
                 and replay.number in (None, event.number) and event.committing < replay.end]
 
+    def is_kept(self, event):
+        return self.keeps_copies or event.deleted is None or event.put_back is not None
+
     def duty(self, event, destination):
         """OWED, OPTIONAL, or the reason why the event must not arrive there."""
         if event.outcome in ("rolled back", "refused"):
@@ -153,7 +157,7 @@ class Ledger:
             return OPTIONAL if is_queued_anew else OLDER
         if event.outcome != "committed" or event.committing < destination.added:
             return OPTIONAL
-        return OPTIONAL if event.deleted is not None and event.put_back is None else OWED
+        return OWED if self.is_kept(event) else OPTIONAL
 
     def owed(self, events=None, destinations=None):
         """Pairs of event and destination, arrived or not."""

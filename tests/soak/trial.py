@@ -42,7 +42,8 @@ class Trial:
         self.seed = f"{options.seed}/{name_of(case)}"
         self.chance = random.Random(self.seed)
         self.ledger = Ledger(ordered="ordered" in case, keeps_all={"no-retention", "unbounded"} <= case,
-                             may_drop="drop" in case or "max-bytes" in case)
+                             may_drop="drop" in case or "max-bytes" in case,
+                             keeps_copies="no-status" in case or "deleted-at-once" in case)
         self.loses_leases = bool(options.minutes or case & LOSE_LEASES)
         self.lease = options.lease if self.loses_leases else LONG_LEASE
         self.environment = {key: value for key, value in os.environ.items()
