@@ -57,6 +57,11 @@ class Deliveries(History):
         event.put_back = 15
         self.expect("lost")
 
+    def test_where_rows_are_copied_a_deleted_one_has_to_arrive(self):
+        self.ledger.keeps_copies = True
+        self.write(3, 12).deleted = 12
+        self.expect("lost")
+
     def test_only_so_many_may_be_missing_as_were_dropped(self):
         self.ledger.may_drop = True
         self.write(3, 12)

@@ -16,7 +16,7 @@ from cases import fits, name_of
 from gauges import Gauges, use_of
 from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
 from ledger import Arrival, Cause, Deadline, Destination, Ledger, Probe
-from processes import BATCH, BREAKER, RETRY, WORKERS, Relay
+from processes import BATCH, BREAKER, RETRY, WORKERS, Abandoned, Relay
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
 from stores import MAX_EVENTS, Mysql, Sqlite, Store
@@ -105,6 +105,8 @@ class Trial:
         if store.existing and not is_second_filter:
             store.create_existing_table()
         self.ask(store, "init")
+        if self.findings:
+            raise Abandoned
         if "zmq-pub" in self.case and not store.is_file:
             with store.transaction() as cursor:
                 cursor.execute(REPLAY_INDEX)
