@@ -17,7 +17,7 @@ from shop import Shop, server_of
 
 ROWS, EARLIER, BATCH = 1000, 100, 20
 LINES_BEFORE_KILLS = (70, 230, 310)
-PATIENCE = 120
+PATIENCE = 60
 
 
 class Relay:
