@@ -1,22 +1,102 @@
 // The outbox tables of other products, as their own sources define them.
 
+#include <array>
+#include <utility>
+
 #include "waybill/table_model.hpp"
 
 namespace waybill {
+namespace {
 
-std::vector<TableModel> product_layouts(std::string_view product) {
-  if (product != "debezium") return {};
+/// The outbox event router's documented table, and that of Debezium's Quarkus extension, which adds a time. The
+/// router reads the binary log, so neither has a status, and writers often delete a row in its own transaction.
+std::vector<TableModel> debezium_layouts() {
+  TableModel documented;
+  documented.table = "outboxevent";
+  documented.columns = {{"event_no", "id"},
+                        {"aggregate_type", "aggregatetype"},
+                        {"aggregate_id", "aggregateid"},
+                        {"event_type", "type"},
+                        {"event_payload", "payload"}};
+  documented.constants = {{"topic", "outbox.event.{aggregate_type}"}};
+
+  TableModel quarkus = documented;
+  quarkus.table = "OutboxEvent";
+  quarkus.columns.emplace("create_time", "timestamp");
+  quarkus.order = "timestamp";
+  quarkus.time_zone = "+00:00";  // Hibernate writes an Instant in UTC
+  return {quarkus, documented};
+}
+
+/// Spring Modulith's event publication registry: one row for each event and listener. JPA makes the same columns as
+/// the JDBC schema of its version, with a binary key and DATETIME for TIMESTAMP.
+std::vector<TableModel> modulith_layouts() {
+  TableModel first;
+  first.table = "EVENT_PUBLICATION";
+  first.columns = {
+      {"event_no", "ID"},        {"event_type", "EVENT_TYPE"},        {"event_payload", "SERIALIZED_EVENT"},
+      {"remark", "LISTENER_ID"}, {"create_time", "PUBLICATION_DATE"}, {"published_time", "COMPLETION_DATE"}};
+  first.order = "PUBLICATION_DATE";
+  first.time_zone = "+00:00";
+
+  // Modulith 2 takes a row for complete only when both its time and its status say so. COMPLETION_ATTEMPTS counts
+  // the calls of a listener, from 1, and is left alone. Rows that Modulith 1 completed have no status.
+  TableModel second = first;
+  second.columns.emplace("publish_status", "STATUS");
+  second.status = {{"PUBLISHED", "PROCESSING", "RESUBMITTED"}, {}, {}, {"COMPLETED"}, {"FAILED"}, {}, true};
+  second.filter = "t.STATUS IS NOT NULL OR t.COMPLETION_DATE IS NULL";
+  return {second, first};
+}
+
+/// DotNetCore.CAP writes the application's local time. ExpiresAt is when a delayed message is due, and also when CAP
+/// deletes a row that is Succeeded or Failed. A row that waits for a retry is Scheduled and a dead one has no due time,
+/// so CAP deletes nothing that is still owed.
+std::vector<TableModel> cap_layouts() {
   TableModel model;
-  model.table = "outboxevent";
-  model.columns = {{"event_no", "id"},
-                   {"aggregate_type", "aggregatetype"},
-                   {"aggregate_id", "aggregateid"},
-                   {"event_type", "type"},
-                   {"event_payload", "payload"}};
-  model.constants = {{"topic", "outbox.event.{aggregate_type}"}};
+  model.table = "cap.published";
+  model.columns = {{"event_no", "Id"},           {"event_type", "Name"},           {"topic", "Name"},
+                   {"event_payload", "Content"}, {"event_headers", "Content"},     {"publish_status", "StatusName"},
+                   {"retry_count", "Retries"},   {"next_retry_time", "ExpiresAt"}, {"create_time", "Added"}};
+  model.paths = {{"event_payload", "$.Value"}, {"event_headers", "$.Headers"}};
+  model.status = {{"Scheduled", "Delayed", "Queued"}, {}, {}, {"Succeeded"}, {"Failed"}, {}, true};
   return {model};
 }
 
-std::vector<std::string> product_names() { return {"debezium"}; }
+/// MassTransit's table for Entity Framework Core, with and without MessageType, which later versions added. It keeps
+/// the order within one OutboxId. A row with an InboxMessageId was written by a consumer, which sends it itself.
+std::vector<TableModel> masstransit_layouts() {
+  TableModel untyped;
+  untyped.table = "OutboxMessage";
+  untyped.columns = {{"event_no", "MessageId"},         {"aggregate_id", "OutboxId"}, {"topic", "DestinationAddress"},
+                     {"event_payload", "Body"},         {"event_headers", "Headers"}, {"create_time", "SentTime"},
+                     {"next_retry_time", "EnqueueTime"}};
+  untyped.filter = "t.InboxMessageId IS NULL";
+  untyped.time_zone = "+00:00";
+
+  TableModel typed = untyped;
+  typed.columns.emplace("event_type", "MessageType");
+  return {typed, untyped};
+}
+
+constexpr std::array<std::pair<std::string_view, std::vector<TableModel> (*)()>, 4> kProducts{
+    {{"debezium", debezium_layouts},
+     {"modulith", modulith_layouts},
+     {"cap", cap_layouts},
+     {"masstransit", masstransit_layouts}}};
+
+}  // namespace
+
+std::vector<TableModel> product_layouts(std::string_view product) {
+  for (const auto& [name, layouts] : kProducts)
+    if (name == product) return layouts();
+  return {};
+}
+
+std::vector<std::string> product_names() {
+  std::vector<std::string> names;
+  names.reserve(kProducts.size());
+  for (const auto& [name, layouts] : kProducts) names.emplace_back(name);
+  return names;
+}
 
 }  // namespace waybill
