@@ -6,10 +6,16 @@
 
 #include "ascii.hpp"
 #include "waybill/error.hpp"
+#include "waybill/limits.hpp"
 #include "waybill/options.hpp"
 
 namespace waybill {
 namespace {
+
+/// The texts that may be constants.
+constexpr std::array<std::string_view, 9> kTexts{"aggregate_type", "aggregate_id", "event_type",
+                                                 "event_source",   "topic",        "publish_channel",
+                                                 "routing_key",    "trace_id",     "remark"};
 
 /// Columns that have the same name on both sides.
 std::map<std::string, std::string> with_own_names(std::initializer_list<const char*> same,
@@ -71,8 +77,9 @@ bool is_identifier(std::string_view text) {
 
 void require_identifier(const std::string& what, std::string_view name) {
   if (is_identifier(name)) return;
-  throw ConfigError(what + ": '" + std::string(name) +
-                    "' can't be the name of a table or column; letters, digits, '_' and '$' may be in it, 64 at most");
+  throw ConfigError(
+      what + ": '" + std::string(name) +
+      "' can't be the name of a table of waybill's; letters, digits, '_' and '$' may be in it, 64 at most");
 }
 
 void require_known(const std::string& where, const std::string& name) {
@@ -88,17 +95,38 @@ bool is_number(const std::string& text) {
   return text.size() > sign && text.size() < 12 && text.find_first_not_of("0123456789", sign) == std::string::npos;
 }
 
-/// A status that is a text is written into statements: no character that could end it.
-bool is_plain(const std::string& text) {
-  return text.size() <= 64 && text.find_first_of("'\"\\`{}?") == std::string::npos &&
+/// Texts of a model are written into statements, so they may have no character that could end them.
+bool has_plain_characters(const std::string& text) {
+  return text.find_first_of("'\"\\`{}?") == std::string::npos &&
          std::all_of(text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) >= 0x20; });
+}
+
+bool is_plain(const std::string& text) { return text.size() <= 64 && has_plain_characters(text); }
+
+/// The user's names stand between backticks in statements, and within texts.
+void require_name(const std::string& what, const std::string& name) {
+  if (!name.empty() && utf8_length(name).value_or(65) <= 64 && has_plain_characters(name)) return;
+  throw ConfigError(what + ": '" + name +
+                    "' can't be the name of a table or column; write it without quotes. It may have 64 characters, but "
+                    "no backslash, brace or question mark");
+}
+
+/// The constant without the names of columns that it has in braces.
+std::string without_columns(const std::string& where, const TableModel& model, std::string value) {
+  for (std::size_t open = value.find('{'); open != std::string::npos; open = value.find('{')) {
+    const std::size_t close = value.find('}', open);
+    if (close == std::string::npos) break;
+    const std::string name = value.substr(open + 1, close - open - 1);
+    const bool is_text = name == "event_no" || std::find(kTexts.begin(), kTexts.end(), name) != kTexts.end();
+    if (!is_text || (model.layout.empty() && !model.columns.contains(name)))
+      throw ConfigError(where + ": {" + name + "} in a constant must name a text column that is mapped");
+    value.erase(open, close - open + 1);
+  }
+  return value;
 }
 
 /// What may be the same for every event. The numbers stand in statements as they are.
 void require_constants(const std::string& where, const TableModel& model) {
-  constexpr std::array<std::string_view, 9> kTexts{"aggregate_type", "aggregate_id", "event_type",
-                                                   "event_source",   "topic",        "publish_channel",
-                                                   "routing_key",    "trace_id",     "remark"};
   constexpr std::array<std::string_view, 2> kNumbers{"event_version", "max_retry_count"};
   for (const auto& [name, value] : model.constants) {
     require_known(where, name);
@@ -109,13 +137,16 @@ void require_constants(const std::string& where, const TableModel& model) {
       throw ConfigError(where + ": " + name + " can't be the same for every event");
     if (number && (value.size() > 9 || value.empty() || value.find_first_not_of("0123456789") != std::string::npos))
       throw ConfigError(where + ": the constant " + name + " must be a whole number from 0 to 999999999");
-    if (!is_plain(value)) throw ConfigError(where + ": the constant " + name + " has a character that can't be in it");
+    if (!is_plain(without_columns(where, model, value)))
+      throw ConfigError(where + ": the constant " + name + " has a character that can't be in it");
   }
 }
 
 void require_status_values(const std::string& where, const StatusValues& status) {
   if (status.pending.empty() || status.succeeded.empty())
-    throw ConfigError(where + ": status: say which values mean pending and succeeded");
+    throw ConfigError(where +
+                      ": status: say which values mean pending and succeeded. If a time says that a row is sent, "
+                      "map it as published_time instead");
   std::set<std::string> finished(status.succeeded.begin(), status.succeeded.end());
   finished.insert(status.cancelled.begin(), status.cancelled.end());
   for (const auto* values :
@@ -130,6 +161,47 @@ void require_status_values(const std::string& where, const StatusValues& status)
   }
 }
 
+void require_paths(const std::string& where, const TableModel& model) {
+  for (const auto& [name, path] : model.paths) {
+    if (name != "event_payload" && name != "event_headers")
+      throw ConfigError(where + ": paths: only event_payload and event_headers can be a part of a column");
+    bool is_path = path.starts_with("$.") && !path.ends_with('.');
+    for (std::size_t at = 2; is_path && at < path.size(); ++at)
+      is_path = path[at - 1] == '.' ? is_alnum(path[at]) && path[at] > '9'
+                                    : is_alnum(path[at]) || path[at] == '_' || path[at] == '.';
+    if (!is_path) throw ConfigError(where + ": paths: '" + path + "' is none; write it like $.Value");
+  }
+}
+
+std::string listed_products() {
+  std::string names;
+  for (const std::string& one : product_names()) names += (names.empty() ? "" : ", ") + one;
+  return names;
+}
+
+/// What a layout could add must be there, unless the model names one.
+void require_complete(const std::string& where, const TableModel& model) {
+  if (!model.layout.empty()) {
+    if (!product_layouts(model.layout).empty()) return;
+    throw ConfigError(where + ": layout: '" + model.layout + "' is none of " + listed_products());
+  }
+  const auto require_column = [&](const std::string& name, const char* example) {
+    if (!model.columns.contains(name))
+      throw ConfigError(where + ": say which column is the " + name + ", as in " + name + " = \"" + example + "\"");
+  };
+  require_column("event_payload", "payload");
+  if (model.status == StatusValues{} && !model.columns.contains("publish_status")) return;
+  require_column("publish_status", "status");
+  StatusValues status = model.status;
+  if (status.pending.empty() && model.columns.contains("published_time")) {
+    // The time is the status, and the column is only told of a success.
+    if (status != StatusValues{{}, {}, {}, status.succeeded, {}, {}, status.text})
+      throw ConfigError(where + ": status: say which values mean pending");
+    status.pending = {status.text ? "" : "-1"};
+  }
+  require_status_values(where, status);
+}
+
 }  // namespace
 
 const TableModel* known_table(std::string_view name) noexcept {
@@ -139,17 +211,43 @@ const TableModel* known_table(std::string_view name) noexcept {
   return found == tables.end() ? nullptr : &*found;
 }
 
+TableModel with_layout(const TableModel& model, TableModel layout) {
+  for (const auto& [name, column] : model.columns) {
+    layout.columns[name] = column;
+    layout.constants.erase(name);
+  }
+  for (const auto& [name, value] : model.constants) {
+    layout.constants[name] = value;
+    layout.columns.erase(name);
+  }
+  for (const auto& [name, path] : model.paths) layout.paths[name] = path;
+  for (const auto field : {&TableModel::table, &TableModel::delivery_table, &TableModel::time_zone, &TableModel::order})
+    if (!(model.*field).empty()) layout.*field = model.*field;
+  if (model.status != StatusValues{}) layout.status = model.status;
+  if (!model.key.empty()) layout.key = model.key;
+  if (!model.filter.empty())
+    layout.filter = layout.filter.empty() ? model.filter : "(" + layout.filter + ") AND (" + model.filter + ")";
+  layout.skip_existing = model.skip_existing;
+  layout.layout.clear();
+  return layout;
+}
+
 std::optional<TableModel> chosen_table(std::string_view name, const std::optional<TableModel>& described) {
-  if (described && (name.empty() || name == described->table)) {
+  if (described && (name.empty() || name == described->table || name == described->layout)) {
     require_valid(*described);
     return described;
   }
   if (name.empty() || name == "biz_outbox_event") return std::nullopt;
   if (const TableModel* known = known_table(name)) return *known;
+  if (!product_layouts(name).empty()) {
+    TableModel model;
+    model.layout = name;
+    return model;
+  }
   std::string names;
   for (const TableModel& one : known_tables()) names += ", " + one.table;
-  throw ConfigError("table=" + std::string(name) + ": waybill knows biz_outbox_event" + names +
-                    "; describe any other in the [table] section of a file and say --config FILE");
+  throw ConfigError("table=" + std::string(name) + ": waybill knows biz_outbox_event" + names + ", " +
+                    listed_products() + "; describe any other in the [table] section of a file and say --config FILE");
 }
 
 const std::vector<std::string>& model_columns() {
@@ -184,24 +282,23 @@ const std::vector<std::string>& model_columns() {
 }
 
 void require_valid(const TableModel& model) {
-  const std::string where = "table '" + model.table + "'";
-  require_identifier(where, model.table);
+  const std::string where = "table '" + (model.table.empty() ? model.layout : model.table) + "'";
+  if (model.layout.empty() || !model.table.empty()) require_name(where, model.table);
   require_identifier(where + ", delivery_table", model.delivery_table);
   for (const auto& [name, column] : model.columns) {
     require_known(where, name);
-    require_identifier(where + ", " + name, column);
+    require_name(where + ", " + name, column);
   }
   require_constants(where, model);
-  for (const char* needed : {"event_payload", "publish_status"})
-    if (model.columns.count(needed) == 0)
-      throw ConfigError(where + ": say which column is the " + needed + ", as in " + needed + " = \"payload\"");
-  if (!model.order.empty()) require_identifier(where + ", order", model.order);
+  require_paths(where, model);
+  if (!model.order.empty()) require_name(where + ", order", model.order);
+  for (const std::string& column : model.key) require_name(where + ", key", column);
   if (model.time_zone.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_+-:") !=
       std::string::npos)
     throw ConfigError(where + ": time_zone: '" + model.time_zone + "' is none; write it like +08:00");
   if (model.filter.find_first_of("{}?") != std::string::npos)
     throw ConfigError(where + ": filter: no braces or question marks, please");
-  require_status_values(where, model.status);
+  require_complete(where, model);
 }
 
 }  // namespace waybill

@@ -11,13 +11,16 @@ waybill_test(adopted LIBS waybill::core waybill::backends SQLiteCpp nlohmann_jso
   by_hand_test.cpp
   cli_test.cpp
   delivery_test.cpp
+  identity_test.cpp
   kill_test.cpp
   million_test.cpp
   seed_tables_test.cpp
   startup_test.cpp
   subscription_sql_test.cpp
   subscription_test.cpp
+  shapes_test.cpp
   shop.cpp
+  table_life_test.cpp
   tables.cpp
   upkeep_test.cpp
   work_test.cpp)

@@ -61,6 +61,8 @@ class Shop {
     if (!user_) user_ = connect();
     return *user_;
   }
+  /// Ends the connection of user(), which a restore of a file would be in the way of.
+  void disconnect() { user_.reset(); }
 
   const std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>(SystemClock{}.now());
 

@@ -17,7 +17,10 @@ using sql::sqlite::kQueries;
 using sql::sqlite::Named;
 
 /// Pieces of other statements.
-bool is_fragment(const Named& query) { return query.name == "filter" || query.name == "unowed"; }
+bool is_fragment(const Named& query) {
+  return query.name == "filter" || query.name == "unowed" || query.name.starts_with("copy_n") ||
+         query.name == "create_copy_trigger";
+}
 
 void fill_a_buffer() {
   StoreFile file;
@@ -59,7 +62,7 @@ void consume(StoreFile& file) {
 void look_behind(StoreFile& file, IEventRepository& store, const StatementTrace& trace) {
   const auto looked = [&] {
     for (const std::string& text : trace.texts())
-      if (holds(text, "INSERT INTO `waybill_delivery` {values} > ?2")) return true;
+      if (holds(text, "INSERT INTO `waybill_delivery` {values} > ?3")) return true;
     return false;
   };
   for (int i = 0; i < 200 && !looked(); ++i) {
@@ -91,9 +94,17 @@ void adopt_a_table(const StatementTrace& trace) {
   for (const char* name : {"first", "second"}) REQUIRE(Subscriptions(*store).add({.name = name, .to = "test:"}));
 }
 
+void adopt_odd_tables(StoreFile& file) {
+  const auto adopt = [&](const TableModel& model) {
+    file.options.table = model;
+    return file.create();
+  };
+  adopt_in_every_way(adopt, [&](const std::string& sql) { file.other_program().exec(sql); });
+}
+
 /// Those that the store's own connection has.
 void declare_functions(SQLite::Database& database) {
-  for (const char* name : {"waybill_is_utf8", "waybill_text"})
+  for (const char* name : {"waybill_is_utf8", "waybill_text", "waybill_hash"})
     database.createFunction(name, 1, true, nullptr, [](sqlite3_context*, int, sqlite3_value**) {});
 }
 
@@ -117,6 +128,10 @@ std::set<std::string> texts_of_a_tour() {
   (void)fail_often(10);
   consume(file);
   adopt_a_table(trace);
+  StoreFile odd;
+  adopt_odd_tables(odd);
+  odd.other_program().exec("INSERT INTO waybill_note VALUES ('backup', '')");  // as a restore leaves it
+  (void)odd.open();
   return trace.texts();
 }
 
@@ -163,6 +178,7 @@ TEST_CASE("every SQL text the store runs can be prepared on a fresh schema") {
   database.exec(kSqliteShopTable);
   file.options.table = shop_table();
   (void)file.create()->claim(ordered_request());
+  adopt_odd_tables(file);
   for (const std::string& text : texts) {
     if (text.rfind("CREATE ", 0) == 0) continue;  // they are there
     INFO(text);
@@ -287,7 +303,8 @@ TEST_CASE(
   int searches = 0;
   for (const std::string& text : texts) {
     const bool registers = holds(text, "INSERT INTO `waybill_delivery` {values} LEFT JOIN `waybill_delivery`");
-    const bool tidies = holds(text, "SELECT d.id FROM `waybill_delivery` AS d LEFT JOIN");
+    const bool tidies = holds(text, "SELECT d.id FROM `waybill_delivery` AS d LEFT JOIN") ||
+                        holds(text, "SELECT d.id FROM `shop_event` AS t");
     if (!registers && !tidies) continue;
     ++searches;
     INFO(text);
@@ -295,13 +312,13 @@ TEST_CASE(
     for (const std::string& step : plan_of(database, text)) {
       INFO(step);
       CHECK(step.find("SCAN") == std::string::npos);
-      const bool behind = holds(text, "> ?2") && step.find("SEARCH t USING INTEGER PRIMARY KEY") == 0;
+      const bool behind = holds(text, "> ?3") && step.find("SEARCH t USING INTEGER PRIMARY KEY") == 0;
       by_index |= behind || step.find("SEARCH t USING INDEX idx_shop_state") == 0 ||
                   step.find("SEARCH d USING INDEX idx_waybill_delivery_") == 0;
     }
     CHECK(by_index);
   }
-  CHECK(searches == 3);
+  CHECK(searches == 4);
 }
 
 }  // namespace

@@ -6,6 +6,8 @@
 #include "mysql/statement_trace.hpp"
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
+#include "support/temp_dir.hpp"
+#include "waybill/backends/backup.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_mysql.hpp"
@@ -105,6 +107,21 @@ class Tour : protected OnPrivateServers {
     for (const char* name : {"first", "second"}) REQUIRE(Subscriptions(*store).add({.name = name, .to = "test:"}));
   }
 
+  void use_odd_tables() {
+    MysqlOptions shop = server.new_database(false);
+    shop.mode = OpenMode::create;
+    const auto adopt = [shop](const TableModel& model) mutable {
+      shop.table = model;
+      return open_mysql(shop);
+    };
+    adopt_in_every_way(adopt, [&](const std::string& sql) { (void)value_of(shop, sql); });
+    (void)append(*open_mysql(shop), make_event("kept"));
+    const TempDir folder{"tour"};
+    const BackupFile file{(folder.path() / "backup.sql").string()};
+    (void)back_up(shop, file);
+    (void)restore(server.new_database(false), file);
+  }
+
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
 
  private:
@@ -130,10 +147,11 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   use_others_transactions();
   use_own_table("seq");
   use_own_table("nr");
+  use_odd_tables();
   const std::set<std::string> texts = take_sent_statements();
   for (const sql::mysql::Named& query : sql::mysql::kQueries) {
     INFO(query.name << ": no method sends it, or this tour lacks that method");
-    CHECK(was_run(texts, query.name, query.text, query.name != "unowed"));
+    CHECK(was_run(texts, query.name, query.text, query.name != "unowed" && !query.name.starts_with("copy_n")));
   }
 }
 

@@ -6,6 +6,7 @@ import re
 import sys
 from types import SimpleNamespace
 
+import adopted_models  # noqa: F401  (it adds cases)
 import databases
 import guards
 import models

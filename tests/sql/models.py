@@ -8,7 +8,11 @@ from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME
 from world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
 
 FRAMES = {"filter": "SELECT id FROM biz_outbox_event WHERE %s", "unowed": "SELECT id FROM biz_outbox_event WHERE %s"}
-TESTED_ELSEWHERE = {"old_transactions": "tests/mysql/doctor_test.cpp"}
+TESTED_ELSEWHERE = {
+    "old_transactions": "tests/mysql/doctor_test.cpp",
+    **dict.fromkeys(["copy_new_row_if", "copy_rows", "copy_remove_originals", "copy_triggers", "create_copy_trigger"],
+                    "tests/adopted/shapes_test.cpp"),
+}
 # Faults, by how their names begin, in guards that follow from the others: those lead to an index, or save a write.
 ASIDE = ("without publish_status = 4", "without deleted <> 0")
 MAKES_NO_DIFFERENCE = {
@@ -122,8 +126,8 @@ change("delete_rows", lambda e: True, [], [99])
 change("archive_copy", lambda e: True, [NOW], [])
 case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),
      sqlite=[NOW, SOME_JSON])
+case("purge_archived", rows(lambda e: e.id == ONE, of="archive"), sqlite=[ONE])
 for name in ("purge_archived", "adopted_delete"):
-    case(name, rows(lambda e: e.id == ONE, of="archive"), sqlite=[ONE])
     case(name, rows(lambda e: e.id in SOME, of="archive"), mysql=[99])
 case("finished", rows(lambda e: e.publish_status in (DONE, CANCELLED) and e.update_time < NOW, limit=LIMIT),
      [NOW, LIMIT])
@@ -286,74 +290,6 @@ case("daily_stats", rows(lambda r: r.event_count and cell(r)[:2] == (TODAY, "a")
      sqlite=[TODAY, TODAY + 1, "a"], columns=3)
 
 
-# --- adopted tables
-
-def live(t):
-    return t.version == 1 and not t.deleted
-
-
-def unregistered(after, *keyless):
-    return lambda w: sorted({t.id for t in w.archive if live(t) and t.id > after}
-                            - {e.id for e in w.event} - set(keyless))[:2]
-
-
-def refreshed(w):
-    failed = {e.id for e in w.event if e.id in SOME and e.publish_status == FAILED}
-    return [(t.id, FAILED if t.topic == "a" else HELD) for t in w.archive if t.id in failed]
-
-
-def bad_rows(w):
-    cancelled = {e.id for e in w.event if e.publish_status == CANCELLED}
-    return groups(lambda t: (t.version == 1 or not timed(t)) and not t.deleted and t.retry_count == 0
-                  and t.id not in cancelled and t.topic != "a", lambda t: t.topic, "archive")(w)
-
-
-def stale(keep):
-    def model(w):
-        theirs = {t.id: t for t in w.archive}
-        for e in filter(keep, w.event):
-            t = theirs.get(e.id)
-            if not t or not live(t) or (t.topic == "a" and (dead(e) or e.publish_status == CANCELLED)):
-                yield e.id
-    return model
-
-
-def shown(w):
-    return {t.id for t in w.archive if t.version == 1} & {e.id for e in w.event} & set(SOME)
-
-
-BY_KEY = {"order": "t.id"}
-case("adopted_register", unregistered(0, 7), sqlite=[NOW, 2], names=BY_KEY)
-case("adopted_register", unregistered(0), mysql=[2], names=BY_KEY)
-case("adopted_register_behind", unregistered(ONE, 7), sqlite=[NOW, ONE, 2], names=BY_KEY)
-case("adopted_register_behind", unregistered(ONE), mysql=[ONE, 2], names=BY_KEY)
-case("adopted_newest_key", lambda w: [max((t.id for t in w.archive if t.id != 7), default=0)], sqlite=[])
-case("adopted_done", rows(lambda e: e.publish_status == DONE and e.update_time != NOW), [NOW, 99])
-case("adopted_done", lambda w: [], mysql=[NOW, 99],
-     after="UPDATE {delivery} SET update_time = UTC_TIMESTAMP(6) + INTERVAL 1 MINUTE")
-case("adopted_finished", rows(lambda t: live(t) and t.update_time < NOW, of="archive"), mysql=[NOW, 99])
-case("adopted_purge", rows(lambda t: live(t) and t.update_time < NOW and t.id != 7, of="archive", limit=2),
-     sqlite=[NOW, 2], names={"key": "nullif(t.id, 7)"})
-case("adopted_flawed", rows(lambda e: is_in(e, HELD) and e.lock_until is None), sqlite=[])
-case("adopted_flawed", rows(lambda e: e.publish_status == HELD), mysql=[])
-case("adopted_give_up", rows(lambda e: e.id in SOME), sqlite=[NOW, SOME_JSON], mysql=[],
-     after="UPDATE {delivery} SET publish_status = 1")
-STATUS = {"shows": "id, publish_status", "columns": 2}
-case("adopted_refresh", refreshed, sqlite=[SOME_JSON], names={"refreshed": "remark = 'new'"}, **STATUS)
-case("adopted_refresh", refreshed, mysql=[], names={"refreshed": "d.remark = 'new'"}, **STATUS)
-case("adopted_bad_rows", bad_rows, [99], columns=2,
-     names={"status": "t.next_retry_time", "filter": "t.retry_count = 0"})
-case("adopted_show", shown, sqlite=[SOME_JSON], names={"assignments": "remark = 'shown'"})
-case("adopted_show", shown, mysql=[], names={"assignments": "t.remark = 'shown'"}, table="{source}")
-for name in ("adopted_lockable_rows", "adopted_present_rows"):
-    case(name, lambda w: {t.id for t in w.archive} & {e.id for e in w.event} & set(SOME), mysql=[])
-case("adopted_stale", stale(lambda e: scheduled(e) or is_in(e, FAILED) or e.publish_status == CANCELLED), sqlite=[99])
-case("adopted_stale", stale(lambda e: e.publish_status >= FAILED or (e.publish_status == PENDING and timed(e))),
-     mysql=[99])
-case("adopted_unknown_status", rows(lambda t: t.version != 1, lambda t: "odd", "archive", limit=1), [])
-case("adopted_pending_sign", counts(lambda t: t.version == 1, of="archive"), mysql=[])
-
-
 # --- what only plain SQL writes
 
 def twin(of, first):
@@ -428,8 +364,3 @@ case("count_finished", counts(lambda e: is_final(e) and e.update_time < NOW), my
      after="UPDATE biz_outbox_event SET published_time = update_time, update_time = update_time - INTERVAL 8 HOUR")
 case("finished_between", rows(lambda e: e.id > ONE and is_final(e) and PAST <= e.update_time < LATER, limit=LIMIT),
      [ONE, PAST, LATER, LIMIT])
-case("adopted_count_finished", counts(lambda t: live(t) and t.update_time < NOW, of="archive"), mysql=[NOW, 99])
-case("adopted_count_finished", counts(lambda t: live(t) and t.update_time < NOW and t.id != 7, of="archive"),
-     sqlite=[NOW, 99], names={"key": "nullif(t.id, 7)"})
-case("adopted_redate", rows(lambda t: live(t) and PAST <= t.update_time < LATER, of="archive"), [FAR, PAST, LATER, 99],
-     names={"redated": "update_time = ?"})

@@ -185,4 +185,46 @@ void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock) {
   (void)store.purge(clock.now(), 10);
 }
 
+void adopt_in_every_way(const std::function<std::unique_ptr<IEventRepository>(const TableModel&)>& adopt,
+                        const std::function<void(const std::string&)>& run) {
+  std::uint64_t scans = 0;
+  const auto deliver = [&](IEventRepository& store) {
+    ClaimRequest request = claim_request();
+    request.full_scan = ++scans;
+    for (const Event& event : store.claim(request).events) (void)succeed(store, event);
+  };
+  const auto model_of = [](const std::string& table, const std::string& filter, const std::string& delivery_table) {
+    TableModel model;
+    model.table = table;
+    model.filter = filter;
+    model.delivery_table = delivery_table;
+    model.columns = {{"event_payload", "body"}, {"publish_status", "done"}, {"create_time", "made"}};
+    model.status = {{"0"}, {}, {}, {"1"}, {}, {}, false};
+    return model;
+  };
+  const std::string columns = " (id INTEGER NOT NULL, body VARCHAR(9) NOT NULL, done INT, made DATETIME, PRIMARY KEY ";
+  run("CREATE TABLE chore" + columns + "(id), UNIQUE (body, done))");
+  const auto chores = adopt(model_of("CHORE", "t.id < 9", "chore_delivery"));
+  for (const char* statement : {"INSERT INTO chore VALUES (1, 'a', 0, NULL), (2, 'b', 0, NULL)",
+                                "DELETE FROM chore WHERE id = 2", "INSERT INTO chore VALUES (2, 'a', 0, NULL)"}) {
+    run(statement);
+    deliver(*chores);
+  }
+  (void)adopt(model_of("CHORE", "t.id > 9", "chore_delivery"));
+
+  run("CREATE TABLE pair" + columns + "(id, body))");
+  run("INSERT INTO pair VALUES (1, 'a', 1, '2020-01-01 00:00:00'), (1, 'b', 0, '2020-01-01 00:00:00')");
+  const auto pairs = adopt(model_of("pair", "", "pair_delivery"));
+  (void)pairs->backlog();
+  (void)pairs->purge(pairs->now(), 1);
+  for (const std::string filter : {"", "t.id > 0"}) {
+    TableModel model = model_of("pair", filter, "copied_" + std::to_string(filter.size()));
+    model.columns = {{"event_no", "body"}, {"event_payload", "body"}};
+    model.status = {};
+    const auto copies = adopt(model);
+    deliver(*copies);
+    (void)copies->purge(copies->now() + std::chrono::hours{1}, 1);
+  }
+}
+
 }  // namespace waybill::test

@@ -3,6 +3,7 @@
 
 #include "support/manual_clock.hpp"
 #include "waybill/event_repository.hpp"
+#include "waybill/table_model.hpp"
 
 namespace waybill::test {
 
@@ -17,5 +18,9 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock);
 void subscribe_in_every_way(IEventRepository& store, ManualClock& clock);
 /// And purges. Also for an adopted table.
 void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock);
+/// Tables without event numbers, without a status, with a key of two columns, with two filters, and with a row that
+/// can't be marked. `adopt` opens a store as `init` does, and `run` is the user's program.
+void adopt_in_every_way(const std::function<std::unique_ptr<IEventRepository>(const TableModel&)>& adopt,
+                        const std::function<void(const std::string&)>& run);
 
 }  // namespace waybill::test

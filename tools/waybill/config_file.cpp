@@ -202,7 +202,7 @@ void ConfigFile::read_status(const toml::node& node, StatusValues& status) const
   const auto add = [&](const toml::node& one, std::vector<std::string>& place) {
     if (text && *text != one.is_string()) fail(one, "status values must be all numbers or all texts");
     text = status.text = one.is_string();
-    place.push_back(value(one));
+    place.push_back(one.is_boolean() ? std::string(value(one) == "true" ? "1" : "0") : value(one));
   };
   for (const auto& [key, inner] : section(node)) {
     const auto place = places.find(key.str());
@@ -219,7 +219,8 @@ std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const
   if (node == nullptr) return std::nullopt;
   const toml::table& table = section(*node);
   check_table(table, "[table]",
-              {"name", "delivery_table", "filter", "order", "time_zone", "columns", "constants", "status"});
+              {"name", "layout", "delivery_table", "filter", "order", "key", "time_zone", "existing", "columns",
+               "constants", "paths", "status"});
   TableModel model;
   const auto read = [&](std::string_view name, std::string& place) {
     if (const toml::node* given = table.get(name)) place = value(*given);
@@ -230,6 +231,13 @@ std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const
   read("order", model.order);
   read("time_zone", model.time_zone);
   model.columns = pairs(table.get("columns"));
+  read("layout", model.layout);
+  if (const toml::node* key = table.get("key")) model.key = values(*key);
+  if (const toml::node* existing = table.get("existing")) {
+    model.skip_existing = value(*existing) == "skip";
+    if (!model.skip_existing && value(*existing) != "deliver") fail(*existing, "existing is \"deliver\" or \"skip\"");
+  }
+  model.paths = pairs(table.get("paths"));
   model.constants = pairs(table.get("constants"));
   if (const toml::node* status = table.get("status")) read_status(*status, model.status);
   try {

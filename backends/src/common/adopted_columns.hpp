@@ -3,11 +3,15 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
+#include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "waybill/error.hpp"
 #include "waybill/table_model.hpp"
 
 namespace waybill::backends {
@@ -26,6 +30,18 @@ inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kM
   return model == *known_table("biz_message_event");
 }
 
+[[noreturn]] inline void refuse_table(const TableModel& model, const std::string& what) {
+  throw StorageError(ErrorCode::schema, "table '" + model.table + "': " + what);
+}
+
+/// What waybill writes into the table, where it has a column for it.
+inline constexpr std::array<std::string_view, 9> kWritten{"retry_count", "next_retry_time",   "locked_by",
+                                                          "lock_until",  "last_publish_time", "published_time",
+                                                          "fail_reason", "version",           "update_time"};
+
+/// How the reason of an event begins whose row can't even be marked as failed. That row still says "pending".
+inline constexpr std::string_view kRefusesAll = "the table refuses every change of the row: ";
+
 inline constexpr std::size_t kKeptChars = 255;  ///< of a text in MySQL's delivery table
 
 /// Texts that every event has.
@@ -34,16 +50,6 @@ inline constexpr std::array<std::string_view, 6> kNeededTexts{"event_no",   "agg
 
 [[nodiscard]] inline bool is_needed(std::string_view name) {
   return std::find(kNeededTexts.begin(), kNeededTexts.end(), name) != kNeededTexts.end();
-}
-
-[[nodiscard]] inline std::vector<std::string> words_of(std::string_view list) {
-  std::vector<std::string> words;
-  while (!list.empty()) {
-    const std::size_t end = std::min(list.find(", "), list.size());
-    words.emplace_back(list.substr(0, end));
-    list.remove_prefix(std::min(end + 2, list.size()));
-  }
-  return words;
 }
 
 [[nodiscard]] inline bool contains(std::string_view text, std::string_view part) {
@@ -60,9 +66,59 @@ inline constexpr std::array<std::string_view, 6> kNeededTexts{"event_no",   "agg
   return std::find(numbers.begin(), numbers.end(), name) != numbers.end();
 }
 
-[[nodiscard]] inline std::string list_of(const std::vector<std::string>& names) {
+using Names = std::map<std::string, std::string, std::less<>>;
+
+/// `{name}` by what it stands for; others stay, for those who know them.
+[[nodiscard]] inline std::string replaced(std::string_view text, const Names& names) {
+  std::string result;
+  std::size_t at = 0;
+  for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', at)) {
+    const std::size_t close = text.find('}', open) + 1;
+    const auto name = names.find(text.substr(open + 1, close - open - 2));
+    result.append(text.substr(at, open - at));
+    result += name != names.end() ? name->second : std::string(text.substr(open, close - open));
+    at = close;
+  }
+  return result.append(text.substr(at));
+}
+
+/// The text as a name that needs no quotes.
+[[nodiscard]] inline std::string identifier_of(std::string text) {
+  const auto needs_quotes = [](unsigned char c) { return c < 0x80 && c != '$' && std::isalnum(c) == 0; };
+  std::replace_if(text.begin(), text.end(), needs_quotes, '_');
+  return text;
+}
+
+/// FNV-1a. Its values are stored, so it must never change.
+[[nodiscard]] inline std::uint32_t hash_of_text(std::string_view text) noexcept {
+  std::uint32_t hash = 0x811c9dc5;
+  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x01000193;
+  return hash;
+}
+
+/// Eight letters for a name that stands for the text.
+[[nodiscard]] inline std::string tag_of(std::string_view text) {
+  std::string tag;
+  for (std::uint32_t hash = hash_of_text(text); tag.size() < 8; hash >>= 4U) tag += "0123456789abcdef"[hash & 15U];
+  return tag;
+}
+
+/// The parts between the separators.
+[[nodiscard]] inline std::vector<std::string> split_at(std::string_view text, std::string_view separator) {
+  std::vector<std::string> parts;
+  while (!text.empty()) {
+    const std::size_t end = std::min(text.find(separator), text.size());
+    parts.emplace_back(text.substr(0, end));
+    text.remove_prefix(std::min(end + separator.size(), text.size()));
+  }
+  return parts;
+}
+
+[[nodiscard]] inline std::vector<std::string> words_of(std::string_view list) { return split_at(list, ", "); }
+
+[[nodiscard]] inline std::string list_of(const std::vector<std::string>& names, const char* separator = ", ") {
   std::string text;
-  for (const std::string& name : names) text += (text.empty() ? "" : ", ") + name;
+  for (const std::string& name : names) text += (text.empty() ? "" : separator) + name;
   return text;
 }
 

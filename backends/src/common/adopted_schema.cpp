@@ -1,54 +1,141 @@
-// What the database says of an adopted table, and the delivery table beside it.
+// From a model to the tables that serve it: which they are, and how `init` makes them.
 
 #include "common/adopted_store.hpp"
+#include "common/filter_state.hpp"
+#include "common/key_reuse.hpp"
 #include "common/schema.hpp"
 
 namespace waybill::backends {
 namespace {
 
-AdoptedTable read_table(Statements& statements, const TableModel& model) {
-  TableFacts facts = read_facts(statements, model.table);
-  ColumnTimes times(statements, model, facts);
-  return AdoptedTable(model, std::move(facts), std::move(times), statements.driver().dialect);
+/// A model without a layout, spelt as in its table.
+struct Described {
+  TableModel model;
+  TableFacts facts;
+};
+
+/// Of a product's layouts, the first that fits. What is wrong with the last is told, since that asks for the least.
+Described describe(Statements& statements, const TableModel& given) {
+  std::vector<TableModel> models;
+  for (TableModel& layout : product_layouts(given.layout)) models.push_back(with_layout(given, std::move(layout)));
+  if (models.empty()) models.push_back(given);
+  const auto fits = [](const TableFacts& facts, const TableModel& model) {
+    return std::all_of(model.columns.begin(), model.columns.end(),
+                       [&](const auto& one) { return facts.column(one.second) != nullptr; });
+  };
+  for (auto model = models.begin();; ++model) {
+    TableFacts facts = read_facts(statements, model->table);
+    if (std::next(model) != models.end() && !fits(facts, *model)) continue;
+    if (!given.layout.empty()) require_valid(*model);
+    if (!given.layout.empty() && given.table.empty() && facts.columns.empty())
+      refuse_table(*model, "there is no such table; if yours has another name, write [table] with layout = \"" +
+                               given.layout + "\" and its name in a file, and say --config FILE");
+    // State is kept under the table's name, which must not depend on which of the layouts fits today.
+    model->table = models.back().table;
+    return {spelt_as_in(facts, *model), std::move(facts)};
+  }
 }
 
-/// The note that says which table a delivery table serves.
-std::string note_of(const Driver& driver, const TableModel& model) {
-  return driver.kept_name("table of " + model.delivery_table);
+AdoptedTable adopted(Statements& statements, const TableModel& model, TableFacts facts,
+                     std::vector<std::string> original_key = {}) {
+  ColumnTimes times(statements, model, facts);
+  return {model, std::move(facts), std::move(times), statements.driver().dialect, std::move(original_key)};
 }
 
 std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
-  return first_text(statements.named("note").add(note_of(statements.driver(), model)));
+  return first_text(statements.named("note").add(served_note(statements.driver(), model.delivery_table)));
+}
+
+[[noreturn]] void refuse_without(const TableModel& model, const std::string& side_table) {
+  throw StorageError(ErrorCode::schema,
+                     "table '" + model.table + "' has no " + side_table + " beside it; create it with `waybill init`");
 }
 
 void require_served(const TableModel& model, const std::optional<std::string>& served) {
-  if (!served)
-    throw StorageError(ErrorCode::schema, "table '" + model.table + "' has no " + model.delivery_table +
-                                              " beside it; create it with `waybill init`");
+  if (!served) refuse_without(model, model.delivery_table);
   if (*served != model.table)
-    throw StorageError(ErrorCode::schema, "table '" + model.table + "': " + model.delivery_table +
-                                              " belongs to table '" + *served +
-                                              "'; give this one a delivery_table of another name");
+    refuse_table(model, model.delivery_table + " belongs to table '" + *served +
+                            "'; give this one a delivery_table of another name");
+}
+
+/// What `init` makes for a model.
+struct Plan {
+  Plan(Statements& statements, const TableModel& given) {
+    Described found = describe(statements, given);
+    filter = decide_filter(statements, found.model, found.facts);
+    model = std::move(found.model);
+    model.delivery_table = filter.delivery_table;
+    const std::string_view create = statements.text("create_delivery_table");
+    if (RowCopies::are_needed(model)) {
+      assumption = ColumnTimes(statements, model, found.facts).assumption();
+      copies = std::make_unique<RowCopies>(statements, model, found.facts);
+      script = AdoptedTable::render_delivery(create, model);
+    } else {
+      script = table.emplace(adopted(statements, model, std::move(found.facts))).render_delivery(create);
+      assumption = table->times().assumption();
+    }
+  }
+
+  TableModel model;
+  FilterState filter;
+  std::optional<AdoptedTable> table;
+  std::unique_ptr<RowCopies> copies;
+  std::string script;      ///< of the delivery table
+  std::string assumption;  ///< about the zone of its times
+};
+
+/// A text in a script, whatever the tool that runs the script takes for a quote or for the end of a statement.
+std::string in_hexadecimal(Dialect dialect, std::string_view text) {
+  std::string digits;
+  for (const unsigned char c : text) digits += {"0123456789abcdef"[c >> 4U], "0123456789abcdef"[c & 15U]};
+  return dialect == Dialect::sqlite ? "CAST(X'" + digits + "' AS TEXT)" : "CONVERT(X'" + digits + "' USING utf8mb4)";
 }
 
 }  // namespace
 
-AdoptedTable read_served_table(Statements& statements, const TableModel& model) {
-  AdoptedTable table = read_table(statements, model);
+ServedTable read_served_table(Statements& statements, const TableModel& given) {
+  auto [model, facts] = describe(statements, given);
+  FilterState filter = state_of_filter(statements, model);
+  model.delivery_table = filter.delivery_table;
+  if (!RowCopies::are_needed(model)) {
+    AdoptedTable table = adopted(statements, model, std::move(facts));
+    require_served(model, served_table(statements, model));
+    return {std::move(table), std::move(filter.scope), std::move(filter.findings), nullptr};
+  }
+  auto copies = std::make_unique<RowCopies>(statements, model, facts);
   require_served(model, served_table(statements, model));
-  return table;
+  copies->require_current();
+  facts = read_facts(statements, copies->table());
+  if (facts.columns.empty()) refuse_without(model, copies->table());
+  AdoptedTable table = adopted(statements, copies->model(), std::move(facts), copies->key());
+  return {std::move(table), std::move(filter.scope), std::move(filter.findings), std::move(copies)};
+}
+
+std::vector<std::string> tables_of(Statements& statements, const TableModel& given) {
+  const auto [model, facts] = describe(statements, given);
+  const std::string delivery = state_of_filter(statements, model).delivery_table;
+  if (!RowCopies::are_needed(model)) return {delivery, facts.name};
+  return {delivery, facts.name, RowCopies::name_beside(delivery)};
 }
 
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
                             const MissingOf& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once) {
-  const auto create = [&](const TableModel& model) {
-    const std::string script = read_table(statements, model).render_delivery(statements.text("create_delivery_table"));
+  const auto create = [&](const TableModel& given) {
     at_once([&] {
-      const auto served = served_table(statements, model);
-      if (served) require_served(model, served);
-      make_parts(statements, missing_of(script), served ? log : LogSink{});
-      statements.named("set_note").add(note_of(statements.driver(), model), model.table).run();
+      const Plan plan(statements, given);
+      const auto served = served_table(statements, plan.model);
+      if (served) require_served(plan.model, served);
+      make_parts(statements, missing_of(plan.script), served ? log : LogSink{});
+      if (plan.copies) plan.copies->create(!served, log);
+      if (plan.table) KeyReuse::start(statements, *plan.table);
+      if (!plan.filter.note.empty()) statements.named("set_note").add(plan.filter.note_name, plan.filter.note).run();
+      statements.named("set_note")
+          .add(served_note(statements.driver(), plan.model.delivery_table), plan.model.table)
+          .run();
+      if (log && !plan.filter.remarks.empty())
+        log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.remarks);
+      if (log && !plan.assumption.empty()) log(LogLevel::info, plan.assumption);
     });
   };
   try {
@@ -63,17 +150,23 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
 
 std::string delivery_tables_sql(const Driver& dialect, std::string_view if_there,
                                 const std::optional<TableModel>& chosen, const std::function<Statements&()>& connect) {
-  const auto noted = [&](const TableModel& model, const std::string& script) {
-    return script + "\n\nINSERT INTO waybill_note (name, value)\nVALUES ('" + note_of(dialect, model) + "', '" +
-           model.table + "')" + std::string(if_there) + ";\n\n";
+  const auto note = [&](const std::string& name, const std::string& value) {
+    return "INSERT INTO waybill_note (name, value)\nVALUES ('" + name + "', " + value + ")" + std::string(if_there) +
+           ";\n\n";
   };
-  const std::string_view create = dialect.text("create_delivery_table");
+  const auto served = [&](const TableModel& model) {
+    return note(served_note(dialect, model.delivery_table), "'" + model.table + "'");
+  };
   const TableModel& message = *known_table("biz_message_event");
-  std::string text = noted(message, AdoptedTable::render_delivery(create, message));
-  // Its delivery table has a key of the same type.
-  if (chosen && chosen->table != message.table)
-    text += noted(*chosen, read_table(connect(), *chosen).render_delivery(create));
-  return text;
+  std::string text =
+      AdoptedTable::render_delivery(dialect.text("create_delivery_table"), message) + "\n\n" + served(message);
+  if (!chosen || chosen->table == message.table) return text;
+  const Plan plan(connect(), *chosen);
+  text += plan.script + "\n\n";
+  if (plan.copies)
+    for (const std::string& statement : plan.copies->script()) text += statement + ";\n\n";
+  if (!plan.filter.note.empty()) text += note(plan.filter.note_name, in_hexadecimal(dialect.dialect, plan.filter.note));
+  return text + served(plan.model);
 }
 
 }  // namespace waybill::backends

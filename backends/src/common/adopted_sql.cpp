@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 
 #include "common/adopted_columns.hpp"
 #include "common/adopted_table.hpp"
@@ -13,45 +14,28 @@ namespace {
 
 using Values = std::vector<std::string>;
 
-/// What waybill writes into the table, where it has a column for it.
-constexpr std::array<std::string_view, 9> kWritten{"retry_count", "next_retry_time",   "locked_by",
-                                                   "lock_until",  "last_publish_time", "published_time",
-                                                   "fail_reason", "version",           "update_time"};
 /// What the delivery table keeps of an event; the rest is read from the table each time.
 constexpr std::string_view kRegistered =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
-    "routing_key, publish_status, retry_count, max_retry_count, next_retry_time, last_publish_time, fail_reason, "
+    "routing_key, publish_status, retry_count, max_retry_count, next_retry_time, locked_by, last_publish_time, "
+    "fail_reason, "
     "trace_id, remark, version, create_time, update_time";
 /// What of it is read again when an event is retried by hand: its row may have been mended.
 constexpr std::string_view kRefreshed =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
     "routing_key, trace_id, remark";
 
-using Names = std::map<std::string, std::string, std::less<>>;
-
-/// `{name}` by what it stands for; others stay, for those who know them.
-std::string replaced(std::string_view text, const Names& names) {
-  std::string result;
-  std::size_t at = 0;
-  for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', at)) {
-    const std::size_t close = text.find('}', open) + 1;
-    const auto name = names.find(text.substr(open + 1, close - open - 2));
-    result.append(text.substr(at, open - at));
-    result += name != names.end() ? name->second : std::string(text.substr(open, close - open));
-    at = close;
-  }
-  return result.append(text.substr(at));
-}
-
 std::string index_stem(const TableModel& model) { return "idx_" + model.delivery_table; }
 
-std::string render_delivery(std::string_view text, const TableModel& model, const std::string& key_definition) {
+std::string render_delivery(std::string_view text, const TableModel& model, const std::string& key_definition,
+                            const std::string& key_constraint) {
   const std::string stem = index_stem(model);
-  const std::string done = stem + "_done";
   // {exact} and others are the dialect's.
-  return replaced(
-      text,
-      {{"delivery", model.delivery_table}, {"index", stem}, {"done_index", done}, {"key_definition", key_definition}});
+  return replaced(text, {{"delivery", model.delivery_table},
+                         {"index", stem},
+                         {"done_index", stem + "_done"},
+                         {"key_definition", key_definition},
+                         {"key_constraint", key_constraint}});
 }
 
 }  // namespace
@@ -61,15 +45,23 @@ std::string AdoptedTable::append_text() const {
     throw StorageError(ErrorCode::invalid, name() +
                                                " has no unique column for event_no, so an event could not be told from "
                                                "its repetition; insert rows in your own transaction");
-  std::string columns = quoted_name(model_.columns.at("publish_status"));
-  std::string values = first_of({&model_.status.pending});
+  Values columns;
+  Values values;
+  if (!time_is_status_) {
+    columns.push_back(quoted_name(mapped("publish_status").name));
+    values.push_back(first_of({&model_.status.pending}));
+  }
   for (const auto& [one, unused] : fields_of(NewEvent{}, Timestamp{})) {
     if (!has(one)) continue;
-    columns += ", " + quoted_name(model_.columns.at(std::string(one)));
-    values += ", " + (is_time(one) ? times_.written(one, "?") : std::string("?"));
+    columns.push_back(quoted_name(mapped(one).name));
+    values.push_back(is_time(one) ? times_.written(one, "?") : std::string("?"));
   }
+  if (!model_.paths.empty() || std::set(columns.begin(), columns.end()).size() != columns.size())
+    throw StorageError(
+        ErrorCode::invalid,
+        name() + " keeps several fields of an event in one column; insert its rows with your own program");
   const bool sqlite = dialect_ == Dialect::sqlite;
-  return "INSERT INTO " + quoted_name(model_.table) + " (" + columns + ") VALUES (" + values + ")" +
+  return "INSERT INTO " + quoted_name(facts_.name) + " (" + list_of(columns) + ") VALUES (" + list_of(values) + ")" +
          (sqlite ? " ON CONFLICT (" + quoted_name(model_.columns.at("event_no")) + ") DO NOTHING" : "");
 }
 
@@ -83,6 +75,11 @@ std::string AdoptedTable::literal(const std::string& value, bool text) const {
 }
 
 std::string AdoptedTable::status_list(std::initializer_list<const Values*> lists) const {
+  if (time_is_status_) {
+    const bool pending = std::count(lists.begin(), lists.end(), &model_.status.pending) != 0;
+    const bool succeeded = std::count(lists.begin(), lists.end(), &model_.status.succeeded) != 0;
+    return pending && succeeded ? "1 = 1" : own("published_time") + (pending ? " IS NULL" : " IS NOT NULL");
+  }
   Values literals;
   for (const Values* values : lists)
     for (const std::string& value : *values) {
@@ -113,14 +110,22 @@ std::string AdoptedTable::unicode(const std::string& expression) const {
 
 std::string AdoptedTable::now() const { return dialect_ == Dialect::mysql ? "UTC_TIMESTAMP(6)" : "?1"; }
 
+/// A text constant, with the columns that it names in braces.
+std::string AdoptedTable::constant_of(std::string_view value) const {
+  const std::size_t open = value.find('{');
+  std::string front = "'" + std::string(value.substr(0, open)) + "'";
+  if (open == std::string_view::npos) return front;
+  const std::size_t close = value.find('}');
+  return joined(joined(front, content(value.substr(open + 1, close - open - 1))), constant_of(value.substr(close + 1)));
+}
+
 std::string AdoptedTable::content(std::string_view name) const {
   const std::string value = own(name);
-  if (name == "event_payload") return "COALESCE(" + as_json(mapped(name)) + ", 'null')";
-  if (name == "event_headers") return value.empty() ? text_of("NULL") : as_json(mapped(name));
+  if (name == "event_payload") return "COALESCE(" + json_of(name) + ", 'null')";
+  if (name == "event_headers") return value.empty() ? text_of("NULL") : json_of(name);
   if (!value.empty() && is_time(name)) return times_.read(name);
   const auto constant = model_.constants.find(std::string(name));
   const std::string table = "'" + model_.table + "'";
-  const std::string key = as_text(*column(key_));
   if (is_number(name)) {
     const std::string fallback = constant != model_.constants.end() ? constant->second
                                  : name == "event_version"          ? "1"
@@ -128,9 +133,9 @@ std::string AdoptedTable::content(std::string_view name) const {
                                                                     : "0";
     return value.empty() ? fallback : as_int(mapped(name), fallback);
   }
-  if (constant != model_.constants.end()) return "'" + constant->second + "'";
+  if (constant != model_.constants.end()) return constant_of(constant->second);
   if (name == "event_no" || name == "aggregate_id") {
-    const std::string by_key = name == "event_no" ? joined("'" + model_.table + ":'", key) : key;
+    const std::string by_key = name == "event_no" ? number_by_key() : key_as_text();
     return value.empty() ? by_key : "COALESCE(" + as_text(mapped(name)) + ", " + by_key + ")";
   }
   if (!value.empty()) return as_text(mapped(name));
@@ -152,7 +157,8 @@ std::string AdoptedTable::seen_status() const {
 }
 
 std::string AdoptedTable::state(std::string_view name) const {
-  if (name == "id") return key_is_id_ ? "t." + quoted_name(key_) : "COALESCE(d.id, 0)";
+  if (name == "id") return key_is_id_ ? in_row(first_key()) : "COALESCE(d.id, 0)";
+  if (name == "event_no" && is_numbered_by_key_) return "COALESCE(d.event_no, " + content(name) + ")";
   if (name == "publish_status") return seen_status();
   static constexpr std::array<std::string_view, 10> kDelivered{
       "retry_count",       "max_retry_count", "next_retry_time", "locked_by", "lock_until",
@@ -164,9 +170,19 @@ std::string AdoptedTable::state(std::string_view name) const {
   return "CASE WHEN d.id IS NULL THEN " + value + " ELSE d." + std::string(name) + " END";
 }
 
+/// A row that is in progress and has no delivery row was left so by another sender. Empty: there can be none.
+std::string AdoptedTable::is_left_in_progress() const {
+  const StatusValues& status = model_.status;
+  if (status.in_progress.empty()) return {};
+  return "NOT (" + status_list({&status.pending, &status.retrying, &status.failed}) + ") AND " + flaw() + " IS NULL";
+}
+
 std::string AdoptedTable::registered_status() const {
-  if (model_.status.retrying.empty() && model_.status.failed.empty()) return "0";
-  return "CASE WHEN " + status_list({&model_.status.retrying, &model_.status.failed}) + " THEN 3 ELSE 0 END";
+  const StatusValues& status = model_.status;
+  std::string branches = status.in_progress.empty() ? "" : " WHEN " + is_left_in_progress() + " THEN 1";
+  if (!status.retrying.empty() || !status.failed.empty())
+    branches += " WHEN " + status_list({&status.retrying, &status.failed}) + " THEN 3";
+  return branches.empty() ? "0" : "CASE" + branches + " ELSE 0 END";
 }
 
 /// A row that means "try again" and does not say when is due now; one that means "given up" never is.
@@ -184,6 +200,10 @@ std::string AdoptedTable::registered(std::string_view name) const {
   if (name == "publish_status")
     return render("CASE WHEN {flaw} IS NULL THEN " + registered_status() + " ELSE {flawed} END");
   if (name == "next_retry_time") return registered_due();
+  if (name == "locked_by") return render("CASE WHEN {left} THEN 'another sender' END");
+  // The remark is read from the row where it is needed, which leaves its column here free for what is_same_row() asks.
+  // A row that must be mended has no fingerprint, since it has to change.
+  if (name == "remark" && !has("event_no")) return render("CASE WHEN {flaw} IS NULL THEN {fingerprint} END");
   // The wait for a retry counts from update_time, and these have none.
   if (name == "update_time" && retries_at_once())
     return "COALESCE(" + registered_due() + ", " + content(name) + ", " + now() + ")";
@@ -200,6 +220,9 @@ std::string AdoptedTable::registered(std::string_view name) const {
 /// Where the table has no word for a state, the nearest it has.
 std::string AdoptedTable::status_shown() const {
   const StatusValues& status = model_.status;
+  if (time_is_status_)
+    return "CASE d.publish_status WHEN 2 THEN " + first_of({&status.succeeded}) + " ELSE " + own("publish_status") +
+           " END";
   const std::string retrying = first_of({&status.retrying, &status.pending});
   const std::string dead = first_of({&status.failed, &status.retrying, &status.pending});
   return "CASE d.publish_status WHEN 1 THEN " + first_of({&status.in_progress, &status.pending}) + " WHEN 2 THEN " +
@@ -228,7 +251,8 @@ std::string AdoptedTable::fitting(const TableFacts::Column& theirs, const std::s
 
 std::string AdoptedTable::assignments() const {
   const std::string alias = dialect_ == Dialect::mysql ? "t." : "";
-  std::string text = alias + quoted_name(model_.columns.at("publish_status")) + " = " + status_shown();
+  Values all;
+  if (has("publish_status")) all.push_back(alias + quoted_name(mapped("publish_status").name) + " = " + status_shown());
   for (const std::string_view name : kWritten) {
     if (!has(name)) continue;
     const TableFacts::Column& theirs = *column(model_.columns.at(std::string(name)));
@@ -239,13 +263,12 @@ std::string AdoptedTable::assignments() const {
       value = bounded(theirs, value);
     else if (!theirs.nullable)
       value = "COALESCE(" + value + ", " + (is_time(name) ? own(name) : "''") + ")";
-    text += ", " + alias + quoted_name(theirs.name) + " = " + value;
+    all.push_back(alias + quoted_name(theirs.name) + " = " + value);
   }
-  return text;
+  return list_of(all);
 }
 
 void AdoptedTable::name_parts() {
-  const StatusValues& status = model_.status;
   const bool mysql = dialect_ == Dialect::mysql;
   const auto hint = [&](const std::string& index) {
     if (index.empty()) return std::string{};
@@ -253,92 +276,98 @@ void AdoptedTable::name_parts() {
   };
   std::string visible = has("deleted") ? own("deleted") + " = 0" : "";
   if (!model_.filter.empty()) visible += (visible.empty() ? "(" : " AND (") + model_.filter + ")";
-  if (visible.empty()) visible = "1 = 1";
-  const std::string order = "t." + quoted_name(model_.order.empty() ? key_ : model_.order);
-  parts_["source"] = quoted_name(model_.table);
+  parts_["source"] = quoted_name(facts_.name);
   parts_["delivery"] = quoted_name(model_.delivery_table);
   parts_["done_index"] = index_stem(model_) + "_done";
-  parts_["key"] = "t." + quoted_name(key_);
-  parts_["key_name"] = quoted_name(key_);
-  parts_["key_column"] = key_is_id_ ? "id" : "source_key";
-  parts_["visible"] = visible;
-  parts_["open"] = status_list({&status.pending, &status.retrying, &status.failed});
-  parts_["open_by_key"] = (mysql ? "" : "+") + parts_["open"];  // +: not by the status's index
-  parts_["pending"] = status_list({&status.pending});
-  parts_["live"] = status_list({&status.pending, &status.in_progress, &status.retrying, &status.failed});
-  parts_["known"] = status_list(
-      {&status.pending, &status.in_progress, &status.retrying, &status.succeeded, &status.failed, &status.cancelled});
-  parts_["finished"] = status_list({&status.succeeded, &status.cancelled});
-  parts_["finished_by_key"] = (mysql ? "" : "+") + parts_["finished"];
-  parts_["order"] = order + (order == "t." + quoted_name(key_) ? "" : ", t." + quoted_name(key_));
+  parts_["visible"] = visible.empty() ? "1 = 1" : visible;
+  parts_["filter"] = model_.filter.empty() ? "1 = 1" : "(" + model_.filter + ")";
+  parts_["not_deleted"] = has("deleted") ? "COALESCE(" + own("deleted") + ", 0) = 0" : "1 = 1";
   parts_["by_status"] = hint(status_index_);
   parts_["by_key"] = mysql ? hint(key_index_.empty() ? "PRIMARY" : key_index_) : hint(key_index_);
-  parts_["status"] = own("publish_status");
+  name_key();
+  const bool by_key = model_.order.empty() || Values{model_.order} == key_;
+  parts_["order"] = (by_key ? "" : in_row(*column(model_.order)) + ", ") + parts_["keys"];
+  name_statuses();
   parts_["assignments"] = assignments();
-  // Dead and cancelled events whose row says otherwise by now. Only a table with a word for it can say "again".
-  parts_["again"] = status.failed.empty() ? "1 = 0" : status_list({&status.pending});
   parts_["finished_time"] = times_.finished_time().empty() ? "NULL" : times_.finished_time();
   std::string& redated = parts_["redated"];
   for (const char* time : {"update_time", "published_time", "last_publish_time"})
     if (redated.empty() && has(time))
-      redated =
-          quoted_name(model_.columns.at(time)) + " = " + times_.written(time, dialect_ == Dialect::mysql ? "?" : "?1");
+      redated = quoted_name(model_.columns.at(time)) + " = " + times_.written(time, mysql ? "?" : "?1");
   name_registration();
+}
+
+void AdoptedTable::name_statuses() {
+  const StatusValues& status = model_.status;
+  const std::string without_index = dialect_ == Dialect::mysql ? "" : "+";
+  parts_["status"] = time_is_status_ ? "0" : own("publish_status");
+  parts_["pending"] = status_list({&status.pending});
+  parts_["open"] = status_list({&status.pending, &status.retrying, &status.failed});
+  parts_["live"] = status_list({&status.pending, &status.in_progress, &status.retrying, &status.failed});
+  parts_["live_by_key"] = without_index + parts_["live"];
+  parts_["known"] = status_list(
+      {&status.pending, &status.in_progress, &status.retrying, &status.succeeded, &status.failed, &status.cancelled});
+  parts_["finished"] = status_list({&status.succeeded, &status.cancelled});
+  parts_["finished_by_key"] = without_index + parts_["finished"];
+  parts_["left"] = status.in_progress.empty() ? "1 = 0" : is_left_in_progress();
+  // Dead and cancelled events whose row says otherwise by now. Only a table with a word for it can say "again".
+  parts_["again"] = status.failed.empty() ? "1 = 0"
+                                          : parts_["pending"] + " AND COALESCE(d.fail_reason, '') NOT LIKE '" +
+                                                std::string(kRefusesAll) + "%'";
+  // A row is marked in the transaction that records its success. If it is unfinished after that, it is to go out again.
+  parts_["current"] = render("{same} AND NOT (d.publish_status = 2 AND {live})");
 }
 
 void AdoptedTable::name_registration() {
   const bool mysql = dialect_ == Dialect::mysql;
-  // MySQL's ids have no sign, so a negative key is kept as its 64 bits. The link is said both ways, for both indexes.
-  const bool recast = mysql && has_signed_ids();
-  parts_["kept_key"] = render(recast ? "({key} | 0)" : "{key}");
-  parts_["link"] = render(recast ? "d.id = {kept_key} AND {key} = CAST(d.id AS SIGNED)" : "d.{key_column} = {key}");
-  parts_["delivery_key"] = render(recast ? "CAST({delivery}.id AS SIGNED)" : "{delivery}.{key_column}");
-  parts_["key_text"] = render(may_hold_bytes(*column(key_)) ? "{key}" : "CAST({key} AS CHAR)");
-  parts_["shown_key"] = as_text(*column(key_));
-  parts_["has_key"] = has_key();
   parts_["flaw"] = flaw();
   parts_["never_found"] = never_found();
-  parts_["filter"] = model_.filter.empty() ? "1 = 1" : "(" + model_.filter + ")";
-  parts_["not_deleted"] = has("deleted") ? "COALESCE(" + own("deleted") + ", 0) = 0" : "1 = 1";
   // A state that an index finds, and that no row has outside the transaction: SQLite's is in progress without a lease.
   parts_["flawed"] = mysql ? "5" : "1";
   parts_["registered_columns"] = std::string(kRegistered);
   Values values;
-  for (const std::string& name : words_of(kRegistered)) values.push_back(registered(name));
+  for (const std::string& name : words_of(kRegistered)) {
+    values.push_back(registered(name));
+    // A lease counts from this time.
+    if (name == "update_time" && !model_.status.in_progress.empty())
+      values.back() = render("CASE WHEN {left} THEN ") + now() + " ELSE " + values.back() + " END";
+  }
   parts_["registered_values"] = list_of(values);
   values.clear();
   for (const std::string& name : words_of(kRefreshed))
-    values.push_back((mysql ? "d." : "") + name + " = " + registered(name));
+    if (name != "event_no" || !is_numbered_by_key_)
+      values.push_back((mysql ? "d." : "") + name + " = " + registered(name));
   parts_["refreshed"] = list_of(values);
 }
 
 std::string AdoptedTable::render(std::string_view text) const { return replaced(text, parts_); }
 
 std::string AdoptedTable::render_delivery(std::string_view text, const TableModel& model) {
-  return backends::render_delivery(text, model, {});
+  return backends::render_delivery(text, model, {}, {});
 }
 
-/// A key that is not the id is kept beside it, of the same type.
 std::string AdoptedTable::render_delivery(std::string_view text) const {
-  const TableFacts::Column& key = *column(key_);
-  const std::string definition =
-      key_is_id_ ? std::string{} : "source_key " + key.type + key.collation + " NOT NULL UNIQUE,\n    ";
-  return backends::render_delivery(text, model_, definition);
+  return backends::render_delivery(text, model_, parts_.at("key_definition"), parts_.at("key_constraint"));
 }
 
 TableTexts AdoptedTable::delivery_texts() const {
-  const std::string from = "(SELECT %v FROM {source} AS t WHERE {key} = {delivery_key} AND {open} AND {visible})";
-  const auto looked_up = [&](std::string_view name) {
-    std::string text = from;
-    return text.replace(text.find("%v"), 2, content(name));
+  // The statements on the delivery table give it no alias.
+  std::string same = parts_.at("same");
+  for (const std::string_view name : {"d.event_no", "d.remark"})
+    for (std::size_t at = same.find(name); at != std::string::npos; at = same.find(name, at + name.size()))
+      same.replace(at, 1, parts_.at("delivery"));
+  const auto looked_up = [&](const std::string& name) {
+    return render("(SELECT " + content(name) + " FROM {source} AS t WHERE {lookup} AND {open} AND {visible}" +
+                  (name == "event_payload" ? " AND " + same : "") + ")");
   };
+  Values columns = words_of(kEventColumns);
+  for (std::string& name : columns) {
+    if (name != "event_payload" && name != "event_headers" && (name != "remark" || has("event_no"))) continue;
+    name = has(name) ? looked_up(name) : content(name);
+  }
   TableTexts texts;
   texts.table = model_.delivery_table;
-  texts.columns.clear();
-  for (const std::string& name : words_of(kEventColumns)) {
-    const bool kept = name != "event_payload" && name != "event_headers";
-    texts.columns += (texts.columns.empty() ? "" : ", ") + (kept ? name : render(looked_up(name)));
-  }
+  texts.columns = list_of(columns);
   return texts;
 }
 
@@ -370,22 +399,23 @@ TableTexts AdoptedTable::view_texts(View view) const {
   std::string which = view == View::archived ? own("event_no") + is_asked : "{visible}";
   if (view == View::one) which += " AND " + own("event_no") + is_asked;
   if (view == View::keyed)
-    which += " AND {key}" + is_asked + (has("event_no") ? " AND " + own("event_no") + " IS NULL" : "");
+    which += " AND " + (named_by_.size() == 1 ? in_row(*column(named_by_.front())) : key_as_text()) + is_asked +
+             (has("event_no") ? " AND " + own("event_no") + " IS NULL" : "");
   if (unfinished) which += " AND {live}";
   if (listed) which += " AND {has_key}";
   TableTexts texts;
   texts.columns = list_of(shown);
-  texts.table =
-      "(SELECT " + list_of(columns) +
-      render(" FROM " + rows + (registered_only ? "" : "LEFT ") + "JOIN {delivery} AS d ON {link} WHERE " + which) +
-      ") AS event";
+  texts.table = "(SELECT " + list_of(columns) +
+                render(" FROM " + rows + (registered_only ? "" : "LEFT ") +
+                       "JOIN {delivery} AS d ON {link} AND {current}{generations} WHERE " + which) +
+                ") AS event";
   texts.has_indexes = false;
   return texts;
 }
 
-TableTexts AdoptedTable::upkeep_texts() const {
+TableTexts AdoptedTable::upkeep_texts(const std::string& scope) const {
   TableTexts texts;
-  texts.table = model_.table;
+  texts.table = scope;
   texts.columns.clear();
   for (const std::string& name : words_of(kEventColumns))
     if (has(name)) texts.columns += (texts.columns.empty() ? "" : ", ") + name;

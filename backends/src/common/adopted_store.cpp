@@ -7,33 +7,31 @@
 #include "common/adopted_columns.hpp"
 #include "common/event_row.hpp"
 #include "common/findings.hpp"
+#include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 
 namespace waybill::backends {
 namespace {
 
-using std::chrono::steady_clock;
+constexpr std::size_t kRowsJudgedAtStart = 1000;
+constexpr std::size_t kPageOfAggregate = 1000;
+constexpr std::size_t kMostUnmarked = 10000;
 
-constexpr std::size_t kFewest = 1000;
-constexpr std::size_t kMost = 10000;
-constexpr int kRestFactor = 10;
-constexpr std::chrono::milliseconds kShortestRest{200};
-constexpr std::chrono::seconds kLongestRest{5};
-constexpr std::chrono::seconds kKeepDone{5};  ///< while a lost COMMIT may be looked up, and hints followed
-constexpr std::size_t kMostTidied = 5000;
+/// A value of a key, with its type: SQLite finds no bytes by a text.
+struct KeyValue {
+  Statement::Type type;
+  std::string text;
+};
 
-/// A row of adopted_flawed.
-Event read_flawed(const Statement& row) {
-  Event event;
-  event.id = row.integer(0);
-  event.event_no = row.text(1);
-  event.event_type = row.text(2);
-  event.publish_channel = row.text(3);
-  event.topic = row.optional_text(4);
-  event.fail_reason = row.optional_text(5);
-  event.publish_status = Status::failed;
-  return event;
+std::vector<KeyValue> read_key(const Statement& row) {
+  std::vector<KeyValue> key;
+  for (int column = 0; column < row.columns(); ++column) {
+    const Statement::Type type = row.type(column);
+    key.push_back({type, std::string(row.text(column))});
+  }
+  return key;
 }
+
 /// A row of adopted_bad_rows, in words.
 std::string read_bad_rows(const Statement& row) {
   const std::string which = row.integer(1) == 1 ? "the row" : std::to_string(row.integer(1)) + " rows, as that";
@@ -42,18 +40,26 @@ std::string read_bad_rows(const Statement& row) {
 
 }  // namespace
 
-AdoptedStore::AdoptedStore(const Driver& driver, AdoptedTable table, bool writable)
-    : Table({.name = table.model().table,
-             .archive = table.has_archive(),
-             .bounded = false,  // the rows are the user's
+AdoptedStore::AdoptedStore(const Driver& driver, ServedTable served, Setting setting)
+    : Table({.name = served.scope,
+             .archive = served.table.has_archive(),
+             .bounded = setting.has_bounds && served.table.has_archive(),  // other tables are the user's
              .other_writers = false,
              .search_writes = true,
-             .signed_ids = table.has_signed_ids()}),
-      table_(std::move(table)),
+             .signed_ids = served.table.has_signed_ids(),
+             .late_ids = !served.table.key_is_id()}),
+      table_(std::move(served.table)),
+      filter_findings_(std::move(served.findings)),
+      copies_(std::move(served.copies)),
+      log_(std::move(setting.log)),
       rows_(driver, table_.delivery_texts()),
-      upkeep_(driver, table_.upkeep_texts()) {
+      upkeep_(driver, table_.upkeep_texts(served.scope)) {
+  if (!setting.writable) return;
   // Prepared once, so that a column that can't be written is told now.
-  if (writable) (void)rows_.get_list(text("adopted_show"), 1);
+  (void)rows_.get_list(text("adopted_show"), 1);
+  if (setting.has_bounds && !traits().bounded && log_)
+    log_(LogLevel::warning,
+         "max_events and max_bytes do not hold for " + table_.name() + ", which your own programs fill");
 }
 
 Statements& AdoptedStore::view(View which) {
@@ -84,7 +90,7 @@ Statement& AdoptedStore::finished_rows(std::string_view name) {
 
 std::optional<std::vector<std::int64_t>> AdoptedStore::unmarked_rows() {
   if (!table_.key_is_id()) return std::nullopt;
-  return integers(named("adopted_unmarked").add(traits().name, kMost));
+  return integers(named("adopted_unmarked").add(traits().name, kMostUnmarked));
 }
 
 std::optional<Timestamp> AdoptedStore::latest_change() {
@@ -98,6 +104,36 @@ std::size_t AdoptedStore::count_finished(Timestamp before, std::size_t most) {
   return static_cast<std::size_t>(first_integer(finished_rows("adopted_count_finished").add(before, most)).value_or(0));
 }
 
+// The search locks what it finds, so a row that was set to pending meanwhile is not among it.
+std::size_t AdoptedStore::remove_finished(Timestamp before, std::size_t limit) {
+  table_.require_finished_time();
+  if (has_subscriptions(rows_, traits().name)) lock_subscriptions(*this);  // No replay may queue a row meanwhile.
+  const std::vector<std::vector<KeyValue>> keys =
+      rows_of(finished_rows("adopted_finished").add(before, limit), read_key);
+  std::vector<std::string> firsts;
+  for (const std::vector<KeyValue>& key : keys) firsts.push_back(key.front().text);
+  if (copies_) {
+    std::vector<std::int64_t> ids;
+    for (const std::string& id : firsts) ids.push_back(std::stoll(id));
+    copies_->remove_originals(ids);
+  }
+  if (rows_.driver().list_places && table_.key().size() == 1) {
+    rows_.remove(text("adopted_delete"), firsts);
+    return keys.size();
+  }
+  for (const std::vector<KeyValue>& key : keys) {
+    Statement& row = named("adopted_delete_row");
+    for (const KeyValue& value : key) {
+      if (value.type == Statement::Type::integer)
+        row.add(std::stoll(value.text));
+      else
+        value.type == Statement::Type::bytes ? row.add_bytes(value.text) : row.add(value.text);
+    }
+    row.run();
+  }
+  return keys.size();
+}
+
 std::size_t AdoptedStore::redate(const WrongTimes& wrong, Timestamp time, std::size_t most) {
   if (table_.render("{redated}").empty()) return 0;
   // The column may keep less than microseconds, and a row must not fall among the wrong ones again.
@@ -105,8 +141,10 @@ std::size_t AdoptedStore::redate(const WrongTimes& wrong, Timestamp time, std::s
   return named("adopted_redate").add(time, wrong.from, until, most).run();
 }
 
-void AdoptedStore::run_on(std::string_view name, std::span<const std::int64_t> ids) {
-  in_parts(ids, [&](auto part) { rows_.get_list(text(name), part.size()).add_list(part).run(); });
+std::size_t AdoptedStore::run_on(std::string_view name, std::span<const std::int64_t> ids) {
+  std::size_t changed = 0;
+  in_parts(ids, [&](auto part) { changed += rows_.get_list(text(name), part.size()).add_list(part).run(); });
+  return changed;
 }
 
 void AdoptedStore::check_at_start(const LogSink& log) {
@@ -115,12 +153,15 @@ void AdoptedStore::check_at_start(const LogSink& log) {
   for (const Finding& finding : table_.findings())
     if (finding.level == Finding::Level::warning)
       log(LogLevel::warning, finding.detail + "; better: " + finding.advice);
-  if (const Finding rows = row_finding(kFewest); rows.level != Finding::Level::ok)
+  if (const Finding rows = row_finding(kRowsJudgedAtStart); rows.level != Finding::Level::ok)
     log(LogLevel::warning, rows.detail + "; " + rows.advice);
 }
 
 std::vector<Finding> AdoptedStore::findings() {
   std::vector<Finding> findings = table_.findings();
+  if (copies_)
+    if (Finding trigger = copies_->finding(); trigger.level == Finding::Level::ok)
+      findings.push_back(std::move(trigger));
   findings.push_back(checked("rows", [&]() -> Finding {
     if (const auto status = unknown_status())
       return {Finding::Level::warning, "rows",
@@ -128,6 +169,13 @@ std::vector<Finding> AdoptedStore::findings() {
               "mend them, or say in [table.status] what it means"};
     return row_finding(std::numeric_limits<std::int64_t>::max());
   }));
+  return findings;
+}
+
+std::vector<Finding> AdoptedStore::writer_findings() {
+  std::vector<Finding> findings = filter_findings_;
+  if (copies_) findings.push_back(copies_->finding());
+  std::erase_if(findings, [](const Finding& one) { return one.level == Finding::Level::ok; });
   return findings;
 }
 
@@ -152,7 +200,7 @@ std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
     std::optional<Event> stored = find(event.event_no);
     // Only now: an event may move to the archive until its number can be inserted.
     if (std::optional<Event> archived; inserted && stored && (archived = find_archived(event.event_no))) {
-      rows_.remove(text("adopted_delete"), std::vector{std::to_string(static_cast<std::uint64_t>(stored->id))});
+      named("adopted_delete_row").add_id(stored->id).run();
       stored = std::move(archived);
       inserted = false;
     }
@@ -162,8 +210,18 @@ std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
 }
 
 std::optional<Event> AdoptedStore::find(std::string_view event_no) {
-  for (const auto& [which, parameter] : table_.places_of(event_no))
-    if (std::optional<Event> event = first_event(view(which).named("adopted_find").add(parameter))) return event;
+  // A key alone finds the newest event that had it.
+  const bool names_generation = table_.is_numbered_by_key() &&
+                                contains(event_no.substr(std::min(event_no.size(), table_.model().table.size())), "@");
+  for (const auto& [which, parameter] : table_.places_of(event_no)) {
+    std::optional<Event> found;
+    for (Event& event : rows_of(view(which).named("adopted_find").add(parameter),
+                                [](const Statement& row) { return read_event(row); })) {
+      if (event.event_no == event_no) return std::move(event);
+      if (!names_generation && (!found || found->id < event.id)) found = std::move(event);
+    }
+    if (found) return found;
+  }
   return find_archived(event_no);
 }
 
@@ -175,63 +233,24 @@ std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
 }
 
 ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
-  if (std::exchange(full_scan_, request.full_scan) != request.full_scan) rest_until_ = {};
-  const bool more = bring_in(request.limit, request.ordering == Ordering::aggregate);
-  std::vector<Event> dead = std::exchange(registered_, false) ? give_up_flawed() : std::vector<Event>{};
+  using std::chrono::steady_clock;
+  constexpr std::chrono::milliseconds kAfterLockOut{20};
+  const bool is_full_scan = std::exchange(full_scan_, request.full_scan) != request.full_scan;
+  if (is_full_scan) rest_until_ = compare_again_ = {};
+  const bool more = bring_in(request, is_full_scan);
   ClaimResult result = finished(scan(), more);
-  result.dead = std::move(dead);
-  if (may_have_missed_) {
-    const Duration rest = std::max(Duration{0}, std::chrono::ceil<Duration>(rest_until_ - steady_clock::now()));
-    result.rescan_in = std::min(rest, result.rescan_in.value_or(rest));
-  }
+  result.dead = std::exchange(dead_, {});
+  const auto rescan_in = [&](Duration wait) { result.rescan_in = std::min(wait, result.rescan_in.value_or(wait)); };
+  if (was_locked_out_)
+    rescan_in(kAfterLockOut);
+  else if (may_have_missed_)
+    rescan_in(std::max(Duration{0}, std::chrono::ceil<Duration>(rest_until_ - steady_clock::now())));
   return result;
-}
-
-bool AdoptedStore::bring_in(std::size_t most, bool ordered) {
-  if (chunk_ == 0) chunk_ = std::max(kFewest, 4 * most);
-  if (!complete_ || steady_clock::now() >= rest_until_) return look_at_all(most);
-  if (!table_.key_is_id()) return false;
-  const std::int64_t newest = newest_key();
-  // A key of 2^63 or more is negative here.
-  if (newest <= newest_ && (newest < 0) == (newest_ < 0)) return false;
-  if (ordered) return look_at_all(most);
-  Statement& behind = named("adopted_register_behind").add_now();
-  const std::size_t found = (traits().signed_ids ? behind.add(newest_) : behind.add_id(newest_)).add(chunk_).run();
-  registered_ = found != 0;
-  if (found == chunk_) {
-    complete_ = false;
-    return true;
-  }
-  newest_ = newest;
-  return false;
-}
-
-bool AdoptedStore::look_at_all(std::size_t most) {
-  const auto begun = steady_clock::now();
-  tidy();
-  // Before the search: what is committed while it runs is behind this.
-  const std::int64_t newest = table_.key_is_id() ? newest_key() : 0;
-  const std::size_t found = register_all(chunk_);
-  registered_ = found != 0;
-  complete_ = found < chunk_;
-  if (!complete_) {
-    // A search walks all that is registered already: the more there is, the more it should bring.
-    chunk_ = std::min(kMost, 2 * chunk_);
-    return true;
-  }
-  may_have_missed_ = false;
-  newest_ = newest;
-  chunk_ = std::max(kFewest, 4 * most);
-  const auto took = steady_clock::now() - begun;
-  rest_until_ =
-      steady_clock::now() + std::clamp<steady_clock::duration>(took * kRestFactor, kShortestRest, kLongestRest);
-  return false;
 }
 
 std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command command, std::size_t limit,
                                                   const Ask& ask) {
-  tidy();
-  if (register_all(kMost) != 0) give_up_flawed();
+  (void)discover(true);
   // A number that is NULL or bytes in its row is found by find() only.
   std::optional<Event> numbered;
   if (filter.event_no && ask(filter, Page{1, false, std::nullopt}).empty()) {
@@ -243,7 +262,7 @@ std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command co
   Page page;
   page.payloads = false;
   for (bool more = true; more && chosen.size() < limit;) {
-    page.limit = numbered ? kFewest : limit - chosen.size();
+    page.limit = numbered ? kPageOfAggregate : limit - chosen.size();
     std::vector<Event> events = ask(filter, page);
     more = events.size() == page.limit;
     if (more) page.after_id = events.back().id;
@@ -258,48 +277,20 @@ std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command co
   return ids_of(chosen);
 }
 
-std::vector<Event> AdoptedStore::give_up_flawed() {
-  if (!table_.may_have_flaws()) return {};
-  std::vector<Event> dead = rows_of(named("adopted_flawed"), read_flawed);
-  if (dead.empty()) return dead;
-  const std::vector<std::int64_t> ids = ids_of(dead);
-  in_parts(ids,
-           [&](auto part) { rows_.get_list(text("adopted_give_up"), part.size()).add_now().add_list(part).run(); });
-  show(ids);
-  return dead;
-}
-
-/// Forgets what was delivered a while ago, and what was given up and changed by hand since.
-void AdoptedStore::tidy() {
-  // Where the key is not the id, subscriptions know an event by its row here.
-  const auto tidied = [&](std::string_view name, std::string_view id) -> Statement& {
-    return unless_owed(rows_, text(name), table_.key_is_id() ? "" : table_.render(unowed(*this, id)));
-  };
-  forget(integers(tidied("adopted_done", "{delivery}.id").add(now() - kKeepDone, kMostTidied)));
-  forget(integers(tidied("adopted_stale", "d.id").add(kMostTidied)));
-}
-
 /// A claimed event without a payload has no row that may be delivered: it is forgotten.
 ClaimResult AdoptedStore::finished(ClaimResult claimed, bool more) {
   std::vector<std::int64_t> withdrawn;
   std::vector<std::int64_t> held;
   for (const Event& event : claimed.events) (event.event_payload.empty() ? withdrawn : held).push_back(event.id);
-  if (!withdrawn.empty()) {
-    forget(withdrawn);
-    claimed.events.erase(std::remove_if(claimed.events.begin(), claimed.events.end(),
-                                        [](const Event& event) { return event.event_payload.empty(); }),
-                         claimed.events.end());
-  }
-  if (table_.shows_claims()) show(held);
-  claimed.more = claimed.more || more || !withdrawn.empty();
+  forget(withdrawn);
+  // Another row may have the key by now.
+  may_have_missed_ = may_have_missed_ || !withdrawn.empty();
+  const std::vector<std::int64_t> refused = table_.shows_claims() ? show_or_give_up(held) : std::vector<std::int64_t>{};
+  const std::size_t left_out = std::erase_if(claimed.events, [&](const Event& event) {
+    return event.event_payload.empty() || std::count(refused.begin(), refused.end(), event.id) != 0;
+  });
+  claimed.more = claimed.more || more || left_out != 0;
   return claimed;
-}
-
-void AdoptedStore::show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
-  std::vector<std::int64_t> ids;
-  for (std::size_t at = 0; at < settlements.size(); ++at)
-    if (statuses[at] == SettleStatus::applied) ids.push_back(settlements[at].token.id);
-  show(ids);
 }
 
 std::vector<MissingPart> AdoptedStore::needed(std::vector<MissingPart> parts) const {

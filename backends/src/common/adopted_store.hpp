@@ -6,15 +6,26 @@
 
 #include "common/adopted_table.hpp"
 #include "common/ages.hpp"
+#include "common/row_copies.hpp"
 #include "common/table.hpp"
 
 namespace waybill::backends {
 
+/// An adopted table with what `init` has set up for it.
+struct ServedTable {
+  AdoptedTable table;
+  std::string scope;                  ///< FilterState::scope
+  std::vector<Finding> findings;      ///< FilterState::findings
+  std::unique_ptr<RowCopies> copies;  ///< If it is there, `table` is the table of copies.
+};
+
 /// Reads what the table is like. Throws StorageError `schema` when waybill can't work on it, or unless `waybill init`
 /// has made its delivery table, and for this very table.
-[[nodiscard]] AdoptedTable read_served_table(Statements& statements, const TableModel& model);
+[[nodiscard]] ServedTable read_served_table(Statements& statements, const TableModel& model);
+/// The names of its delivery table, of the user's table, and of the table of its copies if it has one.
+[[nodiscard]] std::vector<std::string> tables_of(Statements& statements, const TableModel& model);
 
-/// One connection's view of an adopted table; rows() is its delivery table. A dialect adds how it inserts and purges.
+/// One connection's view of an adopted table; rows() is its delivery table. A dialect adds how it inserts and locks.
 ///
 /// Rows behind the newest known key are looked at with every claim; all rows that say they are not finished, every so
 /// often: a late commit carries a smaller key, and a person may have set an old row to pending again. Such a look takes
@@ -23,15 +34,21 @@ namespace waybill::backends {
 /// when the next look at all rows is due, so that a relay does not sleep beyond it.
 class AdoptedStore : public Table {
  public:
-  /// Throws StorageError `denied` when it is to be `writable` and the user may not write to the table.
-  AdoptedStore(const Driver& driver, AdoptedTable table, bool writable);
+  struct Setting {
+    bool writable{false};
+    bool has_bounds{false};  ///< The store has bounds, which only the job queue can keep.
+    LogSink log{};
+  };
+
+  /// Throws StorageError `denied` when it is to be writable and the user may not write to the table.
+  AdoptedStore(const Driver& driver, ServedTable served, Setting setting);
 
   Statements& rows() final { return rows_; }
   Statements& view(View which) final;
   Statements& upkeep() final { return upkeep_; }
   Statements& require(Use use) final;
   /// Inserts into the table itself. Throws as AdoptedTable::append_text() and appended().
-  std::vector<AppendResult> append(Batch& batch) final;
+  std::vector<AppendResult> append(Batch& batch) override;
   std::optional<Event> find(std::string_view event_no) final;
   /// With what is new in the table, and without what was taken back there.
   ClaimResult claim(const ClaimRequest& request, const Scan& scan) final;
@@ -43,19 +60,24 @@ class AdoptedStore : public Table {
   /// Only once, because it walks an index: a row whose status means nothing would never be delivered. Tells `log`, if
   /// it is there, what findings() warns of.
   void check_at_start(const LogSink& log) final;
-  void show(std::span<const std::int64_t> ids) final { run_on("adopted_show", ids); }
+  std::vector<Finding> writer_findings() final;
+  /// An event whose row the database refuses to change is dead, with that as its reason.
+  void show(std::span<const std::int64_t> ids) final { (void)show_or_give_up(ids); }
   /// Not of the fenced: their rows may have been changed by hand since.
   void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final;
   /// What was registered since the last commit is not: the transaction was rolled back.
   void rolled_back() noexcept final {
     complete_ = false;
+    dead_.clear();
     chunk_ = (chunk_ + 3) / 4;  // the disk may have had no room for so many
   }
   void note_commit() noexcept final { may_have_missed_ = true; }
   std::string schema() final { return table_.render_delivery(rows_.text("create_delivery_table")); }
   /// Itself, when it is one of waybill's, its delivery, its archive and counts, and subscriptions.
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
+  bool discover(bool waits) final;
   std::optional<std::vector<std::int64_t>> unmarked_rows() final;
+  std::size_t remove_finished(Timestamp before, std::size_t limit) override;
   std::optional<Timestamp> latest_change() final;
   std::size_t count_finished(Timestamp before, std::size_t most) final;
   std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most) final;
@@ -74,35 +96,65 @@ class AdoptedStore : public Table {
   /// Runs the INSERT of the event. False: the number is there.
   virtual bool insert(Statement& row, const NewEvent& event) = 0;
 
+  /// Locks the note, which is there, to the end of the transaction. False: another transaction has locked it. A
+  /// database that has one writer at a time has nothing to do.
+  [[nodiscard]] virtual bool lock_note(const std::string& /*name*/, bool /*waits*/) { return true; }
+  /// The failure of an UPDATE is the fault of a row: a constraint or a trigger has refused it.
+  [[nodiscard]] virtual bool is_refusal(const StorageError& error) const { return error.code() == ErrorCode::invalid; }
+  /// A refusal may have rolled back more than its statement.
+  [[nodiscard]] virtual bool is_in_transaction() const { return true; }
+
   [[nodiscard]] std::optional<Event> find_archived(std::string_view event_no);
   /// The status of some row that the model says nothing of.
   [[nodiscard]] std::optional<std::string> unknown_status() { return first_text(named("adopted_unknown_status")); }
-  /// Unregistered rows from anywhere; how many.
-  std::size_t register_all(std::size_t most) { return named("adopted_register").add_now().add(most).run(); }
   void forget(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }
-  void run_on(std::string_view name, std::span<const std::int64_t> ids);
-  bool bring_in(std::size_t most, bool ordered);
-  bool look_at_all(std::size_t most);
-  void tidy();
-  /// What registering or refreshing has marked as unfit, in the same transaction.
-  std::vector<Event> give_up_flawed();
+  /// How many rows it has changed.
+  std::size_t run_on(std::string_view name, std::span<const std::int64_t> ids);
   /// What is wrong with the first so many unfinished rows.
   [[nodiscard]] Finding row_finding(std::int64_t among);
   [[nodiscard]] ClaimResult finished(ClaimResult claimed, bool more);
 
+  // How rows get into the delivery table, and out of it: adopted_intake.cpp. A result says whether there may be more.
+  bool bring_in(const ClaimRequest& request, bool waits);
+  bool look_at_all(const ClaimRequest& request);
+  [[nodiscard]] bool lock_intake(bool waits);
+  /// Unregistered rows from anywhere, or those `behind` a key; how many.
+  std::size_t register_rows(Duration lease, std::size_t most, std::optional<std::int64_t> behind = std::nullopt);
+  void tidy();
+  void forget_replaced();
+  /// What registering or refreshing has marked as unfit, in the same transaction.
+  std::vector<Event> give_up_flawed();
+
+  // How rows learn what became of their events: adopted_show.cpp.
+  /// Returns those that were refused.
+  std::vector<std::int64_t> show_or_give_up(std::span<const std::int64_t> ids, bool are_settled = false);
+  /// Why the database refuses to show the event; nullopt: it is shown.
+  std::optional<std::string> refusal_of(std::int64_t id);
+  void give_up_refused(std::int64_t id, const std::string& why);
+  /// A row of adopted_flawed or adopted_given_up.
+  [[nodiscard]] static Event read_dead(const Statement& row);
+
   AdoptedTable table_;
+  std::vector<Finding> filter_findings_;
+  std::unique_ptr<RowCopies> copies_;
+  LogSink log_;
   std::map<std::string_view, std::string> texts_;  ///< by name; their addresses are the statements' keys
   std::string append_text_;                        ///< made when first needed
   Statements rows_;
   Statements upkeep_;
   std::map<View, Statements> views_;
-  bool registered_{false};       ///< the running claim has brought rows in
+  std::vector<Event> dead_;      ///< given up without an attempt, for the next claim to tell
   bool complete_{false};         ///< everything up to newest_ was registered once
   std::int64_t newest_{0};       ///< only where the key is the events' id: others do not rise
   bool may_have_missed_{false};  ///< there was a commit since the last look at all rows
+  bool was_locked_out_{false};   ///< another connection was registering rows when this one wanted to
   std::size_t chunk_{0};
   std::uint64_t full_scan_{0};  ///< of the last claim
   std::chrono::steady_clock::time_point rest_until_{};
+  std::chrono::steady_clock::time_point compare_again_{};  ///< registered rows with what the table has now
+  // A refusal that rolls back the transaction has to be remembered for the next try.
+  bool shows_singly_{false};
+  std::map<std::pair<std::int64_t, std::int64_t>, std::string> refusals_;  ///< by event and state
 };
 
 }  // namespace waybill::backends

@@ -19,54 +19,47 @@ constexpr std::array<std::string_view, 6> kLeftOut{"topic",    "routing_key", "e
 
 }  // namespace
 
-AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect)
-    : model_(std::move(model)), facts_(std::move(facts)), times_(std::move(times)), dialect_(dialect) {
-  if (facts_.columns.empty()) refuse("there is no such table");
-  check_columns();
+TableModel spelt_as_in(const TableFacts& facts, TableModel model) {
+  if (facts.columns.empty()) refuse_table(model, "there is no such table");
+  std::vector<std::string> there;
+  for (const TableFacts::Column& one : facts.columns) there.push_back(one.name);
+  const auto spell = [&](const std::string& use, std::string& name) {
+    if (const TableFacts::Column* found = facts.column(name)) return void(name = found->name);
+    const std::string near = nearest_name(name, there);
+    refuse_table(model, "it has no column '" + name + "' for the " + use +
+                            (near.empty() ? "" : "; did you mean '" + near + "'?") + " Its columns: " + list_of(there));
+  };
+  for (auto& [ours, theirs] : model.columns) spell(ours, theirs);
+  if (!model.order.empty()) spell("order", model.order);
+  for (std::string& name : model.key) spell("key", name);
+  return model;
+}
+
+AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect,
+                           std::vector<std::string> original_key)
+    : model_(spelt_as_in(facts, std::move(model))),
+      facts_(std::move(facts)),
+      times_(std::move(times)),
+      dialect_(dialect),
+      named_by_(std::move(original_key)),
+      time_is_status_(model_.status.pending.empty()) {
   find_key();
   check_status();
   find_indexes();
   name_parts();
 }
 
-void AdoptedTable::refuse(const std::string& what) const {
-  throw StorageError(ErrorCode::schema, name() + ": " + what);
-}
-
-void AdoptedTable::check_columns() const {
-  std::vector<std::string> there;
-  for (const TableFacts::Column& one : facts_.columns) there.push_back(one.name);
-  const auto require = [&](const std::string& use, const std::string& name) {
-    if (column(name) != nullptr) return;
-    const std::string near = nearest_name(name, there);
-    refuse("it has no column '" + name + "' for the " + use + (near.empty() ? "" : "; did you mean '" + near + "'?") +
-           " Its columns: " + list_of(there));
-  };
-  for (const auto& [ours, theirs] : model_.columns) require(ours, theirs);
-  if (!model_.order.empty()) require("order", model_.order);
-}
-
-void AdoptedTable::find_key() {
-  if (has("id"))
-    key_ = model_.columns.at("id");
-  else if (facts_.primary_key.size() == 1)
-    key_ = facts_.primary_key.front();
-  else
-    refuse("it has no primary key of one column; name a unique column with id = \"…\"");
-  const bool primary = facts_.primary_key == std::vector<std::string>{key_};
-  const auto same = [&](const TableFacts::Index& one) { return one.unique && one.columns == Values{key_}; };
-  const auto index = std::find_if(facts_.indexes.begin(), facts_.indexes.end(), same);
-  if (!primary && (index == facts_.indexes.end() || column(key_)->nullable))
-    refuse("its column '" + key_ + "' is not unique and NOT NULL, so it can't be the key; make it so, or name another");
-  if (index != facts_.indexes.end()) key_index_ = index->name;
-  const bool whole_number = contains(column(key_)->type, "int");
-  key_is_id_ = whole_number && (model_.order.empty() || model_.order == key_);
-}
+void AdoptedTable::refuse(const std::string& what) const { refuse_table(model_, what); }
 
 void AdoptedTable::check_status() const {
-  const TableFacts::Column& status = *column(model_.columns.at("publish_status"));
-  const bool number = contains(status.type, "int") || contains(status.type, "bool") || contains(status.type, "bit");
-  if (number == model_.status.text)
+  if (time_is_status_ && !mapped("published_time").nullable)
+    refuse("its column '" + mapped("published_time").name +
+           "' can't be NULL, so it does not say which rows are pending; map a publish_status");
+  if (!has("publish_status")) return;
+  const TableFacts::Column& status = mapped("publish_status");
+  const bool number = contains(status.type, "int") || contains(status.type, "bit");
+  // Only SQLite has a type of that name, and some drivers write 't' and 'f' into it.
+  if (number == model_.status.text && !contains(status.type, "bool"))
     refuse("its column '" + status.name + "' is of type " + status.type + ", and the status values are " +
            (model_.status.text ? "texts" : "numbers") + "; write them as the table has them");
   if (!status.type.starts_with("enum")) return;
@@ -80,13 +73,13 @@ void AdoptedTable::check_status() const {
 // An index that begins with the status finds new rows beside any number of delivered ones; when the order follows, or
 // the key as the end of every index does, it also gives them in order.
 void AdoptedTable::find_indexes() {
-  const std::string& status = model_.columns.at("publish_status");
-  const std::string& order = model_.order.empty() ? key_ : model_.order;
-  const bool key_ends_indexes = facts_.primary_key == Values{key_};
+  const std::string& status = mapped(status_name()).name;
+  const std::string& order = model_.order.empty() ? key_.front() : model_.order;
+  const bool key_ends_indexes = facts_.primary_key == key_;
   for (const TableFacts::Index& index : facts_.indexes) {
     if (index.columns.empty() || index.columns.front() != status) continue;
     const bool in_order = (index.columns.size() > 1 && index.columns[1] == order) ||
-                          (index.columns.size() == 1 && order == key_ && key_ends_indexes);
+                          (index.columns.size() == 1 && order == key_.front() && key_ends_indexes);
     if (!status_index_.empty() && !in_order) continue;
     status_index_ = index.name;
     well_served_ = in_order;
@@ -94,7 +87,7 @@ void AdoptedTable::find_indexes() {
   }
 }
 
-bool AdoptedTable::has_signed_ids() const { return key_is_id_ && !contains(column(key_)->type, "unsigned"); }
+bool AdoptedTable::has_signed_ids() const { return key_is_id_ && !contains(first_key().type, "unsigned"); }
 
 bool AdoptedTable::shows_claims() const {
   const auto written_at_claim = {"last_publish_time", "locked_by", "lock_until", "version"};
@@ -199,11 +192,11 @@ void AdoptedTable::require(Table::Use use) const {
 
 std::vector<Finding> AdoptedTable::findings() const {
   using Level = Finding::Level;
-  const std::string status = model_.columns.at("publish_status");
-  const std::string order = model_.order.empty() ? key_ : model_.order;
+  const std::string status = mapped(status_name()).name;
+  const std::string order = model_.order.empty() ? key_.front() : model_.order;
   // SQLite has one name space for all tables' indexes.
-  const std::string index = "idx_waybill" + (dialect_ == Dialect::sqlite ? "_" + model_.table : std::string{});
-  const std::string create = "CREATE INDEX " + index + " ON " + quoted_name(model_.table) + " (" + quoted_name(status) +
+  const std::string index = dialect_ == Dialect::sqlite ? identifier_of("idx_waybill_" + model_.table) : "idx_waybill";
+  const std::string create = "CREATE INDEX " + index + " ON " + quoted_name(facts_.name) + " (" + quoted_name(status) +
                              ", " + quoted_name(order) + ")";
   std::vector<Finding> findings;
   if (status_index_.empty())
@@ -216,10 +209,10 @@ std::vector<Finding> AdoptedTable::findings() const {
                         "claim-index",
                         status_index_ + " finds new rows" + (well_served_ ? ", in order" : ", which are then sorted"),
                         {}});
-  if (!key_is_id_ && model_.order.empty())
+  if (!key_is_id_ && model_.order.empty() && !contains(column(key_.back())->type, "int"))
     findings.push_back(
         {Level::warning, "order",
-         name() + " has no column that says in which order events happened: its key is " + column(key_)->type,
+         name() + " has no column that says in which order events happened: its key is " + first_key().type,
          "name one with order = \"…\", or do not rely on --order aggregate"});
   return findings;
 }

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "common/adopted_columns.hpp"
 #include "common/column_times.hpp"
 #include "common/table.hpp"
 #include "common/table_facts.hpp"
@@ -21,17 +22,29 @@ namespace waybill::backends {
 /// Bytes in a column for text: sixteen that are no plain text as a UUID, UTF-8 as it is. nullopt: neither.
 [[nodiscard]] std::optional<std::string> text_of_bytes(std::string_view bytes);
 
+/// The model with its columns spelt as the table has them. Throws StorageError `schema` when one is not there.
+[[nodiscard]] TableModel spelt_as_in(const TableFacts& facts, TableModel model);
+/// The columns that tell the table's rows apart. Throws StorageError `schema` when there are none.
+[[nodiscard]] std::vector<std::string> key_of(const TableFacts& facts, const TableModel& model);
+
 /// A model and the table it describes, found to fit. Immutable.
 class AdoptedTable {
  public:
-  /// Throws StorageError `schema`, with what is wrong and what to do.
-  AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect);
+  /// Throws StorageError `schema`, with what is wrong and what to do. Where `facts` are those of a table of copies,
+  /// `original_key` names its columns that hold the key of the user's table.
+  AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect,
+               std::vector<std::string> original_key = {});
 
   [[nodiscard]] const TableModel& model() const noexcept { return model_; }
   /// `table 'outbox'`, for messages.
   [[nodiscard]] std::string name() const { return "table '" + model_.table + "'"; }
   /// The key is a whole number and orders the events: it is their id.
   [[nodiscard]] bool key_is_id() const noexcept { return key_is_id_; }
+  /// Event numbers are made of a key that is a whole number, which a database may give again. See key_reuse.hpp.
+  [[nodiscard]] bool is_numbered_by_key() const noexcept { return is_numbered_by_key_; }
+  [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
+  [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
+  [[nodiscard]] const ColumnTimes& times() const noexcept { return times_; }
   /// MySQL: the key is the id, and may be negative.
   [[nodiscard]] bool has_signed_ids() const;
   /// Rows of the table change when their events are claimed.
@@ -62,8 +75,8 @@ class AdoptedTable {
   /// registered rows have an id.
   [[nodiscard]] TableTexts view_texts(View view) const;
   /// The texts of the outbox that look after finished events, on the table itself and what is beside it; for
-  /// has_archive(). Its counters are there for every table.
-  [[nodiscard]] TableTexts upkeep_texts() const;
+  /// has_archive(). Its counters are there for every table, under `scope`.
+  [[nodiscard]] TableTexts upkeep_texts(const std::string& scope) const;
   /// A text that is about adopted tables: `{source}`, `{delivery}`, `{key}` and so on.
   [[nodiscard]] std::string render(std::string_view text) const;
 
@@ -82,15 +95,12 @@ class AdoptedTable {
   [[nodiscard]] std::vector<Finding> findings() const;
 
  private:
-  using Names = std::map<std::string, std::string, std::less<>>;
-
   [[nodiscard]] static std::vector<std::pair<std::string_view, Value>> fields_of(const NewEvent& event, Timestamp now);
   [[nodiscard]] NewEvent as_kept(const Event& stored, NewEvent event) const;
-  void find_key();
-  void check_columns() const;
   void check_status() const;
   void find_indexes();
   void name_parts();
+  void name_statuses();
   void name_registration();
   [[noreturn]] void refuse(const std::string& what) const;
 
@@ -104,8 +114,21 @@ class AdoptedTable {
   [[nodiscard]] std::string unicode(const std::string& expression) const;
   [[nodiscard]] std::string now() const;
 
-  // Values that are not what their column is for: adopted_values.cpp.
+  [[nodiscard]] std::string_view status_name() const { return time_is_status_ ? "published_time" : "publish_status"; }
+  [[nodiscard]] std::string constant_of(std::string_view value) const;
+
+  // What a row is known by: adopted_keys.cpp.
   using Column = TableFacts::Column;
+  void find_key();
+  void name_key();
+  [[nodiscard]] const Column& first_key() const { return *column(key_.front()); }
+  [[nodiscard]] std::string key_as_text() const;
+  [[nodiscard]] std::string number_by_key() const;
+  [[nodiscard]] std::string generation() const;
+  [[nodiscard]] std::pair<std::string, std::string> fingerprint() const;
+  [[nodiscard]] std::string is_same_row() const;
+
+  // Values that are not what their column is for: adopted_values.cpp.
   [[nodiscard]] const Column& mapped(std::string_view name) const;
   [[nodiscard]] std::string in_row(const Column& theirs) const;
   [[nodiscard]] bool may_hold_bytes(const Column& theirs) const;
@@ -114,6 +137,7 @@ class AdoptedTable {
   [[nodiscard]] std::string is_int(const Column& theirs) const;
   [[nodiscard]] std::string as_text(const Column& theirs) const;
   [[nodiscard]] std::string as_json(const Column& theirs) const;
+  [[nodiscard]] std::string json_of(std::string_view name) const;
   [[nodiscard]] std::string as_int(const Column& theirs, const std::string& otherwise) const;
   [[nodiscard]] std::string bounded(const Column& theirs, const std::string& count) const;
   [[nodiscard]] std::string has_key() const;
@@ -123,6 +147,7 @@ class AdoptedTable {
   [[nodiscard]] std::string content(std::string_view name) const;  ///< a column of ours, from the table's row
   [[nodiscard]] std::string state(std::string_view name) const;    ///< the same, from the delivery row if there is one
   [[nodiscard]] std::string seen_status() const;
+  [[nodiscard]] std::string is_left_in_progress() const;
   [[nodiscard]] std::string registered_status() const;
   [[nodiscard]] bool retries_at_once() const;
   [[nodiscard]] std::string registered_due() const;
@@ -135,8 +160,11 @@ class AdoptedTable {
   TableFacts facts_;
   ColumnTimes times_;
   Dialect dialect_;
-  std::string key_;
+  std::vector<std::string> key_;
+  std::vector<std::string> named_by_;  ///< the key that users know a row by
   bool key_is_id_{false};
+  bool is_numbered_by_key_{false};
+  bool time_is_status_{false};
   std::string key_index_;     ///< empty: the row's own number (SQLite)
   std::string status_index_;  ///< begins with the status; empty: there is none
   bool well_served_{false};   ///< and gives the rows in order

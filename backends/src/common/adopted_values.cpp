@@ -76,10 +76,14 @@ std::vector<std::pair<View, std::string>> AdoptedTable::places_of(std::string_vi
   if (has("event_no")) add(View::one, mapped("event_no"), event_no);
   const std::string front = model_.table + ":";
   if (!event_no.starts_with(front)) return places;
-  const std::string_view key = event_no.substr(front.size());
+  std::string_view key = event_no.substr(front.size());
+  if (is_numbered_by_key_) key = key.substr(0, key.find('@'));
   const std::string_view digits = key.substr(key.starts_with('-') ? 1 : 0);
   const bool number = !digits.empty() && digits.find_first_not_of("0123456789") == std::string_view::npos;
-  if (number || !contains(column(key_)->type, "int")) add(View::keyed, *column(key_), key);
+  if (named_by_.size() > 1)
+    places.emplace_back(View::keyed, key);
+  else if (const Column& theirs = *column(named_by_.front()); number || !contains(theirs.type, "int"))
+    add(View::keyed, theirs, key);
   return places;
 }
 
@@ -143,6 +147,19 @@ std::string AdoptedTable::as_json(const Column& theirs) const {
          text + ") END";
 }
 
+/// The payload or the headers. A payload that lacks the part which the model names is taken whole.
+std::string AdoptedTable::json_of(std::string_view name) const {
+  std::string whole = as_json(mapped(name));
+  const auto path = model_.paths.find(std::string(name));
+  if (path == model_.paths.end()) return whole;
+  const std::string value = in_row(mapped(name));
+  const std::string text = dialect_ == Dialect::mysql ? unicode(value) : text_of(value);
+  const std::string part = dialect_ == Dialect::mysql ? unicode("JSON_EXTRACT(" + text + ", '" + path->second + "')")
+                                                      : text + " -> '" + path->second + "'";
+  const std::string found = "CASE WHEN JSON_VALID(" + text + ") THEN " + part + " END";
+  return name == "event_payload" ? "COALESCE(" + found + ", " + whole + ")" : "NULLIF(" + found + ", 'null')";
+}
+
 std::string AdoptedTable::as_int(const Column& theirs, const std::string& otherwise) const {
   const std::string fits = is_int(theirs);
   if (fits.empty()) return "COALESCE(" + in_row(theirs) + ", " + otherwise + ")";
@@ -160,7 +177,10 @@ std::string AdoptedTable::bounded(const Column& theirs, const std::string& count
 /// In SQLite a primary key may be NULL or of any type, unless it is the row's own number.
 std::string AdoptedTable::has_key() const {
   if (dialect_ == Dialect::mysql || key_index_.empty()) return "1 = 1";
-  return "typeof(" + in_row(*column(key_)) + (key_is_id_ ? ") = 'integer'" : ") <> 'null'");
+  std::vector<std::string> conditions;
+  for (const std::string& name : key_)
+    conditions.push_back("typeof(" + in_row(*column(name)) + (key_is_id_ ? ") = 'integer'" : ") <> 'null'"));
+  return list_of(conditions, " AND ");
 }
 
 /// Why the row can't be an event, or NULL. Only what the columns' types allow is looked for.
@@ -169,7 +189,7 @@ std::string AdoptedTable::flaw() const {
   for (const std::string_view name : {"event_no", "aggregate_type", "aggregate_id", "event_type", "event_source",
                                       "publish_channel", "topic", "routing_key"}) {
     if (!has(name) && name != "event_no") continue;
-    const Column& theirs = has(name) ? mapped(name) : *column(key_);
+    const Column& theirs = has(name) ? mapped(name) : first_key();
     const std::string value = in_row(theirs);
     if (theirs.nullable && is_needed(name) && name != "aggregate_id")  // for which the key stands in
       branches += told_when(value + " IS NULL", theirs, name, "is NULL");
@@ -177,7 +197,9 @@ std::string AdoptedTable::flaw() const {
       branches += told_when("NOT " + is_utf8(theirs) + " AND LENGTH(" + value + ") <> 16", theirs, name,
                             "holds bytes that are neither UTF-8 nor a UUID");
     // A number that is made of the key has the table's name in front, and two digits for a byte.
-    const std::size_t longest = has(name) ? theirs.max_chars : model_.table.size() + 3 + 2 * theirs.max_chars;
+    std::size_t longest = has(name) ? theirs.max_chars : model_.table.size();
+    if (!has(name))
+      for (const std::string& part : named_by_) longest += 3 + 2 * column(part)->max_chars;
     const std::string most = std::to_string(kKeptChars);
     if (longest > kKeptChars || (dialect_ == Dialect::mysql && theirs.type == "json"))
       branches += told_when("CHAR_LENGTH(" + content(name) + ") > " + most, theirs, name,
@@ -197,9 +219,10 @@ std::string AdoptedTable::flaw() const {
 /// Why no search for new rows takes the row, or NULL.
 std::string AdoptedTable::never_found() const {
   std::string branches =
-      told_when("NOT (" + has_key() + ")", *column(key_), "the key", key_is_id_ ? "is no whole number" : "is NULL");
+      told_when("NOT (" + has_key() + ")", first_key(), "the key", key_is_id_ ? "is no whole number" : "is NULL");
   for (const std::string_view name : {"publish_status", "deleted"})
-    if (has(name)) branches += told_when(own(name) + " IS NULL", mapped(name), name, "is NULL");
+    if (has(name) && !(time_is_status_ && name == "publish_status"))
+      branches += told_when(own(name) + " IS NULL", mapped(name), name, "is NULL");
   return first_told(branches);
 }
 

@@ -10,10 +10,22 @@
 #include <set>
 #include <system_error>
 
+#include "common/adopted_store.hpp"
+
 namespace waybill::backends {
 namespace {
 
 constexpr std::string_view kRestoreNote = "restored";
+
+/// Empty: the database has no such table.
+std::string table_of_events(Statements& statements, const TableModel& model) {
+  try {
+    return tables_of(statements, model).back();
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::schema) throw;
+    return {};
+  }
+}
 
 }  // namespace
 
@@ -68,7 +80,8 @@ std::string in_backticks(std::string_view name) {
 std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen) {
   std::int64_t count = 0;
   std::set<std::string_view> tables(kTablesOfEvents.begin(), kTablesOfEvents.end());
-  if (chosen) tables.insert(chosen->table);
+  const std::string own = chosen ? table_of_events(statements, *chosen) : "";
+  if (!own.empty()) tables.insert(own);
   for (const std::string_view table : tables)
     if (has_table(statements, table))
       count += first_integer(*statements.driver().prepare("SELECT COUNT(*) FROM " + in_backticks(table))).value_or(0);

@@ -23,6 +23,7 @@ class ColumnTimes {
   [[nodiscard]] std::string is_unreadable(std::string_view name) const;
   /// When a finished row was last changed; empty: no column tells.
   [[nodiscard]] std::string finished_time() const;
+  [[nodiscard]] std::string assumption() const { return {}; }
 
  private:
   [[nodiscard]] bool has(std::string_view name) const { return columns_.contains(name); }

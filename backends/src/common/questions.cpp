@@ -43,6 +43,7 @@ std::vector<ChannelBacklog> count_by_channel(Table& table) {
 
 std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id) {
   if (!id) return std::nullopt;
+  if (*id == 0 && table.traits().late_ids) return first_time(table.view(View::unfinished).named("adopted_oldest"));
   Statement& look = table.view(View::unfinished).named("create_time_of");
   return first_time(table.traits().signed_ids ? look.add(*id) : look.add_id(*id));
 }

@@ -59,7 +59,7 @@ void note_claimed(Table& table, std::span<const Event> events) {
   });
 }
 
-void note_cancelled(Table& table, std::span<const std::int64_t> ids) {
+void note_changed(Table& table, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
   const std::string& name = table.traits().name;
   if_subscribed(table.rows(), name, [&] { put_queued(table.rows(), changed_queue(name), ids, Timestamp{}); });
@@ -67,7 +67,7 @@ void note_cancelled(Table& table, std::span<const std::int64_t> ids) {
 
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
-  const std::string name = statements.texts().is_outbox() ? std::string{} : statements.texts().table;
+  const std::string name = event_table_of(statements);
   if_subscribed(statements, name, [&] {
     in_parts(ids, [&](auto part) {
       statements.get_list(statements.text("marks_erase"), part.size()).add(name).add_list(part).run();

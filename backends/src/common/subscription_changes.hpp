@@ -10,6 +10,10 @@ namespace waybill::backends {
 
 /// Whether that table has subscriptions. Its name is empty for biz_outbox_event.
 [[nodiscard]] bool has_subscriptions(Statements& statements, const std::string& event_table);
+/// That name for the statements of Table::upkeep().
+[[nodiscard]] inline std::string event_table_of(const Statements& statements) {
+  return statements.texts().is_outbox() ? std::string{} : statements.texts().table;
+}
 /// Under which number the queue table keeps ISubscriptionTables::kChanged of that table. No subscription has it.
 [[nodiscard]] std::int64_t changed_queue(const std::string& event_table);
 /// ISubscriptionTables::has_fixed_create_time(). A user's column may be one that the server sets at each update.
@@ -17,8 +21,8 @@ namespace waybill::backends {
 
 /// Lists those of the events as changed that were not offered yet: once they are finished, no status leads to them.
 void note_claimed(Table& table, std::span<const Event> events);
-/// Lists the events as changed, so that their deliveries are cancelled, too.
-void note_cancelled(Table& table, std::span<const std::int64_t> ids);
+/// Lists the events as changed, so that their deliveries follow when they are cancelled or replaced.
+void note_changed(Table& table, std::span<const std::int64_t> ids);
 /// Erases the marks of events that leave the table, since their ids may be used again. `statements`: Table::upkeep().
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids);
 

@@ -36,11 +36,6 @@ Statement& walk_of(Statements& statements, std::string_view name, const Key& key
   return add_walk(for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
 }
 
-// On a server the note is the lock. In a cluster it is the write to it that makes one of two transactions begin again.
-void lock_subscriptions(Table& table) {
-  table.rows().named("add_note").add(note_name(table, kSubscriptionsNote), "").run();
-}
-
 constexpr std::string_view kOwnId = "biz_outbox_event.id";
 
 // Not by render_sql(): the id may be names of an adopted table. Its name has no quote: require_valid().
@@ -60,6 +55,11 @@ std::string unowed_in(Statements& statements, const std::string& table, std::str
 
 }  // namespace
 
+// On a server the note is the lock. In a cluster it is the write to it that makes one of two transactions begin again.
+void lock_subscriptions(Table& table) {
+  table.rows().named("add_note").add(note_name(table, kSubscriptionsNote), "").run();
+}
+
 Statement& add_walk(Statement& statement, const SubscriptionRows::Walk& walk, bool with_sign) {
   const std::uint64_t lowest = with_sign ? std::uint64_t{1} << 63U : 0;
   const std::uint64_t begin = walk.backwards ? lowest - 1 : lowest;
@@ -75,7 +75,7 @@ std::string unowed(Table& table, std::string_view event_id) {
   return unowed_in(table.rows(), table.traits().name, event_id);
 }
 
-std::string unowed(Statements& statements) { return unowed_in(statements, "", kOwnId); }
+std::string unowed(Statements& statements) { return unowed_in(statements, event_table_of(statements), kOwnId); }
 
 std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids) {
   const std::string condition = ids.empty() ? std::string{} : unowed(table);
@@ -112,6 +112,11 @@ SubscriptionRows::Id SqlSubscriptionTables::queue_of(Id subscription) {
 }
 
 bool SqlSubscriptionTables::has_fixed_create_time() { return backends::has_fixed_create_time(open_.table()); }
+
+bool SqlSubscriptionTables::discover(bool waits) {
+  if (open_.guarded("subscriptions", [&] { return open_.table().traits().other_writers; })) return false;
+  return open_.write("subscriptions", [&] { return open_.table().discover(waits); });
+}
 
 void SqlSubscriptionTables::write(const Task& task) {
   open_.write("subscriptions", [&] {

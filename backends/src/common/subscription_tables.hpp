@@ -8,8 +8,10 @@ namespace waybill::backends {
 
 /// The condition that no subscription needs the event with that id. Empty: the table has no subscriptions.
 [[nodiscard]] std::string unowed(Table& table, std::string_view event_id = "biz_outbox_event.id");
-/// The same of biz_outbox_event, on anybody's connection.
+/// The same for Table::upkeep(), or for biz_outbox_event on anybody's connection.
 [[nodiscard]] std::string unowed(Statements& statements);
+/// To the end of the transaction, nobody else changes what the subscriptions of the table need.
+void lock_subscriptions(Table& table);
 /// Within the transaction that removes these events: those that no subscription needs even now, since a replay may have
 /// queued one after they were found. It takes the subscriptions' lock, so no replay can do so until the commit.
 [[nodiscard]] std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids);
@@ -28,6 +30,7 @@ class SqlSubscriptionTables : public ISubscriptionTables {
 
   void read(const Task& task) final { open_.read("subscriptions", std::cref(task)); }
   void write(const Task& task) final;
+  bool discover(bool waits) final;
   std::string head() final;
   void set_head(const std::string& head) final;
   Ids event_ids(const Walk& walk) final;

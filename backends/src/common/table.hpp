@@ -26,12 +26,13 @@ struct Batch {
 class Table {
  public:
   struct Traits {
-    std::string name;    ///< that its notes and attempts are kept under; empty for biz_outbox_event
-    bool archive;        ///< it has an archive and daily counts
-    bool bounded;        ///< the store's bounds hold for it, and its finished events may go to make room
-    bool other_writers;  ///< other programs write to rows() with plain SQL
-    bool search_writes;  ///< to_change() needs a write transaction
-    bool signed_ids;     ///< those of view() are compared as numbers with a sign, whatever the dialect's are
+    std::string name;      ///< that its notes and attempts are kept under; empty for biz_outbox_event
+    bool archive;          ///< it has an archive and daily counts
+    bool bounded;          ///< the store's bounds hold for it, and its finished events may go to make room
+    bool other_writers;    ///< other programs write to rows() with plain SQL
+    bool search_writes;    ///< to_change() needs a write transaction
+    bool signed_ids;       ///< those of view() are compared as numbers with a sign, whatever the dialect's are
+    bool late_ids{false};  ///< an event has the id 0 until a relay has seen it
   };
   enum class Use { archive, daily_counts, replay };
   using Scan = std::function<ClaimResult()>;
@@ -84,6 +85,9 @@ class Table {
   virtual void note_commit() noexcept {}
   /// A number that changes when there may be events that are not in rows() yet.
   [[nodiscard]] virtual std::int64_t sign() { return 0; }
+  /// Brings new rows into rows() as a claim would. Unless it `waits`, it leaves that to another connection that is at
+  /// it. Returns whether there may be more.
+  virtual bool discover(bool /*waits*/) { return false; }
   /// Where subscriptions know events by the table's own keys: the first few thousand unfinished rows that have no mark.
   /// Otherwise nullopt, and rows() has the events that subscriptions can know.
   [[nodiscard]] virtual std::optional<std::vector<std::int64_t>> unmarked_rows() { return std::nullopt; }

@@ -17,22 +17,25 @@ struct TableFacts {
     std::string collation;     ///< " COLLATE …" or nothing
     std::size_t max_chars{0};  ///< 0: no bound
     bool nullable{true};
+    bool auto_increment{false};  ///< MySQL only
+    bool auto_updated{false};    ///< MySQL: the server sets it at each UPDATE
   };
   struct Index {
     std::string name;
     std::vector<std::string> columns;
     bool unique{false};
   };
-  std::string name;
+  std::string name;                      ///< as the database spells it
   std::vector<Column> columns;           ///< none: there is no such table
   std::vector<std::string> primary_key;  ///< its columns, in order
   std::vector<Index> indexes;            ///< SQLite: without a primary key that is the row's own number
 
-  /// nullptr: it has none of that name.
+  /// In any letter case, as the databases take it. nullptr: it has none of that name.
   [[nodiscard]] const Column* column(std::string_view wanted) const;
 };
 
-/// Throws StorageError `denied` where the table only seems to be missing.
+/// Of the table with that name, or else with that name in another letter case. Throws StorageError `denied` where the
+/// table only seems to be missing.
 [[nodiscard]] TableFacts read_facts(Statements& statements, const std::string& table);
 
 /// The name of a table or a column as both dialects take it in a statement.

@@ -68,9 +68,9 @@ std::optional<std::int64_t> walk_back(Table& table, const Event& event, std::siz
 
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<PendingPlace>& place, std::size_t limit) {
   Table& table = open_.table();
-  if (std::optional<Ids> unmarked = table.unmarked_rows()) return std::move(*unmarked);
+  // These may not be in rows() yet. Only rows() tells of a row that has the id and the mark of an earlier one.
+  Ids ids = place ? Ids{} : table.unmarked_rows().value_or(Ids{});
   const PendingPlace from = std::exchange(place, std::nullopt).value_or(PendingPlace{});
-  Ids ids;
   for (const bool later : {false, true}) {
     const std::vector<PendingRow> rows = pending_from(table, from, later, limit);
     for (const PendingRow& row : rows)

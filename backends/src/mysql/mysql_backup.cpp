@@ -5,7 +5,9 @@
 #include <fstream>
 #include <set>
 
+#include "common/adopted_store.hpp"
 #include "common/backups.hpp"
+#include "common/key_reuse.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {
@@ -44,8 +46,9 @@ MysqlOptions patient(MysqlOptions options, OpenMode mode) {
   return options;
 }
 
-/// Those of waybill's that hold data, and the chosen one.
-std::set<std::string> dumped_tables(Statements& statements, const MysqlOptions& options) {
+/// Those of waybill's that hold data, and the chosen one. The copies of a table's rows come after it, so that they
+/// replace those that its trigger makes while it is restored.
+std::vector<std::string> dumped_tables(Statements& statements, const MysqlOptions& options) {
   std::set<std::string> tables{"biz_event_inbox",          "biz_event_stat",  "biz_message_stat", "waybill_stat_day",
                                "waybill_message_stat_day", "waybill_attempt", "waybill_counter",  "waybill_note"};
   // `init` makes none beside somebody's own table of that name.
@@ -54,8 +57,11 @@ std::set<std::string> dumped_tables(Statements& statements, const MysqlOptions& 
   if (has_table(statements, "waybill_subscription"))
     for (const char* part : {"", "_mark", "_queue", "_held"}) tables.insert(std::string("waybill_subscription") + part);
   for (const std::string_view table : backends::kTablesOfEvents) tables.emplace(table);
-  if (options.table) tables.insert({options.table->table, options.table->delivery_table});
-  return tables;
+  std::vector<std::string> in_order(tables.begin(), tables.end());
+  if (options.table)
+    for (const std::string& table : tables_of(statements, *options.table))
+      if (!tables.contains(table)) in_order.push_back(table);
+  return in_order;
 }
 
 /// Without those that the server computes.
@@ -115,10 +121,13 @@ std::uint64_t next_id_of(Connection& connection, const std::string& table) {
   return row->next() ? next_id_in(std::string(row->text(1))) : 0;
 }
 
-/// Else a new database would give the ids of archived and purged events again. It ends a transaction.
-void raise_next_id(Connection& connection, const std::string& line) {
+/// Else a new database would give the ids of archived and purged events again. It ends a transaction. Returns
+/// whether the server was behind the backup, and so does not know which ids were given since.
+bool raise_next_id(Connection& connection, const std::string& line) {
   const std::string table = line.substr(kDumpAlter.size(), line.rfind(kDumpNextId) - kDumpAlter.size());
-  if (next_id_of(connection, table) < next_id_in(line)) connection.execute(line);
+  const bool is_behind = next_id_of(connection, table) < next_id_in(line);
+  if (is_behind) connection.execute(line);
+  return is_behind;
 }
 
 /// Shows each line but the first and the last to `use`; returns when the backup was taken.
@@ -166,7 +175,7 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   write(std::string(mysql::kDumpTitle) + facts.taken);
   write(std::string(mysql::kDumpSession));
   write("BEGIN;");
-  const std::set<std::string> tables = mysql::dumped_tables(connection.statements(), store);
+  const std::vector<std::string> tables = mysql::dumped_tables(connection.statements(), store);
   for (const std::string& table : tables) mysql::dump_table(connection, table, write);
   write("COMMIT;");
   for (const std::string& table : tables)
@@ -197,12 +206,15 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   connection.execute(std::string(mysql::kDumpSession));
   for (const std::string& line : deletes)
     if (!file.replace) mysql::require_empty(statements, line);
-  for (const std::string& line : alters) mysql::raise_next_id(connection, line);
+  bool has_forgotten_ids = false;
+  for (const std::string& line : alters)
+    has_forgotten_ids = mysql::raise_next_id(connection, line) || has_forgotten_ids;
   mysql::Transaction transaction(connection);
   (void)mysql::read_dump(file.path, [&](const std::string& line) {
     if (line.starts_with(mysql::kDumpDelete) || line.starts_with(mysql::kDumpInsert)) connection.execute(line);
   });
   note_restore(statements, connection.now(), taken);
+  if (has_forgotten_ids) backends::KeyReuse::after_restore(statements, connection.now());
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
   try {
     transaction.commit();

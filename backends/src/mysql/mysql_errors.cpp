@@ -126,6 +126,13 @@ bool breaks_connection(unsigned number) noexcept {
   return is_of_the_client(number) || code == ErrorCode::unavailable || code == ErrorCode::denied;
 }
 
+bool refuses_row(unsigned number) noexcept {
+  // A NULL, two kinds of duplicates, a value that does not convert, three kinds of foreign keys, no partition for the
+  // value, and a trigger's SIGNAL.
+  constexpr unsigned kOthers[] = {1048, kDuplicateEntry, 1586, 1265, 1292, 1451, 1452, 1761, 1526, 1644};
+  return error_code_of(number) == ErrorCode::invalid || std::count(std::begin(kOthers), std::end(kOthers), number) != 0;
+}
+
 bool leaves_outcome_open(unsigned number) noexcept {
   constexpr unsigned kShutdown = 1053;
   constexpr unsigned kInterrupted = 1317;

@@ -31,6 +31,8 @@ class ServerError : public StorageError {
 /// True when only another connection can do better: after every client error, what a server says before it hangs up,
 /// and a denial, since a session keeps the settings and the rights on its database that it began with.
 [[nodiscard]] bool breaks_connection(unsigned number) noexcept;
+/// True when a key, a constraint, a trigger or a column's type has refused a row. Only the statement is undone.
+[[nodiscard]] bool refuses_row(unsigned number) noexcept;
 /// True when a COMMIT that ends so may have been carried out: the connection was lost or killed meanwhile, or the
 /// server was cut off from its cluster.
 [[nodiscard]] bool leaves_outcome_open(unsigned number) noexcept;

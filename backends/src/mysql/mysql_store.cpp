@@ -115,6 +115,8 @@ void Store::run_guarded(const char* doing, const Task& task) {
       return task();
     } catch (const ServerError& error) {
       broken_ = broken_ || breaks_connection(error.number());
+      // The user's table may have been altered. A new session reads what it is like now.
+      if (error.code() == ErrorCode::schema && options_.table) broken_ = true;
       // So says a node that can't catch up because it is cut off. A new connection tells, or leads to another node.
       if (error.number() == kLockWaitTimeout && session_ != nullptr && connection().in_galera()) broken_ = true;
       const auto passed = std::chrono::steady_clock::now() - begun;

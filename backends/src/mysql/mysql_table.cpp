@@ -25,8 +25,9 @@ class Own final : public backends::OwnTable {
 
 class Adopted final : public backends::AdoptedStore {
  public:
-  Adopted(Connection& connection, const TableModel& model, bool writable)
-      : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model), writable),
+  Adopted(Connection& connection, const TableModel& model, const MysqlOptions& options)
+      : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model),
+                     {.writable = options.mode != OpenMode::read_only, .log = options.log}),
         connection_(connection),
         facts_(connection.statements()) {}
 
@@ -39,15 +40,30 @@ class Adopted final : public backends::AdoptedStore {
     return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));
   }
 
+  // Counted without a lock, so that the search that locks ends with the last of them.
   std::size_t remove_finished(Timestamp before, std::size_t limit) override {
-    table().require_finished_time();
-    const auto key_of = [](const Statement& row) { return std::string(row.text(0)); };
-    const std::vector<std::string> keys = rows_of(finished_rows("adopted_finished").add(before, limit), key_of);
-    rows().remove(text("adopted_delete"), keys);
-    return keys.size();
+    const std::size_t due = count_finished(before, limit);
+    return due == 0 ? 0 : AdoptedStore::remove_finished(before, due);
   }
 
  private:
+  bool lock_note(const std::string& name, bool waits) override {
+    try {
+      Statement& lock = rows().get(rows().text("adopted_lock_note"), nullptr,
+                                   {{"unless_locked", waits ? "" : " SKIP LOCKED"}}, waits ? 1 : 0);
+      return first_integer(lock.add(name)).has_value();
+    } catch (const ServerError& error) {
+      // A database user who may only read notes can still deliver.
+      if (error.code() != ErrorCode::denied || error.number() == kStatementLog) throw;
+      return true;
+    }
+  }
+
+  bool is_refusal(const StorageError& error) const override {
+    const auto* of_server = dynamic_cast<const ServerError*>(&error);
+    return of_server != nullptr && refuses_row(of_server->number());
+  }
+
   Timestamp now() override { return connection_.now(); }
 
   bool insert(Statement& row, const NewEvent& event) override {
@@ -72,7 +88,7 @@ class Adopted final : public backends::AdoptedStore {
 std::unique_ptr<backends::Table> open_table(Connection& connection, const MysqlOptions& options) {
   require_current(connection.statements(), "'" + options.database + "'");
   if (!options.table) return std::make_unique<Own>(connection.statements());
-  return std::make_unique<Adopted>(connection, *options.table, options.mode != OpenMode::read_only);
+  return std::make_unique<Adopted>(connection, *options.table, options);
 }
 
 }  // namespace waybill::mysql

@@ -49,7 +49,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
       count += rows.add_list(part).run();
     });
     store.table().show(ids);
-    if (!requeue) backends::note_cancelled(store.table(), ids);
+    if (!requeue) backends::note_changed(store.table(), ids);
     return count;
   });
 }

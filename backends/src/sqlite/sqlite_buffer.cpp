@@ -23,11 +23,11 @@ void remove_finished(Statements& statements, backends::EventTable table, std::sp
 }
 
 /// Counts events that were removed undelivered. Their queued deliveries go too, or they would fill the buffer. Held
-/// ones are left to a relay, since others may stand behind them.
+/// ones are left to a relay, since others may stand behind them, and so are those of jobs.
 std::uint64_t count_dropped(Statements& statements, const Ids& ids) {
   if (ids.empty()) return 0;
   add_to_counter(statements, "dropped", std::ssize(ids));
-  if (backends::has_subscriptions(statements, {}))
+  if (statements.texts().is_outbox() && backends::has_subscriptions(statements, {}))
     for (const std::string_view text : {texts::count_lost, texts::drop_queued})
       statements.get(text).add_list(ids).run();
   return ids.size();

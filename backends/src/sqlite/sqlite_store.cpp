@@ -186,7 +186,12 @@ void Store::run_recovering(const Task& task) {
     return task();
   } catch (const StorageError& error) {
     const bool had_appended = appended_;
-    if (depth_ > 1 || !may_quarantine(error) || !open(true) || had_appended) throw;
+    if (depth_ > 1) throw;
+    // The user's table may have been altered. A new session reads what it is like now.
+    if (error.code() == ErrorCode::schema && options_.table)
+      open(false);
+    else if (!may_quarantine(error) || !open(true) || had_appended)
+      throw;
   }
   task();
 }

@@ -30,21 +30,27 @@ void sql_text(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
   }
 }
 
+void sql_hash(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
+  sqlite3_result_int64(call, backends::hash_of_text(blob_of(values[0])));
+}
+
 /// SQLite takes any bytes for text. Only our statements call these; nothing in the file names them.
 void add_byte_functions(sqlite3* db) {
-  for (const auto& [name, function] : {std::pair{"waybill_is_utf8", &sql_is_utf8}, {"waybill_text", &sql_text}})
+  for (const auto& [name, function] :
+       {std::pair{"waybill_is_utf8", &sql_is_utf8}, {"waybill_text", &sql_text}, {"waybill_hash", &sql_hash}})
     if (sqlite3_create_function(db, name, 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, nullptr, function, nullptr, nullptr) !=
         SQLITE_OK)
       throw_last_error(db, "open");
 }
+
+Bounds bounds_of(const SqliteOptions& options) { return {options.max_events, options.max_bytes, options.on_full}; }
 
 class Own final : public backends::OwnTable {
  public:
   Own(Statements& statements, const SqliteOptions& options) : OwnTable(statements), options_(options) {}
 
   std::vector<AppendResult> append(backends::Batch& batch) override {
-    return insert_events(rows(), batch, {options_.max_events, options_.max_bytes, options_.on_full},
-                         options_.clock->now());
+    return insert_events(rows(), batch, bounds_of(options_), options_.clock->now());
   }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
 
@@ -54,20 +60,26 @@ class Own final : public backends::OwnTable {
 
 class Adopted final : public backends::AdoptedStore {
  public:
-  Adopted(Statements& statements, const TableModel& model, const SqliteOptions& options)
-      : AdoptedStore(statements.driver(), read_served_table(statements, model), options.mode != OpenMode::read_only),
-        clock_(*options.clock) {}
+  Adopted(Connection& connection, const TableModel& model, const SqliteOptions& options)
+      : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model),
+                     {.writable = options.mode != OpenMode::read_only,
+                      .has_bounds = options.max_events != 0 || options.max_bytes != 0,
+                      .log = options.log}),
+        connection_(connection),
+        options_(options) {}
 
-  std::size_t remove_finished(Timestamp before, std::size_t limit) override {
-    table().require_finished_time();
-    return finished_rows("adopted_purge").add(before, limit).run();
+  std::vector<AppendResult> append(backends::Batch& batch) override {
+    return within_bounds(upkeep(), batch, traits().bounded ? bounds_of(options_) : Bounds{},
+                         [&] { return AdoptedStore::append(batch); });
   }
 
  private:
-  Timestamp now() override { return clock_.now(); }
+  Timestamp now() override { return options_.clock->now(); }
   bool insert(Statement& row, const NewEvent& /*event*/) override { return row.run() == 1; }
+  bool is_in_transaction() const override { return sqlite3_get_autocommit(connection_.handle()) == 0; }
 
-  const IClock& clock_;
+  Connection& connection_;
+  const SqliteOptions& options_;
 };
 
 }  // namespace
@@ -75,7 +87,7 @@ class Adopted final : public backends::AdoptedStore {
 std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options) {
   if (!options.table) return std::make_unique<Own>(connection.statements(), options);
   add_byte_functions(connection.handle());
-  return std::make_unique<Adopted>(connection.statements(), *options.table, options);
+  return std::make_unique<Adopted>(connection, *options.table, options);
 }
 
 }  // namespace waybill::sqlite

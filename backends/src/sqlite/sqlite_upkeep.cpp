@@ -97,7 +97,7 @@ std::size_t change_rows(Store& store, Command command, std::string_view reason, 
     count += row.run();
   }
   store.table().show(ids);
-  if (command == Command::cancel) backends::note_cancelled(store.table(), ids);
+  if (command == Command::cancel) backends::note_changed(store.table(), ids);
   return count;
 }
 

@@ -41,20 +41,28 @@ AppendResult insert(Statements& statements, const NewEvent& event, Timestamp now
 
 std::uint64_t wal_bytes_needed(std::span<const NewEvent> events) { return 3 * bytes_of(events) + kPageSlack; }
 
-std::vector<AppendResult> insert_events(Statements& statements, backends::Batch& batch, const Bounds& bounds,
-                                        Timestamp now) {
+std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch& batch, const Bounds& bounds,
+                                        const std::function<std::vector<AppendResult>()>& insert) {
   batch.dropped = make_byte_room(statements, bounds, bytes_of(batch.events));
-  const bool look_into_archive = statements.integer(texts::archive_in_use) != 0;
-  const bool look_first = has_byte_numbers(statements);
-  std::vector<AppendResult> results;
-  results.reserve(batch.events.size());
-  for (const NewEvent& event : batch.events) {
-    std::optional<AppendResult> known = look_first ? compare(statements, texts::find, event) : std::nullopt;
-    if (look_into_archive && !known) known = compare(statements, texts::find_archived, event);
-    results.push_back(known ? std::move(*known) : insert(statements, event, now));
-  }
+  std::vector<AppendResult> results = insert();
   batch.dropped += enforce_max_events(statements, bounds);
   return results;
+}
+
+std::vector<AppendResult> insert_events(Statements& statements, backends::Batch& batch, const Bounds& bounds,
+                                        Timestamp now) {
+  return within_bounds(statements, batch, bounds, [&] {
+    const bool look_into_archive = statements.integer(texts::archive_in_use) != 0;
+    const bool look_first = has_byte_numbers(statements);
+    std::vector<AppendResult> results;
+    results.reserve(batch.events.size());
+    for (const NewEvent& event : batch.events) {
+      std::optional<AppendResult> known = look_first ? compare(statements, texts::find, event) : std::nullopt;
+      if (look_into_archive && !known) known = compare(statements, texts::find_archived, event);
+      results.push_back(known ? std::move(*known) : insert(statements, event, now));
+    }
+    return results;
+  });
 }
 
 }  // namespace waybill::sqlite

@@ -16,4 +16,8 @@ namespace waybill::sqlite {
 [[nodiscard]] std::vector<AppendResult> insert_events(Statements& statements, backends::Batch& batch,
                                                       const Bounds& bounds, Timestamp now);
 
+/// Within a write transaction: `insert` writes the batch to the table of `statements`, which then keeps the bounds.
+std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch& batch, const Bounds& bounds,
+                                        const std::function<std::vector<AppendResult>()>& insert);
+
 }  // namespace waybill::sqlite

@@ -86,6 +86,9 @@ class ISubscriptionTables {
 
   /// Unless they are there.
   virtual void create() = 0;
+  /// Where events are rows of another program's table: takes note of new rows, which may have no id before that. Unless
+  /// it `waits`, it leaves this to anybody who is at it. Returns whether there may be more.
+  virtual bool discover(bool /*waits*/) { return false; }
   /// `task` may be run again. All other methods are called from within one.
   virtual void read(const Task& task) = 0;
   /// The same in a transaction, of which a store has one at a time. One that changes anything must set_head().

@@ -26,20 +26,24 @@ struct StatusValues {
   bool operator==(const StatusValues&) const = default;
 };
 
-/// An adopted table. It is never altered; what it lacks (lease, retry time, reason, …) lives in `delivery_table`, one
-/// row for each event that is not finished.
+/// An adopted table. Its columns are never altered; what it lacks (lease, retry time, reason, …) lives in
+/// `delivery_table`, one row for each event that is not finished.
+///
+/// Without a value for `status.pending`, the `published_time` is the status: NULL is pending. A table without that
+/// either is never updated. A trigger copies its new rows to a table beside it, and those are delivered.
 ///
 /// Events come in the order of `order`, or else of the key. With a whole-number key and no `order` an event's id is its
 /// key; otherwise it is given when waybill first sees the row.
 struct TableModel {
   std::string table;
   std::string delivery_table{"waybill_delivery"};
-  /// Name of a column of biz_outbox_event -> the table's own. `event_payload` and `publish_status` are needed; `id` is
-  /// the key, by default the table's primary key. Mapped columns of the delivery state (retry_count, next_retry_time,
-  /// fail_reason, …) are written as the event moves.
+  /// Name of a column of biz_outbox_event -> the table's own. `event_payload` is needed; `id` is the key, by default
+  /// the table's primary key. Mapped columns of the delivery state (retry_count, next_retry_time, fail_reason, …) are
+  /// written as the event moves.
   std::map<std::string, std::string> columns;
   /// Name of a column of biz_outbox_event that the table lacks -> its value for every event. Without one: event_no
-  /// `TABLE:KEY`, aggregate_type, event_type and event_source the table's name, aggregate_id the key.
+  /// `TABLE:KEY`, aggregate_type, event_type and event_source the table's name, aggregate_id the key. A text may
+  /// name mapped columns in braces: `outbox.event.{aggregate_type}`.
   std::map<std::string, std::string> constants;
   StatusValues status;
   std::string filter;     ///< a further condition in the database's SQL; the table is `t`: `t.tenant = 'eu'`
@@ -65,9 +69,11 @@ struct TableModel {
 [[nodiscard]] std::vector<TableModel> product_layouts(std::string_view product);
 /// The products that product_layouts() knows.
 [[nodiscard]] std::vector<std::string> product_names();
+/// `layout`, with all that `model` says in place of its own. Their filters both hold.
+[[nodiscard]] TableModel with_layout(const TableModel& model, TableModel layout);
 /// The table that a store's URL asks for by `table=NAME`: the one described (by a configuration file), or one known by
-/// name. Without a name the described one, if there is one. nullopt: biz_outbox_event, waybill's own. Throws
-/// ConfigError.
+/// its own or its product's name. Without a name the described one, if there is one. nullopt: biz_outbox_event,
+/// waybill's own. Throws ConfigError.
 [[nodiscard]] std::optional<TableModel> chosen_table(std::string_view name, const std::optional<TableModel>& described);
 /// The columns of biz_outbox_event that a model may name, for messages.
 [[nodiscard]] const std::vector<std::string>& model_columns();

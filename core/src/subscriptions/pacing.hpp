@@ -47,7 +47,7 @@ class Paced {
     const Duration begun = stopwatch();
     if (left(commits, begun) != Duration{0}) return;
     if (!std::exchange(is_midway_, true)) begun_at_ = commits;
-    is_midway_ = scan_step(store, catalog, scan_, found);
+    is_midway_ = has_more_to_discover(store) || scan_step(store, catalog, scan_, found);
     is_hurrying_ = is_hurrying_ && is_midway_;
     const Duration ended = stopwatch();
     const int factor = is_busy ? 4 * rest_factor_ : rest_factor_;
@@ -55,6 +55,13 @@ class Paced {
   }
 
  private:
+  /// Subscriptions must not depend on a route to find the pending rows of another program's table.
+  bool has_more_to_discover(IEventRepository& store) {
+    if constexpr (std::is_same_v<Scan, PendingScan>)
+      return scan_.is_at_start() && tables_of(store).discover(is_hurrying_);
+    return false;
+  }
+
   Scan scan_;
   Duration between_;
   int rest_factor_;

@@ -25,6 +25,7 @@ void take_in_found(IEventRepository& store, Catalog& catalog, Ids& found, bool f
 
 template <class Scan>
 void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
+  while (tables_of(store).discover(true)) continue;
   Scan scan;
   for (bool more = true; more;) {
     Ids found;

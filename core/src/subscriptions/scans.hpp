@@ -12,6 +12,7 @@ namespace waybill::subscribed {
 class PendingScan {
  public:
   bool step(Ledger& ledger, Ids& found);
+  [[nodiscard]] bool is_at_start() const noexcept { return !place_; }
 
  private:
   std::optional<Tables::PendingPlace> place_;

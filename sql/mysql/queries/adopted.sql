@@ -30,7 +30,7 @@ CREATE TABLE IF NOT EXISTS {delivery} (
     update_time DATETIME(6) NOT NULL,
     PRIMARY KEY (id),
     KEY idx_status_retry_time (publish_status, next_retry_time),
-    KEY idx_aggregate (aggregate_type, aggregate_id, publish_status)
+    KEY idx_aggregate (aggregate_type, aggregate_id, publish_status){key_constraint}
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE={collation};
 
 -- name: adopted_bad_rows
@@ -42,9 +42,21 @@ SELECT reason, COUNT(*), MIN(shown_key) FROM (
     LIMIT ?) AS unfinished
 WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
 
+-- name: adopted_columns
+-- ? table: name, type, collation or NULL, longest text in characters, may be NULL, no place in the primary key (its
+-- index says that), is AUTO_INCREMENT, is set at each UPDATE.
+SELECT column_name, column_type, collation_name, COALESCE(character_maximum_length, 0), is_nullable = 'YES', 0,
+       extra LIKE '%auto_increment%', extra LIKE '%on update%'
+FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ?
+ORDER BY ordinal_position
+
 -- name: adopted_delete
 -- keys…, ? how many.
 DELETE FROM {source} WHERE {key_name} IN ({list}) ORDER BY {key_name} LIMIT ?
+
+-- name: adopted_delete_row
+-- The columns of its key.
+DELETE FROM {source} WHERE {key_is}
 
 -- name: adopted_done
 -- ? before, ? limit. Delivered, and their rows say so. Also under a clock that was ahead.
@@ -55,10 +67,14 @@ LIMIT ? FOR UPDATE SKIP LOCKED
 -- name: adopted_find
 SELECT {columns} FROM biz_outbox_event
 
+-- name: adopted_fingerprint
+-- ? key.
+SELECT {fingerprint} FROM {source} AS t WHERE {key} = ?
+
 -- name: adopted_finished
 -- ? before, ? limit. The oldest first: those that stay are not walked each time.
 SELECT {key_text} FROM {source} AS t{by_key} WHERE {finished_by_key} AND {visible} AND {finished_time} < ?{unowed}
-ORDER BY {key} LIMIT ?
+ORDER BY {key} LIMIT ? FOR UPDATE SKIP LOCKED
 
 -- name: adopted_flawed
 -- Rows that this transaction has found unfit to be events.
@@ -70,8 +86,36 @@ WHERE publish_status = {flawed}
 UPDATE {delivery} FORCE INDEX (PRIMARY)
 SET publish_status = {to:reject}, next_retry_time = NULL, update_time = UTC_TIMESTAMP(6) WHERE id IN ({list})
 
+-- name: adopted_given_up
+-- ? id.
+SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {delivery} WHERE id = ? AND publish_status = 3
+
+-- name: adopted_is_served
+-- ? table. A row when it has a delivery table.
+SELECT 1 FROM waybill_note WHERE name LIKE 'table of %' AND value = ? LIMIT 1
+
+-- name: adopted_key_notes
+SELECT name, value FROM waybill_note WHERE name LIKE 'keys %'
+
+-- name: adopted_known_key
+-- ? up to this key. The highest row that is finished or registered.
+SELECT {key} FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link} AND {current}
+WHERE {key} <= ? AND {visible} AND ({finished_by_key} OR d.id IS NOT NULL) ORDER BY {key} DESC LIMIT 1
+
+-- name: adopted_lock_note
+SELECT 1 FROM waybill_note WHERE name = ? FOR UPDATE{unless_locked}
+
 -- name: adopted_newest_key
 SELECT MAX({key}) FROM {source} AS t
+
+-- name: adopted_newest_registered
+-- ? up to this key.
+SELECT {key}, {fingerprint} FROM {delivery} AS d STRAIGHT_JOIN {source} AS t{by_key} ON {link}
+WHERE d.{key_column} <= ? ORDER BY d.{key_column} DESC LIMIT 1
+
+-- name: adopted_oldest
+-- Where rows have no id yet, only their times say which is the oldest.
+SELECT MIN(create_time) FROM biz_outbox_event WHERE publish_status = 0 AND next_retry_time IS NULL
 
 -- name: adopted_pending_sign
 -- What changes when there may be new rows, where keys do not rise. Counted up to 200 only.
@@ -85,32 +129,48 @@ SET {refreshed}, d.fail_reason = COALESCE({flaw}, d.fail_reason),
     d.publish_status = CASE WHEN {flaw} IS NULL THEN 3 ELSE {flawed} END
 WHERE d.id IN ({list}) AND d.publish_status = 3
 
+-- name: adopted_refuse
+-- ? reason, ? id. The event is dead, unless it was cancelled.
+UPDATE {delivery}
+SET publish_status = CASE WHEN publish_status = 4 THEN 4 ELSE 3 END, next_retry_time = NULL, published_time = NULL,
+    locked_by = NULL, lock_until = NULL, update_time = UTC_TIMESTAMP(6), fail_reason = ?
+WHERE id = ?
+
 -- name: adopted_register
--- ? limit. Rows of an adopted table that wait for delivery and were not seen yet. Another relay may see them, too.
+-- ? lease in microseconds, ? limit. Unfinished rows that were not seen yet. Another relay may see them, too. One that
+-- another sender has left in progress is given a lease, and is taken over when that runs out.
 -- IGNORE: to try whether bytes are text gives a warning, which must not end the statement; {flaw} judges.
-INSERT IGNORE INTO {delivery} ({key_column}, {registered_columns})
-SELECT {kept_key}, {registered_values}
-FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}
-WHERE {open} AND {visible} AND d.id IS NULL
+INSERT IGNORE INTO {delivery} ({key_column}, lock_until, {registered_columns})
+SELECT {kept_key}, CASE WHEN {left} THEN UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND END, {registered_values}
+FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}{generations}
+WHERE {live} AND {visible} AND d.id IS NULL
 ORDER BY {order} LIMIT ?
 ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version
 
 -- name: adopted_register_behind
--- ? behind this key, ? limit.
+-- ? lease in microseconds, ? behind this key, ? limit.
 -- IGNORE: to try whether bytes are text gives a warning, which must not end the statement; {flaw} judges.
-INSERT IGNORE INTO {delivery} ({key_column}, {registered_columns})
-SELECT {kept_key}, {registered_values}
-FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link}
-WHERE {key} > ? AND {open_by_key} AND {visible} AND d.id IS NULL
+INSERT IGNORE INTO {delivery} ({key_column}, lock_until, {registered_columns})
+SELECT {kept_key}, CASE WHEN {left} THEN UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND END, {registered_values}
+FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link}{generations}
+WHERE {key} > ? AND {live_by_key} AND {visible} AND d.id IS NULL
 ORDER BY {order} LIMIT ?
 ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version
 
+-- name: adopted_replaced
+-- ? limit. Events whose key belongs to another row by now, or whose row was set to pending after their success.
+SELECT d.id FROM {source} AS t{by_status} STRAIGHT_JOIN {delivery} AS d ON {link}
+WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}) LIMIT ?
+
+-- name: adopted_row_of_both
+SELECT 1 FROM {source} AS t WHERE ({filter}) AND ({other_filter}) LIMIT 1
+
 -- name: adopted_show
--- ids… The table's rows say what became of their events, unless somebody has finished them by hand.
+-- ids… The table's rows say what became of their events, unless they were finished by hand or replaced.
 -- STRAIGHT_JOIN: else MariaDB scans a small table, and waits for every row of it that somebody has locked.
 UPDATE {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link}
 SET {assignments}
-WHERE d.id IN ({list}) AND {live}
+WHERE d.id IN ({list}) AND {live} AND {same}
 
 -- name: adopted_stale
 -- ? limit. Waiting or given up, and their rows are gone, withdrawn or finished by hand; or given up, and set to pending
@@ -123,6 +183,26 @@ WHERE (d.publish_status IN (3, 4) OR (d.publish_status = 0 AND d.next_retry_time
                               AND (d.retry_count >= d.max_retry_count OR d.next_retry_time IS NULL))))){unowed}
 LIMIT ?
 
+-- name: adopted_state
+-- ? id. A number for each state that a row can be told of.
+SELECT 2 * publish_status + (next_retry_time IS NULL) FROM {delivery} WHERE id = ?
+
+-- name: adopted_still_pending
+-- ? id.
+SELECT 1 FROM {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link} WHERE d.id = ? AND {pending}
+
+-- name: adopted_table_name
+-- ? a table's name in any letter case.
+SELECT MIN(table_name) FROM information_schema.tables WHERE table_schema = DATABASE() AND LOWER(table_name) = LOWER(?)
+
+-- name: adopted_unknown_key
+-- ? behind this key, ? up to that one. The lowest row that is neither finished nor registered.
+SELECT MIN({key}) FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link} AND {current}
+WHERE {key} > ? AND {key} <= ? AND {live} AND {visible} AND d.id IS NULL
+
+-- name: adopted_unknown_status
+SELECT CAST({status} AS CHAR) FROM {source} AS t WHERE NOT ({known}) LIMIT 1
+
 -- name: adopted_unmarked
 -- ? event table, ? limit. Unfinished rows that were not offered to the subscriptions, where the key is the id.
 SELECT {kept_key} FROM {source} AS t{by_status}
@@ -131,5 +211,7 @@ WHERE {open} AND {visible} AND {has_key}
        WHERE mark.event_table = ? AND mark.event_id = {kept_key}) IS NULL
 ORDER BY 1 LIMIT ?
 
--- name: adopted_unknown_status
-SELECT CAST({status} AS CHAR) FROM {source} AS t WHERE NOT ({known}) LIMIT 1
+-- name: adopted_unshown
+-- ids… Successes that their rows do not show.
+SELECT d.id FROM {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link}
+WHERE d.id IN ({list}) AND d.publish_status = 2 AND {live} AND {same}

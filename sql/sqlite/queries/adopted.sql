@@ -27,7 +27,7 @@ CREATE TABLE IF NOT EXISTS {delivery} (
     version           INTEGER NOT NULL,
     deleted           INTEGER NOT NULL DEFAULT 0,
     create_time       INTEGER NOT NULL,
-    update_time       INTEGER NOT NULL
+    update_time       INTEGER NOT NULL{key_constraint}
 );
 
 CREATE INDEX IF NOT EXISTS {index}_new ON {delivery} (publish_status, deleted, next_retry_time)
@@ -50,8 +50,14 @@ SELECT reason, COUNT(*), MIN(shown_key) FROM (
     LIMIT ?) AS unfinished
 WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
 
--- name: adopted_delete
-DELETE FROM {source} WHERE {key_name} = ?1
+-- name: adopted_columns
+-- ?1 table: name, type, no collation, no bound on its length, may be NULL, place in the primary key (0: none), and two
+-- things that only a server does to a column.
+SELECT name, lower(type), NULL, 0, NOT ("notnull" OR pk), pk, 0, 0 FROM pragma_table_info(?1) ORDER BY cid
+
+-- name: adopted_delete_row
+-- The columns of its key.
+DELETE FROM {source} WHERE {key_is}
 
 -- name: adopted_done
 -- ?1 before, ?2 limit. Delivered, and their rows say so. Also under a clock that was ahead.
@@ -60,6 +66,16 @@ WHERE publish_status = 2 AND update_time NOT BETWEEN ?1 AND ?1 + 60000000{unowed
 
 -- name: adopted_find
 SELECT {columns} FROM biz_outbox_event
+
+-- name: adopted_fingerprint
+-- ? key.
+SELECT {fingerprint} FROM {source} AS t WHERE {key} = ?
+
+-- name: adopted_finished
+-- ?1 before, ?2 limit. The oldest first: those that stay are not walked each time.
+SELECT {key_text} FROM {source} AS t{by_key}
+WHERE {finished_by_key} AND {visible} AND {finished_time} < ?1 AND {has_key}{unowed}
+ORDER BY {key} LIMIT ?2
 
 -- name: adopted_flawed
 -- Rows that this transaction has found unfit to be events.
@@ -71,15 +87,33 @@ WHERE publish_status = {flawed} AND deleted = 0 AND lock_until IS NULL
 UPDATE {delivery} SET publish_status = {to:reject}, next_retry_time = NULL, update_time = ?1
 WHERE id IN (SELECT value FROM json_each(?2))
 
+-- name: adopted_given_up
+-- ? id.
+SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {delivery} WHERE id = ? AND publish_status = 3
+
+-- name: adopted_is_served
+-- ? table. A row when it has a delivery table.
+SELECT 1 FROM waybill_note WHERE name LIKE 'table of %' AND value = ? LIMIT 1
+
+-- name: adopted_key_notes
+SELECT name, value FROM waybill_note WHERE name LIKE 'keys %'
+
+-- name: adopted_known_key
+-- ? up to this key. The highest row that is finished or registered.
+SELECT {key} FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link} AND {current}
+WHERE {key} <= ? AND {visible} AND ({finished_by_key} OR d.id IS NOT NULL) ORDER BY {key} DESC LIMIT 1
+
 -- name: adopted_newest_key
 SELECT coalesce(max({key}), 0) FROM {source} AS t WHERE {has_key}
 
--- name: adopted_purge
--- ?1 before, ?2 limit. The oldest first: those that stay are not walked each time.
-DELETE FROM {source} WHERE {key_name} IN (
-    SELECT {key} FROM {source} AS t{by_key}
-    WHERE {finished_by_key} AND {visible} AND {finished_time} < ?1 AND {key} IS NOT NULL{unowed}
-    ORDER BY {key} LIMIT ?2)
+-- name: adopted_newest_registered
+-- ? up to this key.
+SELECT {key}, {fingerprint} FROM {delivery} AS d CROSS JOIN {source} AS t ON {link}
+WHERE d.{key_column} <= ? ORDER BY d.{key_column} DESC LIMIT 1
+
+-- name: adopted_oldest
+-- Where rows have no id yet, only their times say which is the oldest.
+SELECT MIN(create_time) FROM biz_outbox_event WHERE publish_status = 0 AND next_retry_time IS NULL
 
 -- name: adopted_refresh
 -- ?1 ids as JSON. Failed events say what their rows say now.
@@ -89,27 +123,43 @@ SET {refreshed}, fail_reason = COALESCE({flaw}, d.fail_reason),
 FROM {source} AS t
 WHERE {link} AND d.id IN (SELECT value FROM json_each(?1)) AND d.publish_status = 3
 
--- name: adopted_register
--- ?1 now, ?2 limit. Rows of an adopted table that wait for delivery and were not seen yet.
-INSERT INTO {delivery} ({key_column}, {registered_columns})
-SELECT {key}, {registered_values}
-FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}
-WHERE {open} AND {visible} AND d.id IS NULL AND {has_key}
-ORDER BY {order} LIMIT ?2
+-- name: adopted_refuse
+-- ?1 now, ?2 reason, ?3 id. The event is dead, unless it was cancelled.
+UPDATE {delivery}
+SET publish_status = CASE WHEN publish_status = 4 THEN 4 ELSE 3 END, next_retry_time = NULL, published_time = NULL,
+    locked_by = NULL, lock_until = NULL, update_time = ?1, fail_reason = ?2
+WHERE id = ?3
 
--- name: adopted_register_behind
--- ?1 now, ?2 behind this key, ?3 limit.
-INSERT INTO {delivery} ({key_column}, {registered_columns})
-SELECT {key}, {registered_values}
-FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link}
-WHERE {key} > ?2 AND {open_by_key} AND {visible} AND d.id IS NULL AND {has_key}
+-- name: adopted_register
+-- ?1 now, ?2 lease, ?3 limit. Unfinished rows that were not seen yet. One that another sender has left in progress is
+-- given a lease, and is taken over when that runs out.
+INSERT INTO {delivery} ({key_column}, lock_until, {registered_columns})
+SELECT {kept_key}, CASE WHEN {left} THEN ?1 + ?2 END, {registered_values}
+FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}{generations}
+WHERE {live} AND {visible} AND d.id IS NULL AND {has_key}
 ORDER BY {order} LIMIT ?3
 
+-- name: adopted_register_behind
+-- ?1 now, ?2 lease, ?3 behind this key, ?4 limit.
+INSERT INTO {delivery} ({key_column}, lock_until, {registered_columns})
+SELECT {kept_key}, CASE WHEN {left} THEN ?1 + ?2 END, {registered_values}
+FROM {source} AS t{by_key} LEFT JOIN {delivery} AS d ON {link}{generations}
+WHERE {key} > ?3 AND {live_by_key} AND {visible} AND d.id IS NULL AND {has_key}
+ORDER BY {order} LIMIT ?4
+
+-- name: adopted_replaced
+-- ? limit. Events whose key belongs to another row by now, or whose row was set to pending after their success.
+SELECT d.id FROM {source} AS t{by_status} CROSS JOIN {delivery} AS d ON {link}
+WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}) LIMIT ?
+
+-- name: adopted_row_of_both
+SELECT 1 FROM {source} AS t WHERE ({filter}) AND ({other_filter}) LIMIT 1
+
 -- name: adopted_show
--- ?1 ids as JSON. The table's rows say what became of their events, unless somebody has finished them by hand.
+-- ?1 ids as JSON. The table's rows say what became of their events, unless they were finished by hand or replaced.
 UPDATE {source} AS t SET {assignments}
 FROM {delivery} AS d
-WHERE {link} AND d.id IN (SELECT value FROM json_each(?1)) AND {live}
+WHERE {link} AND d.id IN (SELECT value FROM json_each(?1)) AND {live} AND {same}
 
 -- name: adopted_stale
 -- ?1 limit. Waiting or given up, and their rows are gone, withdrawn or finished by hand; or given up, and set to
@@ -124,6 +174,22 @@ WHERE ((d.publish_status = 0 AND d.deleted = 0 AND d.next_retry_time > 0)
                               AND (d.retry_count >= d.max_retry_count OR d.next_retry_time IS NULL))))){unowed}
 LIMIT ?1
 
+-- name: adopted_state
+-- ? id. A number for each state that a row can be told of.
+SELECT 2 * publish_status + (next_retry_time IS NULL) FROM {delivery} WHERE id = ?
+
+-- name: adopted_still_pending
+-- ? id.
+SELECT 1 FROM {delivery} AS d CROSS JOIN {source} AS t ON {link} WHERE d.id = ? AND {pending}
+
+-- name: adopted_unknown_key
+-- ? behind this key, ? up to that one. The lowest row that is neither finished nor registered.
+SELECT MIN({key}) FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link} AND {current}
+WHERE {key} > ? AND {key} <= ? AND {live} AND {visible} AND d.id IS NULL
+
+-- name: adopted_unknown_status
+SELECT {status} FROM {source} AS t WHERE NOT ({known}) LIMIT 1
+
 -- name: adopted_unmarked
 -- ? event table, ? limit. Unfinished rows that were not offered to the subscriptions, where the key is the id.
 SELECT {kept_key} FROM {source} AS t{by_status}
@@ -132,5 +198,7 @@ WHERE {open} AND {visible} AND {has_key}
        WHERE mark.event_table = ? AND mark.event_id = {kept_key}) IS NULL
 ORDER BY 1 LIMIT ?
 
--- name: adopted_unknown_status
-SELECT {status} FROM {source} AS t WHERE NOT ({known}) LIMIT 1
+-- name: adopted_unshown
+-- ?1 ids as JSON. Successes that their rows do not show.
+SELECT d.id FROM {delivery} AS d CROSS JOIN {source} AS t ON {link}
+WHERE d.id IN (SELECT value FROM json_each(?1)) AND d.publish_status = 2 AND {live} AND {same}

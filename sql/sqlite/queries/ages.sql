@@ -31,5 +31,5 @@ SELECT count(*) FROM (
 -- name: adopted_redate
 -- ?1 time, ?2 from, ?3 until, ?4 limit.
 UPDATE {source} SET {redated} WHERE {key_name} IN (
-    SELECT {key} FROM {source} AS t{by_key}
+    SELECT {keys} FROM {source} AS t{by_key}
     WHERE {finished_by_key} AND {visible} AND {finished_time} >= ?2 AND {finished_time} < ?3 LIMIT ?4)

@@ -1,0 +1,174 @@
+// What a row of an adopted table is known by: its key, its event number, and what tells it from another row that had
+// the same key before.
+
+#include <algorithm>
+
+#include "common/adopted_columns.hpp"
+#include "common/adopted_table.hpp"
+#include "common/key_reuse.hpp"
+#include "waybill/limits.hpp"
+
+namespace waybill::backends {
+namespace {
+
+using Columns = std::vector<std::string>;
+
+/// An index that finds a row by these columns alone; nullptr when there is none.
+const TableFacts::Index* index_of_key(const TableFacts& facts, const Columns& key) {
+  const auto find = [&](auto fits) {
+    const auto found = std::find_if(facts.indexes.begin(), facts.indexes.end(), fits);
+    return found == facts.indexes.end() ? nullptr : &*found;
+  };
+  const TableFacts::Index* unique = find([&](const TableFacts::Index& one) {
+    return one.unique && std::is_permutation(one.columns.begin(), one.columns.end(), key.begin(), key.end());
+  });
+  // In a partitioned table the primary key must hold the date too, but the server still gives each row its own id.
+  if (unique != nullptr || key.size() != 1 || !facts.column(key.front())->auto_increment) return unique;
+  return find([&](const TableFacts::Index& one) { return one.columns.front() == key.front(); });
+}
+
+bool is_whole_number(const TableFacts& facts, const Columns& key) {
+  return key.size() == 1 && contains(facts.column(key.front())->type, "int");
+}
+
+}  // namespace
+
+Columns key_of(const TableFacts& facts, const TableModel& model) {
+  const Columns& primary = facts.primary_key;
+  Columns key = model.key;
+  if (const auto id = model.columns.find("id"); key.empty() && id != model.columns.end()) key = {id->second};
+  for (const std::string& name : primary)
+    if (key.empty() && facts.column(name)->auto_increment) key = {name};
+  const auto is_nullable = [&](const std::string& name) { return facts.column(name)->nullable; };
+  if (!key.empty() &&
+      (key == primary || (index_of_key(facts, key) && std::none_of(key.begin(), key.end(), is_nullable))))
+    return key;
+  const auto is_primary = [&](const std::string& name) {
+    return std::count(primary.begin(), primary.end(), name) != 0;
+  };
+  if (!primary.empty() && std::all_of(key.begin(), key.end(), is_primary)) return primary;
+  if (key.empty()) refuse_table(model, "it has no primary key; name a unique column with id = \"…\"");
+  refuse_table(model, "its column '" + list_of(key, "' with '") +
+                          "' is not unique and NOT NULL, so it can't be the key; make it so, or name another");
+}
+
+void AdoptedTable::find_key() {
+  key_ = key_of(facts_, model_);
+  if (named_by_.empty()) named_by_ = key_;
+  if (const TableFacts::Index* index = index_of_key(facts_, key_)) key_index_ = index->name;
+  key_is_id_ = is_whole_number(facts_, key_) && (model_.order.empty() || model_.order == key_.front());
+  is_numbered_by_key_ = !has("event_no") && is_whole_number(facts_, named_by_);
+}
+
+/// The parts of a key are joined by colons, so only the last part may have one.
+std::string AdoptedTable::key_as_text() const {
+  std::string text = as_text(*column(named_by_.back()));
+  for (auto part = std::next(named_by_.rbegin()); part != named_by_.rend(); ++part)
+    text = joined(joined("REPLACE(" + as_text(*column(*part)) + ", ':', '%3A')", "':'"), text);
+  return text;
+}
+
+std::string AdoptedTable::number_by_key() const {
+  std::string number = joined("'" + model_.table + ":'", key_as_text());
+  if (!is_numbered_by_key_) return number;
+  // The user's table may give a key again at any time. The table of its copies does not.
+  if (named_by_ != key_)
+    number = joined(number, "CASE WHEN " + in_row(*column(named_by_.front())) + " = " + in_row(first_key()) +
+                                " THEN '' ELSE " + joined("'@'", text_of(in_row(first_key()))) + " END");
+  return joined(number, generation());
+}
+
+/// What follows the key in an event number: see KeyReuse. The statement must have {generations} among its tables.
+std::string AdoptedTable::generation() const {
+  const auto field = [](std::size_t range, std::size_t place) {
+    return "SUBSTR(waybill_generations, " + std::to_string(1 + (3 * range + place) * KeyReuse::kFieldWidth) + ", " +
+           std::to_string(KeyReuse::kFieldWidth) + ")";
+  };
+  const std::string as_number = dialect_ == Dialect::mysql ? " AS SIGNED)" : " AS INTEGER)";
+  std::string text = "CASE";
+  for (std::size_t range = 0; range < KeyReuse::kMostRanges; ++range)
+    text += " WHEN COALESCE(" + field(range, 0) + ", '') = '' THEN '' WHEN " + in_row(first_key()) + " BETWEEN CAST(" +
+            field(range, 0) + as_number + " AND CAST(" + field(range, 1) + as_number + " THEN " +
+            joined("'@'", "TRIM(" + field(range, 2) + ")");
+  return unicode(text + " ELSE '' END");
+}
+
+/// For a table without event numbers: a text that differs when a row was replaced by another with the same key. Also
+/// how that text begins, which depends on the columns that went into it.
+std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
+  Columns names;
+  const auto add = [&](const std::string& name) {
+    const auto writes_it = [&](std::string_view ours) { return has(ours) && mapped(ours).name == name; };
+    if (!column(name)->auto_updated && std::none_of(kWritten.begin(), kWritten.end(), writes_it)) names.push_back(name);
+  };
+  if (has("create_time")) add(mapped("create_time").name);
+  if (!model_.order.empty()) add(model_.order);
+  // A changed row passes for a new one. Where that would move it behind later rows, its content must not count.
+  if (key_is_id_ || names.empty())
+    for (const std::string_view name : {"aggregate_type", "aggregate_id", "event_type", "event_payload"})
+      if (has(name)) add(mapped(name).name);
+  std::string types;
+  for (const std::string& name : names) types += name + column(name)->type + column(name)->collation;
+  const std::string front = "row " + tag_of(types);
+  std::string text = "'" + front + "'";
+  for (const std::string& name : names)
+    text += dialect_ == Dialect::mysql ? ", CRC32(" + in_row(*column(name)) + ")"
+                                       : " || ' ' || waybill_hash(" + in_row(*column(name)) + ")";
+  return {dialect_ == Dialect::mysql ? unicode("CONCAT_WS(' ', " + text + ")") : text, front};
+}
+
+/// A condition: the delivery row `d` was made for the row `t`, and not for an earlier one with its key. A new row is
+/// always pending. A delivery row that can't tell, because it was made under another mapping, counts as the row's.
+std::string AdoptedTable::is_same_row() const {
+  const std::string is_old = "(NOT (" + status_list({&model_.status.pending}) + ") OR ";
+  if (has("event_no"))
+    return is_old + "d.event_no = " + registered("event_no") + " OR SUBSTR(d.event_no, 1, " +
+           std::to_string(utf8_length(model_.table).value_or(0) + 1) + ") = '" + model_.table + ":')";
+  const auto [text, front] = fingerprint();
+  return is_old + "COALESCE(d.remark, '') NOT LIKE '" + front + "%' OR d.remark = " + text + ")";
+}
+
+void AdoptedTable::name_key() {
+  const bool mysql = dialect_ == Dialect::mysql;
+  Columns in_table, beside, links, lookups, places, texts;
+  for (const std::string& name : key_) {
+    const std::string ours =
+        key_is_id_ ? "id" : "source_key" + (beside.empty() ? "" : "_" + std::to_string(beside.size() + 1));
+    const std::string theirs = in_row(*column(name));
+    in_table.push_back(theirs);
+    beside.push_back(ours);
+    links.push_back("d." + ours + " = " + theirs);
+    lookups.push_back(theirs + " = " + quoted_name(model_.delivery_table) + "." + ours);
+    places.push_back(quoted_name(name) + " = ?");
+    texts.push_back(mysql && !may_hold_bytes(*column(name)) ? "CAST(" + theirs + " AS CHAR)" : theirs);
+    if (!key_is_id_)
+      parts_["key_definition"] += ours + " " + column(name)->type + column(name)->collation + " NOT NULL" +
+                                  (key_.size() == 1 ? " UNIQUE" : "") + ",\n    ";
+  }
+  parts_.try_emplace("key_definition");
+  parts_["key_constraint"] = key_.size() == 1 ? "" : ",\n    UNIQUE (" + list_of(beside) + ")";
+  parts_["key"] = in_table.front();
+  parts_["keys"] = list_of(in_table);
+  parts_["key_column"] = list_of(beside);
+  parts_["key_is"] = list_of(places, " AND ");
+  parts_["key_text"] = list_of(texts);
+  Columns names;
+  for (const std::string& name : key_) names.push_back(quoted_name(name));
+  parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
+  // MySQL's ids have no sign, so a negative key is kept as its 64 bits. The link is said both ways, for both indexes.
+  const bool recast = mysql && has_signed_ids();
+  parts_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);
+  parts_["link"] = recast ? render("d.id = {kept_key} AND {key} = CAST(d.id AS SIGNED)") : list_of(links, " AND ");
+  parts_["lookup"] = recast ? render("{key} = CAST({delivery}.id AS SIGNED)") : list_of(lookups, " AND ");
+  parts_["shown_key"] = key_as_text();
+  parts_["has_key"] = has_key();
+  parts_["same"] = is_same_row();
+  parts_["fingerprint"] = has("event_no") ? "NULL" : fingerprint().first;
+  // Under a name of its own, so that no column in the user's filter becomes ambiguous.
+  parts_["generations"] = !is_numbered_by_key_
+                              ? ""
+                              : " LEFT JOIN (SELECT value AS waybill_generations FROM waybill_note WHERE name = '" +
+                                    KeyReuse::ranges_note(model_) + "') AS g ON 1 = 1";
+}
+
+}  // namespace waybill::backends

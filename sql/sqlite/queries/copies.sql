@@ -1,0 +1,45 @@
+-- The copies of the rows of a user's table that has no status, and the trigger that makes them.
+
+-- name: create_copy_table
+CREATE TABLE IF NOT EXISTS {copy} (
+    waybill_id      INTEGER PRIMARY KEY AUTOINCREMENT,
+    {definitions}waybill_status  INTEGER NOT NULL DEFAULT 0,
+    waybill_created INTEGER NOT NULL DEFAULT (CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)),
+    waybill_changed INTEGER NOT NULL DEFAULT (CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER))
+);
+
+CREATE INDEX IF NOT EXISTS idx_{copy}_status ON {copy} (waybill_status);
+CREATE INDEX IF NOT EXISTS idx_{copy}_key ON {copy} ({copy_key}){number_index}
+
+-- name: copy_number_index
+;
+CREATE INDEX IF NOT EXISTS idx_{copy}_number ON {copy} ({number})
+
+-- name: create_copy_trigger
+CREATE TRIGGER IF NOT EXISTS {trigger} AFTER INSERT ON {original} FOR EACH ROW
+BEGIN {copying}; END
+
+-- name: copy_new_row
+INSERT INTO {copy} ({copied}) VALUES ({new_values})
+
+-- name: copy_new_row_if
+-- The filter speaks of the table as t, and may name columns that are not copied.
+INSERT INTO {copy} ({copied}) SELECT {copied_values} FROM {original} AS t WHERE {is_new} AND {filter}
+
+-- name: copy_rows
+-- Those that have no copy.
+INSERT INTO {copy} (waybill_status, {copied})
+SELECT {status}, {copied_values} FROM (SELECT * FROM {original} AS t WHERE {filter}) AS t
+LEFT JOIN {copy} AS c ON {copy_of}
+WHERE c.waybill_id IS NULL ORDER BY {copy_order}{limit}
+
+-- name: copy_remove_originals
+-- ?1 ids as JSON. The rows that these copies were made of. A newer copy with the same key is that of another row.
+DELETE FROM {original} WHERE ({copy_key}) IN (
+    SELECT {copy_key_values} FROM {copy} AS c
+    LEFT JOIN {copy} AS newer ON {newer_copy} AND newer.waybill_id > c.waybill_id
+    WHERE c.waybill_id IN (SELECT value FROM json_each(?1)) AND newer.waybill_id IS NULL)
+
+-- name: copy_triggers
+-- ? table.
+SELECT name FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE

@@ -1,0 +1,205 @@
+// What an existing table does and has done to it while it is served.
+
+#include "adopted/tables.hpp"
+#include "support/subscribers.hpp"
+#include "waybill/backends/open.hpp"
+#include "waybill/store_care.hpp"
+
+namespace waybill::test {
+namespace {
+
+using Catch::Matchers::Contains;
+
+template <class Shops>
+class WithParcels : public Shops {
+ protected:
+  void adopt(const std::string& key = "INTEGER", const std::string& constraint = "") {
+    this->shop->run("CREATE TABLE parcel (id " + key +
+                    " PRIMARY KEY, who VARCHAR(9) NOT NULL, body TEXT, state VARCHAR(9) NOT NULL, made DATETIME NULL" +
+                    constraint + ")");
+    this->shop->run("CREATE INDEX parcel_state ON parcel (state)");
+    model.table = "parcel";
+    model.columns = {
+        {"aggregate_id", "who"}, {"event_payload", "body"}, {"publish_status", "state"}, {"create_time", "made"}};
+    model.status = {{"NEW"}, {"SENDING"}, {}, {"SENT"}, {"FAILED"}, {}, true};
+    model.time_zone = "+00:00";
+    store = this->shop->adopt(model);
+  }
+  void write(const std::string& key, const std::string& who, const std::string& state = "NEW",
+             const std::string& made = "2020-01-01 00:00:00") {
+    this->shop->run("INSERT INTO parcel VALUES ('" + key + "', '" + who + "', '{}', '" + state + "', '" + made + "')");
+  }
+  Rows states() { return this->shop->rows("SELECT state FROM parcel ORDER BY id"); }
+
+  TableModel model;
+  std::unique_ptr<IEventRepository> store;
+};
+using Parcels = WithParcels<InShops>;
+using ParcelsOnServers = WithParcels<OnServers>;
+
+TEST_CASE_METHOD(Parcels, "a row that another sender left in progress holds its place for one lease") {
+  adopt();
+  write("1", "Ada", "SENDING");
+  write("2", "Ada");
+  ClaimRequest request = ordered_request();
+  request.lease = 10s;
+  CHECK(store->claim(request).events.empty());
+  shop->clock->advance(9s);
+  CHECK(store->expired(10).empty());
+  shop->clock->advance(2s);
+  const std::vector<ExpiredLease> expired = store->expired(10);
+  REQUIRE(expired.size() == 1);
+  CHECK(settle(*store, {expired[0].token, Command::expire, store->now(), "left"}) == SettleStatus::applied);
+  CHECK(deliver_all(*store, request) == Numbers{"parcel:1", "parcel:2"});
+}
+
+TEST_CASE_METHOD(Parcels, "a row whose success a unique key refuses is dead with that reason, and holds up no other") {
+  adopt("INTEGER", ", UNIQUE (who, state)");
+  write("1", "Ada", "SENT");
+  write("2", "Ada");
+  write("3", "Bo");
+  std::vector<Settlement> successes;
+  for (const Event& event : claim_soon(*store)) successes.push_back(settlement_of(event, Command::succeed));
+  CHECK(store->settle(successes) == std::vector(2, SettleStatus::applied));
+  CHECK(states() == Rows{"SENT", "FAILED", "SENT"});
+  CHECK(numbers_of(store->claim(claim_request()).dead) == Numbers{"parcel:2"});
+  CHECK_THAT(store->find("parcel:2").value().fail_reason.value(),
+             Contains("refuses the new state") && Contains(shop->is_sqlite() ? "UNIQUE" : "Duplicate"));
+  shop->run("DELETE FROM parcel WHERE id = 1");
+  shop->run("UPDATE parcel SET state = 'NEW' WHERE id = 2");
+  CHECK(deliver_all(*store) == Numbers{"parcel:2"});
+}
+
+TEST_CASE_METHOD(Parcels, "a row that a trigger lets nobody change is dead, and stays so") {
+  adopt();
+  const std::string raise = GENERATE(as<std::string>{}, "ABORT, 'frozen'", "ROLLBACK, 'frozen'", "IGNORE");
+  const std::string front = "CREATE TRIGGER frozen BEFORE UPDATE ON parcel FOR EACH ROW ";
+  shop->run(front + "WHEN OLD.who = 'Ada' BEGIN SELECT RAISE(" + raise + "); END",
+            front + "IF OLD.who = 'Ada' THEN " +
+                (raise == "IGNORE" ? "SET NEW.state = OLD.state" : "SIGNAL SQLSTATE '45000'") + "; END IF");
+  write("1", "Ada");
+  write("2", "Bo");
+  // A rollback ends the call, and a relay calls again.
+  const auto is_done = [&] {
+    try {
+      (void)deliver_all(*store);
+      return true;
+    } catch (const StorageError&) {
+      return false;
+    }
+  };
+  REQUIRE((is_done() || is_done() || is_done() || is_done()));
+  CHECK(states() == Rows{"NEW", "SENT"});
+  CHECK(store->stats({}).dead == 1);
+  CHECK_THAT(store->find("parcel:1").value().fail_reason.value(), Contains("refuses every change"));
+  CHECK(deliver_all(*store).empty());
+}
+
+TEST_CASE_METHOD(Parcels, "a store goes on when the index that it used is replaced") {
+  adopt();
+  write("1", "Ada");
+  REQUIRE(deliver_all(*store).size() == 1);
+  shop->run("CREATE INDEX parcel_better ON parcel (state, who)");
+  shop->run("DROP INDEX parcel_state", "DROP INDEX parcel_state ON parcel");
+  write("2", "Ada");
+  CHECK(deliver_all(*store) == Numbers{"parcel:2"});
+}
+
+TEST_CASE_METHOD(Parcels, "with text keys and no route, a subscription gets the rows written after it was added") {
+  adopt("VARCHAR(9)");
+  write("m", "Ada");
+  REQUIRE(Subscriptions(*store).add(subscription_named("one")));
+  write("a", "Ada");
+  Subscribers subscribers;
+  subscribers.drain(*subscribers.relay(*store));
+  CHECK(subscribers["one"].taken == Numbers{"parcel:a"});
+}
+
+TEST_CASE_METHOD(Parcels, "with text keys, the backlog is as old as its oldest row before any relay has seen it") {
+  adopt("VARCHAR(9)");
+  write("a", "Ada", "NEW", "2020-01-02 00:00:00");
+  write("b", "Ada", "NEW", "2020-01-01 00:00:00");
+  write("c", "Ada", "NEW", "2020-01-03 00:00:00");
+  CHECK(store->backlog().oldest == parse_time("2020-01-01T00:00:00Z"));
+}
+
+TEST_CASE_METHOD(ParcelsOnServers, "a purge leaves a row that is being set to pending") {
+  adopt();
+  write("1", "Ada", "SENT");
+  write("2", "Bo", "SENT");
+  const auto program = shop->connect();
+  program->run("BEGIN");
+  program->run("UPDATE parcel SET state = 'NEW' WHERE id = 1");
+  CHECK(store->purge(store->now(), 10) == 1);
+  program->run("COMMIT");
+  CHECK(deliver_all(*store) == Numbers{"parcel:1"});
+}
+
+TEST_CASE_METHOD(ParcelsOnServers, "while one connection gives ids to rows with text keys, another gives none") {
+  adopt("VARCHAR(9)");
+  write("a", "Ada");
+  const auto other = shop->connect();
+  other->run("BEGIN");
+  other->run("SELECT 1 FROM waybill_note WHERE name = 'table of waybill_delivery' FOR UPDATE");
+  const ClaimResult claimed = store->claim(claim_request());
+  CHECK(claimed.events.empty());
+  CHECK(claimed.rescan_in.has_value());
+  other->run("COMMIT");
+  CHECK(store->claim(claim_request()).events.size() == 1);
+}
+
+TEST_CASE_METHOD(Parcels, "two filters on one table have their own attempts, notes and subscriptions") {
+  adopt();
+  const bool name_their_own = GENERATE(false, true);
+  const auto tenant = [&](const std::string& who) {
+    TableModel one = model;
+    one.filter = "t.who = '" + who + "'";
+    if (name_their_own) one.delivery_table = "delivery_" + who;
+    return one;
+  };
+  const auto ada = shop->adopt(tenant("ada"));
+  const auto bo = shop->adopt(tenant("bo"));
+  ada->set_note("paused", "all");
+  REQUIRE(Subscriptions(*ada).add(subscription_named("one")));
+  CHECK_FALSE(bo->note("paused").has_value());
+  CHECK_FALSE(Subscriptions(*bo).any());
+  write("1", "ada");
+  write("2", "bo");
+  fail(*ada, claim_soon(*ada).at(0), 1h);
+  CHECK(deliver_all(*bo) == Numbers{"parcel:2"});
+  CHECK(ada->find("parcel:1").value().retry_count == 1);
+  CHECK(bo->purge(bo->now(), 10) == 1);
+  CHECK(ada->stats({}).purged == 0);
+  CHECK(bo->care()->writer_findings().empty());
+
+  TableModel edited = tenant("ada");
+  edited.filter += " OR t.who = 'cy'";
+  CHECK_THAT(shop->open(edited)->care()->writer_findings().at(0).advice, Contains("waybill init"));
+  const auto widened = shop->adopt(edited);
+  CHECK(widened->note("paused") == "all");
+  CHECK(widened->find("parcel:1").value().retry_count == 1);
+  CHECK(widened->care()->writer_findings().empty());
+}
+
+TEST_CASE_METHOD(InShops, "the job queue keeps max_events") {
+  if (!shop->is_sqlite()) return;
+  const auto job = [](const std::string& number) {
+    NewEvent event = make_event(number);
+    event.topic.reset();
+    return std::vector{event};
+  };
+  const std::string on_full = GENERATE(as<std::string>{}, "reject", "drop_oldest");
+  const auto store = open_store(shop->url("table=biz_message_event&max_events=2&on_full=" + on_full)).connect();
+  for (const char* number : {"J1", "J2"}) (void)store->append(job(number));
+  if (on_full == "reject") {
+    CHECK_THAT(refusal(ErrorCode::full, [&] { (void)store->append(job("J3")); }), Contains("max_events=2"));
+    CHECK(deliver_all(*store) == Numbers{"J1", "J2"});
+  } else {
+    (void)store->append(job("J3"));
+    CHECK(store->stats({}).dropped == 1);
+    CHECK(deliver_all(*store) == Numbers{"J2", "J3"});
+  }
+}
+
+}  // namespace
+}  // namespace waybill::test
