@@ -165,7 +165,8 @@ TEST_CASE_METHOD(OnTable, "a table's name that nobody knows is wrong usage, and 
   const ProcessResult unknown = command.run({"stats"}, "table=outbx");
   CHECK(unknown.exit_code == 2);
   CHECK_THAT(unknown.err, Contains("table=outbx: waybill knows biz_outbox_event, biz_message_event, "
-                                   "domain_event_outbox, outbox; describe any other in the [table] section"));
+                                   "domain_event_outbox, outbox, debezium, modulith, cap, masstransit; describe any "
+                                   "other in the [table] section"));
   const ProcessResult not_ready = command.run({"stats"}, "table=outbox");
   CHECK(not_ready.exit_code == 1);
   CHECK_THAT(not_ready.err, Contains("has no waybill_delivery beside it; create it with `waybill init`"));
@@ -192,7 +193,7 @@ TEST_CASE_METHOD(OnTable, "what is wrong in the table section is told with file 
         Mistake{"\"SENT\"", "\"PENDING\"", "status: 'PENDING' means finished and unfinished at once"},
         Mistake{"\"SENT\",", "", "say which values mean pending and succeeded"},
         Mistake{"\"SENT\"", "\"SE'NT\"", "is no value that waybill can compare with"},
-        Mistake{"\"payload\"", "\"pay load\"", "can't be the name of a table or column"},
+        Mistake{"\"payload\"", "\"pay`load\"", "can't be the name of a table or column"},
         Mistake{"publish_status = \"status\"\n", "", "say which column is the publish_status"},
         Mistake{"filter = \"\"", "filter = \"t.a = ?\"", "filter: no braces or question marks"},
         Mistake{"[table.status]", "[table.statuses]", "unknown key in [table] 'statuses'; did you mean 'status'?"}}) {

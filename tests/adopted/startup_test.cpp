@@ -35,14 +35,14 @@ TEST_CASE_METHOD(Starting, "adopted: a column that is not there is named, with i
   CHECK_THAT(refused(model), Contains("it has no column 'created' for the order"));
 }
 
-TEST_CASE_METHOD(Starting, "adopted: a key must be unique, NOT NULL and one column") {
+TEST_CASE_METHOD(Starting, "adopted: a key must be unique and NOT NULL") {
   model.columns["id"] = "business_id";
   CHECK_THAT(refused(model), Contains("its column 'business_id' is not unique and NOT NULL"));
   TableModel pair = model_of("domain_event_outbox");
   pair.table = "pair";
   pair.columns = {{"event_payload", "body"}, {"publish_status", "state"}};
-  shop->run("CREATE TABLE pair (a INT NOT NULL, b INT NOT NULL, body TEXT, state INT NOT NULL, PRIMARY KEY (a, b))");
-  CHECK_THAT(refused(pair), Contains("it has no primary key of one column; name a unique column with id = "));
+  shop->run("CREATE TABLE pair (a INT NOT NULL, b INT NOT NULL, body TEXT, state INT NOT NULL)");
+  CHECK_THAT(refused(pair), Contains("it has no primary key; name a unique column with id = "));
   pair.columns["id"] = "b";
   CHECK_THAT(refused(pair), Contains("its column 'b' is not unique"));
   shop->run("CREATE UNIQUE INDEX uk_pair_b ON pair (b)");

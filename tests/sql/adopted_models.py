@@ -94,6 +94,9 @@ case("adopted_register_behind", lambda w: [(n, n > 8) for n in unregistered(ONE)
      names={**BY_KEY, "left": "t.id > 8"}, shows="id, lock_until IS NOT NULL", columns=2)
 case("adopted_delete_row", rows(lambda t: t.id == ONE, of="archive"), [ONE], names={"key_is": "id = ?"})
 case("adopted_fingerprint", rows(lambda t: t.id == ONE, of="archive"), [ONE])
+case("adopted_given_back", lambda w: [e.id for e in w.event if is_in(e, HELD) and e.locked_by == "other"
+                                      and e.id not in registered(w)], [],
+     names={"left": "t.topic = 'a'", "other_sender": "'other'"})
 case("adopted_given_up", rows(lambda e: e.id == ONE and e.publish_status == FAILED), [ONE])
 case("adopted_state", rows(lambda e: e.id == ONE, lambda e: 2 * e.publish_status + (not timed(e))), [ONE])
 case("adopted_refuse", rows(lambda e: e.id == ONE, lambda e: (ONE, max(e.publish_status, FAILED))),
@@ -118,3 +121,4 @@ case("adopted_is_served", lambda w: [], ["a"], after=SERVED)
 case("adopted_key_notes", lambda w: ["keys x"], [], after=SERVED)
 case("adopted_columns", lambda w: ["a", "b"], mysql=["sample"])
 case("adopted_table_name", lambda w: ["sample"], mysql=["SAMPLE"])
+case("adopted_table_name", lambda w: [None], mysql=["elsewhere"])

@@ -97,6 +97,7 @@ def mysql(command):
                 database.run(f"CREATE DATABASE {name} CHARACTER SET utf8mb4")
                 end.callback(database.run, f"DROP DATABASE {name}")
                 database.run(f"CREATE TABLE {name}.sample (a INT PRIMARY KEY, b INT) COLLATE utf8mb4_bin")
+            database.run(f"CREATE TABLE {theirs}.elsewhere (a INT)")
             subprocess.run([command, "init", "--quiet", "--store", url._replace(path=f"/{ours}").geturl()], check=True)
             database.run(f"USE {ours}")
             yield database

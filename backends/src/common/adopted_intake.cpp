@@ -86,7 +86,8 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, std::o
   std::optional<KeyReuse> reuse;
   if (table_.is_numbered_by_key())
     reuse.emplace(rows_, table_, [this](std::string_view name) -> Statement& { return named(name); });
-  if (reuse && reuse->notice(now())) {
+  const bool is_reused = reuse && reuse->notice(now());
+  if (is_reused) {
     // Rows with lower keys are new, too, and come first.
     forget_replaced();
     behind.reset();
@@ -94,8 +95,8 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, std::o
   Statement& insert = named(behind ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
   if (behind) traits().signed_ids ? insert.add(*behind) : insert.add_id(*behind);
   const std::size_t found = insert.add(most).run();
+  if (reuse && (is_reused || found != 0)) reuse->remember();
   if (found == 0) return 0;
-  if (reuse) reuse->remember();
   for (Event& event : give_up_flawed()) dead_.push_back(std::move(event));
   return found;
 }
@@ -136,6 +137,7 @@ void AdoptedStore::tidy() {
     for (const std::int64_t id : integers(tidied("adopted_stale", "d.id").add(kMostTidied))) ids.push_back(id);
     return ids;
   };
+  if (!table_.model().status.in_progress.empty()) forget(integers(named("adopted_given_back")));
   const std::vector<std::int64_t> ids = search();
   if (!is_needed) return forget(ids);
   // A replay may have queued one of them since. It can't while its note is locked.

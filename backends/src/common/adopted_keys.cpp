@@ -6,7 +6,6 @@
 #include "common/adopted_columns.hpp"
 #include "common/adopted_table.hpp"
 #include "common/key_reuse.hpp"
-#include "waybill/limits.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -93,20 +92,32 @@ std::string AdoptedTable::generation() const {
   return unicode(text + " ELSE '' END");
 }
 
-/// For a table without event numbers: a text that differs when a row was replaced by another with the same key. Also
-/// how that text begins, which depends on the columns that went into it.
+bool AdoptedTable::has_number_beside_key() const { return has("event_no") && key_ != Columns{mapped("event_no").name}; }
+
+/// The delivery table has the event number to compare with, unless that is made of the key. A server's bytes are not
+/// compared as text, since to convert them may fail an UPDATE.
+bool AdoptedTable::keeps_fingerprint() const {
+  return !has_number_beside_key() || (dialect_ == Dialect::mysql && may_hold_bytes(mapped("event_no")));
+}
+
+/// A text that differs when a row was replaced by another with the same key. Also how that text begins, which depends
+/// on the columns that went into it.
 std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
   Columns names;
   const auto add = [&](const std::string& name) {
     const auto writes_it = [&](std::string_view ours) { return has(ours) && mapped(ours).name == name; };
     if (!column(name)->auto_updated && std::none_of(kWritten.begin(), kWritten.end(), writes_it)) names.push_back(name);
   };
-  if (has("create_time")) add(mapped("create_time").name);
-  if (!model_.order.empty()) add(model_.order);
-  // A changed row passes for a new one. Where that would move it behind later rows, its content must not count.
-  if (key_is_id_ || names.empty())
-    for (const std::string_view name : {"aggregate_type", "aggregate_id", "event_type", "event_payload"})
-      if (has(name)) add(mapped(name).name);
+  if (has_number_beside_key()) {
+    add(mapped("event_no").name);
+  } else {
+    if (has("create_time")) add(mapped("create_time").name);
+    if (!model_.order.empty()) add(model_.order);
+    // A changed row passes for a new one. Where that would move it behind later rows, its content must not count.
+    if (key_is_id_ || names.empty())
+      for (const std::string_view name : {"aggregate_type", "aggregate_id", "event_type", "event_payload"})
+        if (has(name)) add(mapped(name).name);
+  }
   std::string types;
   for (const std::string& name : names) types += name + column(name)->type + column(name)->collation;
   const std::string front = "row " + tag_of(types);
@@ -118,12 +129,17 @@ std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
 }
 
 /// A condition: the delivery row `d` was made for the row `t`, and not for an earlier one with its key. A new row is
-/// always pending. A delivery row that can't tell, because it was made under another mapping, counts as the row's.
+/// always pending. A delivery row counts as the row's when it can't tell: it was made under another mapping, or for a
+/// row that has to be mended.
 std::string AdoptedTable::is_same_row() const {
+  const bool is_copy = named_by_ != key_;
+  // A writer that gives the same event number twice means the same event. A database that does so means nothing.
+  const bool key_is_writers_number = has("event_no") && !has_number_beside_key() && !is_whole_number(facts_, key_);
+  if (is_copy || key_is_writers_number) return "1 = 1";
   const std::string is_old = "(NOT (" + status_list({&model_.status.pending}) + ") OR ";
-  if (has("event_no"))
-    return is_old + "d.event_no = " + registered("event_no") + " OR SUBSTR(d.event_no, 1, " +
-           std::to_string(utf8_length(model_.table).value_or(0) + 1) + ") = '" + model_.table + ":')";
+  if (!keeps_fingerprint())
+    return is_old + "d.event_no = " + registered("event_no") + " OR d.event_no LIKE '" + model_.table +
+           ":%' OR COALESCE(d.fail_reason, '') LIKE 'column %event_no%')";
   const auto [text, front] = fingerprint();
   return is_old + "COALESCE(d.remark, '') NOT LIKE '" + front + "%' OR d.remark = " + text + ")";
 }
@@ -163,7 +179,7 @@ void AdoptedTable::name_key() {
   parts_["shown_key"] = key_as_text();
   parts_["has_key"] = has_key();
   parts_["same"] = is_same_row();
-  parts_["fingerprint"] = has("event_no") ? "NULL" : fingerprint().first;
+  parts_["fingerprint"] = fingerprint().first;
   // Under a name of its own, so that no column in the user's filter becomes ambiguous.
   parts_["generations"] = !is_numbered_by_key_
                               ? ""

@@ -200,10 +200,10 @@ std::string AdoptedTable::registered(std::string_view name) const {
   if (name == "publish_status")
     return render("CASE WHEN {flaw} IS NULL THEN " + registered_status() + " ELSE {flawed} END");
   if (name == "next_retry_time") return registered_due();
-  if (name == "locked_by") return render("CASE WHEN {left} THEN 'another sender' END");
+  if (name == "locked_by") return render("CASE WHEN {left} THEN {other_sender} END");
   // The remark is read from the row where it is needed, which leaves its column here free for what is_same_row() asks.
   // A row that must be mended has no fingerprint, since it has to change.
-  if (name == "remark" && !has("event_no")) return render("CASE WHEN {flaw} IS NULL THEN {fingerprint} END");
+  if (name == "remark" && keeps_fingerprint()) return render("CASE WHEN {flaw} IS NULL THEN {fingerprint} END");
   // The wait for a retry counts from update_time, and these have none.
   if (name == "update_time" && retries_at_once())
     return "COALESCE(" + registered_due() + ", " + content(name) + ", " + now() + ")";
@@ -316,6 +316,9 @@ void AdoptedTable::name_statuses() {
                                                 std::string(kRefusesAll) + "%'";
   // A row is marked in the transaction that records its success. If it is unfinished after that, it is to go out again.
   parts_["current"] = render("{same} AND NOT (d.publish_status = 2 AND {live})");
+  parts_["other_sender"] = "'another sender'";
+  if (!status.in_progress.empty())
+    parts_["current"] += render(" AND NOT (COALESCE(d.locked_by, '') = {other_sender} AND {open})");
 }
 
 void AdoptedTable::name_registration() {
@@ -353,7 +356,7 @@ std::string AdoptedTable::render_delivery(std::string_view text) const {
 TableTexts AdoptedTable::delivery_texts() const {
   // The statements on the delivery table give it no alias.
   std::string same = parts_.at("same");
-  for (const std::string_view name : {"d.event_no", "d.remark"})
+  for (const std::string_view name : {"d.event_no", "d.remark", "d.fail_reason"})
     for (std::size_t at = same.find(name); at != std::string::npos; at = same.find(name, at + name.size()))
       same.replace(at, 1, parts_.at("delivery"));
   const auto looked_up = [&](const std::string& name) {
@@ -362,7 +365,7 @@ TableTexts AdoptedTable::delivery_texts() const {
   };
   Values columns = words_of(kEventColumns);
   for (std::string& name : columns) {
-    if (name != "event_payload" && name != "event_headers" && (name != "remark" || has("event_no"))) continue;
+    if (name != "event_payload" && name != "event_headers" && (name != "remark" || !keeps_fingerprint())) continue;
     name = has(name) ? looked_up(name) : content(name);
   }
   TableTexts texts;

@@ -125,6 +125,8 @@ class AdoptedTable {
   [[nodiscard]] std::string key_as_text() const;
   [[nodiscard]] std::string number_by_key() const;
   [[nodiscard]] std::string generation() const;
+  [[nodiscard]] bool has_number_beside_key() const;
+  [[nodiscard]] bool keeps_fingerprint() const;
   [[nodiscard]] std::pair<std::string, std::string> fingerprint() const;
   [[nodiscard]] std::string is_same_row() const;
 

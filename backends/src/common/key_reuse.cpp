@@ -84,7 +84,7 @@ bool KeyReuse::notice(Timestamp now) {
   const std::optional<std::int64_t> first = first_reused();
   if (first) {
     add_range(statements_, note_, *first, now);
-    note_.newest = kLowest;
+    note_.newest = kLowest + 1;  // Any row will do for remember().
   }
   if (first || !was_gone) save();
   return first.has_value();

@@ -87,6 +87,11 @@ WHERE publish_status = {flawed} AND deleted = 0 AND lock_until IS NULL
 UPDATE {delivery} SET publish_status = {to:reject}, next_retry_time = NULL, update_time = ?1
 WHERE id IN (SELECT value FROM json_each(?2))
 
+-- name: adopted_given_back
+-- Rows that another sender had in progress, and has finished or given back before its lease ran out.
+SELECT d.id FROM {delivery} AS d LEFT JOIN {source} AS t ON {link} AND {left}
+WHERE d.publish_status = 1 AND d.deleted = 0 AND d.locked_by = {other_sender} AND {key} IS NULL
+
 -- name: adopted_given_up
 -- ? id.
 SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {delivery} WHERE id = ? AND publish_status = 3
