@@ -1,7 +1,10 @@
 waybill_library(backends SOURCES
   src/builtin.cpp
   src/open.cpp
+  src/common/adopted_copies.cpp
+  src/common/adopted_filters.cpp
   src/common/adopted_intake.cpp
+  src/common/adopted_key_reuse.cpp
   src/common/adopted_keys.cpp
   src/common/adopted_schema.cpp
   src/common/adopted_show.cpp
@@ -16,14 +19,11 @@ waybill_library(backends SOURCES
   src/common/clock_watch.cpp
   src/common/column_times.cpp
   src/common/consuming.cpp
-  src/common/filter_state.cpp
-  src/common/key_reuse.cpp
   src/common/new_event_cursor.cpp
   src/common/positions.cpp
   src/common/questions.cpp
   src/common/requests.cpp
   src/common/rollup.cpp
-  src/common/row_copies.cpp
   src/common/schema.cpp
   src/common/sql_template.cpp
   src/common/statements.cpp

@@ -3,6 +3,7 @@
 #include "adopted/tables.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/backends/open.hpp"
+#include "waybill/forwarding_repository.hpp"
 #include "waybill/store_care.hpp"
 
 namespace waybill::test {
@@ -121,6 +122,23 @@ TEST_CASE_METHOD(Parcels, "with text keys, the backlog is as old as its oldest r
   write("b", "Ada", "NEW", "2020-01-01 00:00:00");
   write("c", "Ada", "NEW", "2020-01-03 00:00:00");
   CHECK(store->backlog().oldest == parse_time("2020-01-01T00:00:00Z"));
+}
+
+TEST_CASE_METHOD(Parcels, "a replay does not queue a row that a purge has removed since the replay's search") {
+  class PurgedAfterSearch : public ForwardingRepository {
+   public:
+    using ForwardingRepository::ForwardingRepository;
+    std::vector<Event> query(const EventFilter& filter, const Page& page) override {
+      std::vector<Event> events = inner_->query(filter, page);
+      CHECK(inner_->purge(inner_->now(), 10) == 1);
+      return events;
+    }
+  };
+  adopt();
+  for (const char* key : {"1", "2"}) write(key, "Ada", key[0] == '1' ? "SENT" : "FAILED");
+  REQUIRE(Subscriptions(*store).add(subscription_named("one")));
+  PurgedAfterSearch racing(shop->open(model));
+  CHECK(Subscriptions(racing).replay("one", {}) == 1);
 }
 
 TEST_CASE_METHOD(ParcelsOnServers, "a purge leaves a row that is being set to pending") {

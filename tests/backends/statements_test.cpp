@@ -318,7 +318,7 @@ TEST_CASE(
     }
     CHECK(by_index);
   }
-  CHECK(searches == 4);
+  CHECK(searches == 5);
 }
 
 }  // namespace

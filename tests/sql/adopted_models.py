@@ -104,8 +104,8 @@ case("adopted_refuse", rows(lambda e: e.id == ONE, lambda e: (ONE, max(e.publish
 case("adopted_still_pending", lambda w: [1 for t, _ in pairs(w) if t.id == ONE and t.version == 1], [ONE])
 case("adopted_unshown", lambda w: [t.id for t, e in pairs(w) if t.id in shown(w) and e.publish_status == DONE],
      sqlite=[SOME_JSON], mysql=[])
-case("adopted_replaced", lambda w: [t.id for t, e in pairs(w) if live(t) and e.publish_status != HELD and t.topic != "a"],
-     [99])
+case("adopted_replaced", lambda w: [t.id for t, e in pairs(w) if live(t) and e.publish_status != HELD
+                                    and t.topic != "a"], [99])
 case("adopted_newest_registered", lambda w: [t.id for t, _ in pairs(w) if t.id <= ONE][-1:], [ONE])
 case("adopted_known_key", lambda w: [t.id for t in w.archive if t.id <= ONE and not t.deleted
                                      and (t.version == 1 or t.id in registered(w))][-1:], [ONE])

@@ -1,10 +1,10 @@
 // How the rows of an adopted table get into its delivery table, and how they leave it.
 
+#include "common/adopted_filters.hpp"
+#include "common/adopted_key_reuse.hpp"
 #include "common/adopted_store.hpp"
 #include "common/books.hpp"
 #include "common/event_row.hpp"
-#include "common/filter_state.hpp"
-#include "common/key_reuse.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "common/adopted_columns.hpp"
+#include "common/adopted_key_reuse.hpp"
 #include "common/adopted_table.hpp"
-#include "common/key_reuse.hpp"
 
 namespace waybill::backends {
 namespace {

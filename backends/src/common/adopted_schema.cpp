@@ -1,8 +1,9 @@
 // From a model to the tables that serve it: which they are, and how `init` makes them.
 
+#include "common/adopted_filters.hpp"
+#include "common/adopted_key_reuse.hpp"
 #include "common/adopted_store.hpp"
-#include "common/filter_state.hpp"
-#include "common/key_reuse.hpp"
+#include "common/backups.hpp"
 #include "common/schema.hpp"
 
 namespace waybill::backends {

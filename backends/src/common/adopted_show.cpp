@@ -40,6 +40,8 @@ std::vector<std::int64_t> AdoptedStore::show_or_give_up(std::span<const std::int
       give_up_refused(id, *why);
       refused.push_back(id);
     }
+  // The cause may be mended before one of them comes again.
+  std::erase_if(refusals_, [&](const auto& one) { return std::count(ids.begin(), ids.end(), one.first.first) != 0; });
   if (!are_settled) return refused;
   // A conflict clause or a trigger may drop a change without a word. Such a row would be delivered again and again.
   in_parts(ids, [&](auto part) {

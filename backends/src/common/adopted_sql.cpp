@@ -418,7 +418,8 @@ TableTexts AdoptedTable::view_texts(View view) const {
 
 TableTexts AdoptedTable::upkeep_texts(const std::string& scope) const {
   TableTexts texts;
-  texts.table = scope;
+  texts.table = facts_.name;
+  texts.scope = scope;
   texts.columns.clear();
   for (const std::string& name : words_of(kEventColumns))
     if (has(name)) texts.columns += (texts.columns.empty() ? "" : ", ") + name;

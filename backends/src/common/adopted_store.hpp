@@ -4,9 +4,9 @@
 
 #include <chrono>
 
+#include "common/adopted_copies.hpp"
 #include "common/adopted_table.hpp"
 #include "common/ages.hpp"
-#include "common/row_copies.hpp"
 #include "common/table.hpp"
 
 namespace waybill::backends {
@@ -22,8 +22,6 @@ struct ServedTable {
 /// Reads what the table is like. Throws StorageError `schema` when waybill can't work on it, or unless `waybill init`
 /// has made its delivery table, and for this very table.
 [[nodiscard]] ServedTable read_served_table(Statements& statements, const TableModel& model);
-/// The names of its delivery table, of the user's table, and of the table of its copies if it has one.
-[[nodiscard]] std::vector<std::string> tables_of(Statements& statements, const TableModel& model);
 
 /// One connection's view of an adopted table; rows() is its delivery table. A dialect adds how it inserts and locks.
 ///

@@ -40,7 +40,8 @@ class AdoptedTable {
   [[nodiscard]] std::string name() const { return "table '" + model_.table + "'"; }
   /// The key is a whole number and orders the events: it is their id.
   [[nodiscard]] bool key_is_id() const noexcept { return key_is_id_; }
-  /// Event numbers are made of a key that is a whole number, which a database may give again. See key_reuse.hpp.
+  /// Event numbers are made of a key that is a whole number, which a database may give again. See
+  /// adopted_key_reuse.hpp.
   [[nodiscard]] bool is_numbered_by_key() const noexcept { return is_numbered_by_key_; }
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
   [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }

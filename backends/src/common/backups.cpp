@@ -10,8 +10,6 @@
 #include <set>
 #include <system_error>
 
-#include "common/adopted_store.hpp"
-
 namespace waybill::backends {
 namespace {
 

@@ -36,6 +36,12 @@ class DraftFile {
 [[noreturn]] void throw_file_error(const std::string& doing, const std::string& path);
 /// A name, for either dialect.
 [[nodiscard]] std::string in_backticks(std::string_view name);
+/// For a table of the user's: the names of its delivery table, of the user's table, and of the table of its copies if
+/// it has one.
+[[nodiscard]] std::vector<std::string> tables_of(Statements& statements, const TableModel& model);
+/// Within the transaction of a restore: where event numbers are made of a table's keys, the keys that are not in the
+/// backup may have been used since. They get other numbers from now on.
+void renumber_lost_keys(Statements& statements, Timestamp now);
 /// BackupFacts::events.
 [[nodiscard]] std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen);
 /// Within a transaction: keeps for `doctor` that the store is a restored one, and returns that in words.

@@ -6,8 +6,8 @@ namespace waybill::backends {
 namespace {
 
 std::string counter_name(const Statements& statements, std::string_view name) {
-  const TableTexts& about = statements.texts();
-  return about.is_outbox() ? std::string(name) : statements.driver().kept_name(std::string(name) + " " + about.table);
+  const std::string& scope = statements.texts().scope;
+  return scope.empty() ? std::string(name) : statements.driver().kept_name(std::string(name) + " " + scope);
 }
 
 }  // namespace

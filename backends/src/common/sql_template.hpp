@@ -31,6 +31,7 @@ struct TableTexts {
   bool has_indexes{true};  ///< those that the texts name; else the database looks for one
   /// Other names in the texts (further tables, columns), and what stands for them.
   std::vector<std::pair<std::string, std::string>> names{};
+  std::string scope{};  ///< Of an adopted table: Table::Traits::name, which its counters are kept under.
 
   [[nodiscard]] bool is_outbox() const { return table == "biz_outbox_event"; }
   /// What stands for a column, or for a further table.

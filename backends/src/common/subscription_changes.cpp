@@ -67,7 +67,7 @@ void note_changed(Table& table, std::span<const std::int64_t> ids) {
 
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
-  const std::string name = event_table_of(statements);
+  const std::string& name = statements.texts().scope;
   if_subscribed(statements, name, [&] {
     in_parts(ids, [&](auto part) {
       statements.get_list(statements.text("marks_erase"), part.size()).add(name).add_list(part).run();

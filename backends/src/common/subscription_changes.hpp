@@ -10,10 +10,6 @@ namespace waybill::backends {
 
 /// Whether that table has subscriptions. Its name is empty for biz_outbox_event.
 [[nodiscard]] bool has_subscriptions(Statements& statements, const std::string& event_table);
-/// That name for the statements of Table::upkeep().
-[[nodiscard]] inline std::string event_table_of(const Statements& statements) {
-  return statements.texts().is_outbox() ? std::string{} : statements.texts().table;
-}
 /// Under which number the queue table keeps ISubscriptionTables::kChanged of that table. No subscription has it.
 [[nodiscard]] std::int64_t changed_queue(const std::string& event_table);
 /// ISubscriptionTables::has_fixed_create_time(). A user's column may be one that the server sets at each update.

@@ -75,7 +75,7 @@ std::string unowed(Table& table, std::string_view event_id) {
   return unowed_in(table.rows(), table.traits().name, event_id);
 }
 
-std::string unowed(Statements& statements) { return unowed_in(statements, event_table_of(statements), kOwnId); }
+std::string unowed(Statements& statements) { return unowed_in(statements, statements.texts().scope, kOwnId); }
 
 std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids) {
   const std::string condition = ids.empty() ? std::string{} : unowed(table);

@@ -5,9 +5,7 @@
 #include <fstream>
 #include <set>
 
-#include "common/adopted_store.hpp"
 #include "common/backups.hpp"
-#include "common/key_reuse.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {
@@ -214,7 +212,7 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
     if (line.starts_with(mysql::kDumpDelete) || line.starts_with(mysql::kDumpInsert)) connection.execute(line);
   });
   note_restore(statements, connection.now(), taken);
-  if (has_forgotten_ids) backends::KeyReuse::after_restore(statements, connection.now());
+  if (has_forgotten_ids) backends::renumber_lost_keys(statements, connection.now());
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
   try {
     transaction.commit();

@@ -7,7 +7,6 @@
 #include <filesystem>
 
 #include "common/backups.hpp"
-#include "common/key_reuse.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_losses.hpp"
 
@@ -112,7 +111,7 @@ void take_backup_into_use(Store& store) {
     const std::optional<std::string> taken = backup_time(statements);
     if (!taken) return {};  // another one was first
     statements.named("forget_note").add(kBackupNote, *taken).run();
-    backends::KeyReuse::after_restore(statements, store.now());
+    backends::renumber_lost_keys(statements, store.now());
     const std::int64_t last = last_event_id(statements);
     const std::int64_t known = store.session().mark.value();
     if (known <= last) return note_restore(statements, store.now(), *taken);

@@ -279,8 +279,11 @@ bool catch_up(Ledger& ledger, const Definition& definition) {
   return more;
 }
 
-std::size_t queue_again(Ledger& ledger, const Definition& definition, const std::vector<Event>& events) {
-  const Ids ids = ids_in(events);
+std::size_t queue_again(Ledger& ledger, const Definition& definition, std::vector<Event> events) {
+  // They were read before the lock was taken, so upkeep may have removed some.
+  const Ids ids = ids_in(events_among(ledger.tables, {}, ids_in(events), false));
+  const std::unordered_set<Id> remaining(ids.begin(), ids.end());
+  std::erase_if(events, [&](const Event& event) { return !remaining.contains(event.id); });
   const Ids queued = ledger.tables.queued_among(definition.id, ids);
   std::unordered_set<Id> unfinished(queued.begin(), queued.end());
   std::vector<Held> dead = ledger.tables.held_among(definition.id, ids);
@@ -289,16 +292,14 @@ std::size_t queue_again(Ledger& ledger, const Definition& definition, const std:
   Queue(ledger, definition.id).revive(dead);
   Ids unoffered;
   Marks marks = marks_of_offered(ledger.tables, events, unoffered);
-  // The events were read before the lock was taken, so upkeep may have removed some of those without a mark.
-  const Ids coming = ids_in(events_among(ledger.tables, {}, unoffered, false));
-  note_changed(ledger, coming);
+  note_changed(ledger, unoffered);
   Offer offer(ledger);
   std::size_t count = 0;
   for (const Event& event : events) {
     const bool is_finished = !unfinished.contains(event.id);
     if (!definition.subscription.wants.wants(event) || (is_finished && is_withdrawn(event))) continue;
     const auto mark = marks.find(event.id);
-    if (mark != marks.end() || std::find(coming.begin(), coming.end(), event.id) != coming.end()) ++count;
+    ++count;
     if (mark != marks.end() && is_finished) offer.give(definition.id, event, std::move(mark->second));
   }
   offer.save();

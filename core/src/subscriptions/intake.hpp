@@ -26,6 +26,6 @@ void note_changed(Ledger& ledger, Ids events);
 bool catch_up(Ledger& ledger, const Definition& definition);
 
 /// Queues those of the events that the subscription wants, whether it had them or not. Returns how many.
-std::size_t queue_again(Ledger& ledger, const Definition& definition, const std::vector<Event>& events);
+std::size_t queue_again(Ledger& ledger, const Definition& definition, std::vector<Event> events);
 
 }  // namespace waybill::subscribed

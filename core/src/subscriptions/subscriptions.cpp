@@ -269,7 +269,7 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
         show_delivery(event, delivery->second, definition.subscription);
         return !fits_state(filter, event, ledger.now);
       });
-      queued = queue_again(ledger, definition, chosen);
+      queued = queue_again(ledger, definition, std::move(chosen));
     });
     count += queued;
   }

@@ -194,7 +194,8 @@ SELECT 2 * publish_status + (next_retry_time IS NULL) FROM {delivery} WHERE id =
 
 -- name: adopted_still_pending
 -- ? id.
-SELECT 1 FROM {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link} WHERE d.id = ? AND {pending}
+SELECT 1 FROM {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link}
+WHERE d.id = ? AND {pending}
 
 -- name: adopted_table_name
 -- ? a table's name in any letter case.

@@ -26,7 +26,7 @@ class KeyReuse {
   [[nodiscard]] static std::string ranges_note(const TableModel& model);
   /// For `init`: lets a restore find the table, even in a backup that was taken before any relay ran.
   static void start(Statements& statements, const AdoptedTable& table);
-  /// Within the transaction of a restore: the keys that are not in the backup may have been used since.
+  /// renumber_lost_keys().
   static void after_restore(Statements& statements, Timestamp now);
 
   /// `named` gives the table's statements.

@@ -1,4 +1,4 @@
-#include "common/row_copies.hpp"
+#include "common/adopted_copies.hpp"
 
 #include "common/adopted_table.hpp"
 

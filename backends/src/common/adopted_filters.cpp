@@ -1,4 +1,4 @@
-#include "common/filter_state.hpp"
+#include "common/adopted_filters.hpp"
 
 #include "common/adopted_columns.hpp"
 #include "common/schema.hpp"

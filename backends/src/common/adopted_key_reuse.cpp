@@ -1,4 +1,4 @@
-#include "common/key_reuse.hpp"
+#include "common/adopted_key_reuse.hpp"
 
 #include <cstdlib>
 
@@ -120,5 +120,7 @@ void KeyReuse::save() {
     if (error.code() != ErrorCode::denied) throw;
   }
 }
+
+void renumber_lost_keys(Statements& statements, Timestamp now) { KeyReuse::after_restore(statements, now); }
 
 }  // namespace waybill::backends
