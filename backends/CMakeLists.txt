@@ -16,11 +16,15 @@ waybill_library(backends SOURCES
   src/common/clock_watch.cpp
   src/common/column_times.cpp
   src/common/consuming.cpp
+  src/common/drift.cpp
+  src/common/drift_findings.cpp
   src/common/filter_state.cpp
+  src/common/init_run.cpp
   src/common/key_reuse.cpp
   src/common/new_event_cursor.cpp
   src/common/positions.cpp
   src/common/questions.cpp
+  src/common/repetitions.cpp
   src/common/requests.cpp
   src/common/rollup.cpp
   src/common/row_copies.cpp
@@ -31,6 +35,7 @@ waybill_library(backends SOURCES
   src/common/subscription_changes.cpp
   src/common/subscription_tables.cpp
   src/common/table_facts.cpp
+  src/common/table_shape.cpp
   src/common/unoffered.cpp
   src/memory/memory_repository.cpp
   src/memory/memory_subscriptions.cpp)
@@ -65,6 +70,7 @@ if(WAYBILL_WITH_SQLITE)
     src/sqlite/sqlite_reserve.cpp
     src/sqlite/sqlite_rollup.cpp
     src/sqlite/sqlite_schema.cpp
+    src/sqlite/sqlite_shape.cpp
     src/sqlite/sqlite_statement.cpp
     src/sqlite/sqlite_store.cpp
     src/sqlite/sqlite_table.cpp
@@ -100,6 +106,7 @@ if(WAYBILL_WITH_MYSQL)
     src/mysql/mysql_rollup.cpp
     src/mysql/mysql_schema.cpp
     src/mysql/mysql_setup.cpp
+    src/mysql/mysql_shape.cpp
     src/mysql/mysql_statement.cpp
     src/mysql/mysql_store.cpp
     src/mysql/mysql_table.cpp

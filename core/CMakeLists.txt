@@ -41,7 +41,8 @@ waybill_library(core SOURCES
   src/text_file.cpp
   src/time.cpp
   src/url.cpp
-  src/wait.cpp)
+  src/wait.cpp
+  src/writer_findings.cpp)
 set(subscription_sources deliveries expiry intake lane ledger marks queue records scans subscription subscription_relay
   subscription_runner subscriptions)
 list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")

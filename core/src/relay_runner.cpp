@@ -8,6 +8,7 @@
 #include "running.hpp"
 #include "sharing.hpp"
 #include "side_thread.hpp"
+#include "waybill/writer_findings.hpp"
 
 namespace waybill {
 namespace {
@@ -112,6 +113,7 @@ void RelayRunner::open() {
                                                   telemetry_, log_));
     }
   keeper_ = open_repository_();
+  log_writer_findings(*keeper_, log_);
   if (shares_looks()) clock_offset_ = clock_offset(*keeper_);
 }
 

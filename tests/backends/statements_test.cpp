@@ -102,6 +102,24 @@ void adopt_odd_tables(StoreFile& file) {
   adopt_in_every_way(adopt, [&](const std::string& sql) { file.other_program().exec(sql); });
 }
 
+/// Plain SQL repeats the id and the number of an archived event, and a tool makes a table anew.
+void meet_other_programs() {
+  StoreFile file;
+  const auto store = file.create();
+  for (const char* status : {"2", "2", "0"}) {
+    file.other_program().exec(
+        "INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
+        "publish_channel, event_payload, update_time, publish_status) VALUES (1, 'R', 'A', '1', 'T', 'plain', 'MQ', "
+        "'{}', 1, " +
+        std::string(status) + ")");
+    (void)store->claim(claim_request());
+    (void)store->archive(store->now(), 10);
+  }
+  file.other_program().exec("DROP TABLE biz_outbox_event_archive");
+  file.other_program().exec("CREATE TABLE biz_outbox_event_archive (id INTEGER PRIMARY KEY, event_no TEXT)");
+  (void)store->diagnose();
+}
+
 /// Those that the store's own connection has.
 void declare_functions(SQLite::Database& database) {
   for (const char* name : {"waybill_is_utf8", "waybill_text", "waybill_hash"})
@@ -132,6 +150,7 @@ std::set<std::string> texts_of_a_tour() {
   adopt_odd_tables(odd);
   odd.other_program().exec("INSERT INTO waybill_note VALUES ('backup', '')");  // as a restore leaves it
   (void)odd.open();
+  meet_other_programs();
   return trace.texts();
 }
 

@@ -78,7 +78,7 @@ TEST_CASE("doctor reports a missing index beside all else, and init makes it") {
   SQLite::Database(cli.path("a.db").string(), SQLite::OPEN_READWRITE).exec("DROP INDEX idx_outbox_failed");
   const ProcessResult doctor = cli.on_store({"doctor", "--json"});
   CHECK(doctor.exit_code == 2);
-  CHECK(parse_lines(doctor.out).size() == checks);
+  CHECK(parse_lines(doctor.out).size() == checks + 1);  // `keys` names the likely cause
   for (const char* name : {"indexes", "claim-plan", "backlog", "dead"}) {
     const Json finding = doctor_says(cli, name);
     INFO(finding.dump());

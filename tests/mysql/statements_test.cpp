@@ -80,6 +80,23 @@ class Tour : protected OnPrivateServers {
     (void)far->settle(std::vector{settlement_of(events.at(0), Command::succeed)});
   }
 
+  /// Plain SQL repeats the id and the number of an archived event, and a tool alters the table.
+  void meet_other_programs() {
+    const MysqlOptions shared = server.new_database();
+    const auto store = open_mysql(shared);
+    for (const char* status : {"2", "2", "0"}) {
+      (void)value_of(
+          shared,
+          "INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
+          "publish_channel, event_payload, publish_status) VALUES (1, 'R', 'A', '1', 'T', 'plain', 'MQ', '{}', " +
+              std::string(status) + ")");
+      (void)store->claim(claim_request());
+      (void)store->archive(store->now() + 1h, 10);
+    }
+    (void)value_of(shared, "ALTER TABLE biz_outbox_event DROP KEY uk_event_no, MODIFY publish_status INT");
+    (void)store->diagnose();
+  }
+
   /// With a key that rises, and with one that doesn't.
   void use_own_table(const std::string& key) {
     MysqlOptions shop = server.new_database(false);
@@ -145,6 +162,7 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   ask_among_many();
   use_subscriptions();
   use_others_transactions();
+  meet_other_programs();
   use_own_table("seq");
   use_own_table("nr");
   use_odd_tables();

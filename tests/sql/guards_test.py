@@ -10,6 +10,7 @@ import adopted_models  # noqa: F401  (it adds cases)
 import databases
 import guards
 import models
+import schema_models  # noqa: F401  (it adds cases)
 import subscription_models  # noqa: F401  (it adds cases)
 import world
 from cases import CASES, NAMES

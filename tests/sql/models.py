@@ -124,7 +124,7 @@ case("restart_wait", rows(lambda e: (e.id, e.publish_status, e.next_retry_time) 
 change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
 change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
 change("delete_rows", lambda e: True, [], [99])
-change("archive_copy", lambda e: True, [NOW], [])
+change("archive_copy", lambda e: True, [NOW], [], after="DELETE FROM biz_outbox_event_archive")
 case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),
      sqlite=[NOW, SOME_JSON])
 case("purge_archived", rows(lambda e: e.id == ONE, of="archive"), sqlite=[ONE])

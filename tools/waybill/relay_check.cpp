@@ -5,6 +5,7 @@
 #include "subscriptions/built_in.hpp"
 #include "subscriptions/serving.hpp"
 #include "waybill/transports/trial.hpp"
+#include "waybill/writer_findings.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -56,6 +57,7 @@ void check_relay(const Session& session, const StorePlans& plans) {
     bool has_tables = false;
     try {
       has_tables = check_store(plan.session, arguments.create_tables);
+      if (has_tables) log_writer_findings(*plan.session.open(OpenMode::read_only), plan.session.log());
     } catch (const StorageError& error) {
       if (plan.name.empty()) throw;
       plan.session.log()(LogLevel::warning, error.what());

@@ -3,6 +3,7 @@
 
 #include "common/event_row.hpp"
 #include "common/positions.hpp"
+#include "common/repetitions.hpp"
 #include "common/table.hpp"
 
 namespace waybill::backends {
@@ -24,6 +25,7 @@ class OwnTable : public Table {
   Statements& upkeep() final { return statements_; }
   ClaimResult claim(const ClaimRequest& request, const Scan& scan) final {
     ClaimResult result = scan();
+    set_repetitions_aside(*this, result);
     if (!request.probe) positions_.lift(result.events);  // a probe may leave its row as it is
     return result;
   }

@@ -8,6 +8,7 @@
 #include "mysql/mysql_queries.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_setup.hpp"
+#include "mysql/mysql_shape.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -19,6 +20,7 @@ using backends::checked;
 using backends::index_finding;
 
 constexpr Duration kClockSlack = std::chrono::seconds{5};
+constexpr std::string_view kNoStatus = "never delivered, because their publish_status is none of 0 to 4: ";
 
 std::string number(std::int64_t value) { return std::to_string(value); }
 
@@ -104,8 +106,7 @@ Finding row_finding(Statements& statements) {
   const Query row(statements.get(texts::odd_rows));
   (void)row->next();
   if (row->integer(1) != 0)
-    return {Level::warning, "rows",
-            "never delivered, because their publish_status is none of 0 to 4: " + number(row->integer(1)),
+    return {Level::warning, "rows", std::string(kNoStatus) + number(row->integer(1)),
             "UPDATE biz_outbox_event SET publish_status = 0 WHERE publish_status NOT BETWEEN 0 AND 4"};
   if (row->integer(0) >= 0) return {Level::ok, "rows", "ids are below 2^63, each status is known", {}};
   return {Level::warning, "rows",
@@ -140,9 +141,23 @@ Finding plan_finding(Statements& statements, const std::string& table, bool seed
 }  // namespace
 
 std::vector<Finding> outbox_findings(Statements& statements) {
-  return {checked("rows", [&] { return row_finding(statements); }),
-          checked("order-index", [&] { return order_finding(statements); }),
-          checked("replay-index", [&] { return replay_finding(statements); })};
+  std::vector<Finding> findings = drift_findings(statements, shape_rules({}), backends::kJobsName);
+  // Rows of an unknown status are among the findings about writers.
+  if (Finding rows = checked("rows", [&] { return row_finding(statements); }); !rows.detail.starts_with(kNoStatus))
+    findings.push_back(std::move(rows));
+  findings.push_back(checked("id-order", [&] { return id_order_finding(statements); }));
+  findings.push_back(checked("order-index", [&] { return order_finding(statements); }));
+  findings.push_back(checked("replay-index", [&] { return replay_finding(statements); }));
+  return findings;
+}
+
+std::vector<Finding> writer_findings_of(Statements& statements) {
+  std::vector<Finding> findings = own_writer_findings(statements, shape_rules({}));
+  if (!statements.texts().is_outbox()) return findings;
+  // A table that this can't be asked of has a finding above.
+  if (Finding rows = checked("rows", [&] { return row_finding(statements); }); rows.detail.starts_with(kNoStatus))
+    findings.push_back(std::move(rows));
+  return findings;
 }
 
 std::vector<Finding> findings_of(Store& store) {

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "common/init_run.hpp"
+#include "mysql/mysql_shape.hpp"
+#include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -11,18 +14,8 @@ namespace texts = sql::mysql;
 using backends::MissingPart;
 
 constexpr unsigned kDuplicateKeyName = 1061;
-/// Comments that only the one or the other server reads: the same text runs on both.
-constexpr std::string_view kExact = "/*!80017 utf8mb4_0900_bin *//*M! utf8mb4_nopad_bin */";
-constexpr std::string_view kCollation = "/*!80017 utf8mb4_0900_ai_ci *//*M! utf8mb4_uca1400_ai_ci */";
 constexpr const char* kLock = "SELECT GET_LOCK(CONCAT('waybill init ', LEFT(DATABASE(), 40)), 60)";
 constexpr const char* kUnlock = "DO RELEASE_LOCK(CONCAT('waybill init ', LEFT(DATABASE(), 40)))";
-
-std::string render(std::string_view text, const MysqlOptions& options) {
-  return backends::render_sql(text, {{"exact", kExact},
-                                     {"collation", kCollation},
-                                     {"json", options.text_payload ? "LONGTEXT" : "JSON"},
-                                     {"claim_key", options.full_indexes ? ", retry_count" : ""}});
-}
 
 /// The statements of a script, which end with `;` at the end of a line.
 std::vector<std::string> statements_of(std::string_view script) {
@@ -115,14 +108,14 @@ std::string word_behind(const std::string& text, std::string_view mark) {
 }
 
 /// A biz_message_event, or an archive of it, that its user created stays as it is. Those that init made compare event
-/// numbers exactly.
+/// numbers exactly, unless a tool has altered them.
 bool is_ours(Statements& statements, const std::string& table) {
-  if (!table.starts_with("biz_message_event")) return true;
-  const Query columns(statements.get(texts::table_columns).add(std::string_view(table)));
-  while (columns->next())
-    if (columns->text(0) == "event_no")
-      return !columns->is_null(2) && kExact.find(columns->text(2)) != std::string_view::npos;
-  return false;
+  if (!table.starts_with(backends::kJobsName)) return true;
+  for (const Query columns(statements.get(texts::table_columns).add(std::string_view(table))); columns->next();)
+    if (columns->text(0) == "event_no" && !columns->is_null(2) && is_exact(columns->text(2))) return true;
+  if (is_hidden(statements, backends::kJobsName) || !has_table(statements, backends::kJobsName)) return false;
+  const backends::ShapeRules rules = shape_rules({});
+  return is_made_by_init(statements, rules, rules.read(statements, backends::kJobsName));
 }
 
 std::vector<MissingPart> missing_of(Statements& statements, std::string_view script) {
@@ -144,21 +137,31 @@ std::vector<MissingPart> missing_of(Statements& statements, std::string_view scr
   return missing;
 }
 
-/// The migrations one after the other: the schema as it is now.
-std::string current_schema(const MysqlOptions& options) {
-  std::string script;
-  for (const auto& step : texts::kSchema) script += render(step.text, options) + "\n";
-  return script;
+void run_migrations(Connection& connection, const MysqlOptions& options, std::size_t found) {
+  connection.execute(std::string(texts::create_version_table));
+  for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
+    const auto& step = texts::kSchema[done];
+    for (const std::string& statement : statements_of(render(step.text, options)))
+      statement.starts_with("ALTER TABLE") ? add_key(connection, statement) : connection.execute(statement);
+    connection.statements().get(texts::record_migration).add(done + 1, step.name).run();
+  }
 }
 
-/// Makes ours of a table that somebody created by the seed's own text: every column as our CREATE TABLE has it (the
-/// id's AUTO_INCREMENT, microseconds, exact comparison).
-void adopt_table(Connection& connection, std::string_view create) {
-  std::string columns;
-  for (const std::string& definition : definitions_of(create))
-    if (!is_key(definition) && !definition.starts_with("PRIMARY KEY"))
-      columns += (columns.empty() ? "MODIFY " : ", MODIFY ") + definition;
-  connection.execute("ALTER TABLE biz_outbox_event " + columns);
+void run_init(Connection& connection, const MysqlOptions& options, std::vector<std::string>* plan) {
+  backends::InitRun run(connection.statements(), options.log, plan);
+  Statements& statements = run.statements();
+  const std::size_t found = known_version(statements, "the database");
+  const auto missing = [&](const std::string& script) { return missing_of(statements, render(script, options)); };
+  const std::string whole = current_schema(options) + std::string(texts::create_subscription_tables) + "\n" +
+                            std::string(options.full_indexes ? texts::full_indexes : "");
+  // The type of the payload is chosen once, when the table becomes waybill's.
+  MysqlOptions wanted = options;
+  wanted.text_payload = options.text_payload && found == 0;
+  run.bring_up_to_date(found, {.rules = shape_rules(wanted),
+                               .missing = [&] { return missing(whole); },
+                               .migrate = [&](std::size_t from) { run_migrations(connection, options, from); },
+                               .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
+  create_delivery_tables(statements, options.table, run.log(), missing, [](const auto& work) { work(); });
 }
 
 }  // namespace
@@ -167,23 +170,7 @@ void migrate(Connection& connection, const MysqlOptions& options) {
   const InitLock lock(connection);
   // An ALTER TABLE that waits for a long transaction holds up everybody behind it.
   connection.execute("SET lock_wait_timeout = 30");
-  Statements& statements = connection.statements();
-  const std::size_t found = known_version(statements, "the database");
-  connection.execute(std::string(texts::create_version_table));
-  if (found == 0 && has_table(statements, "biz_outbox_event"))
-    adopt_table(connection, render(texts::kSchema.front().text, options));
-  for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
-    const auto& step = texts::kSchema[done];
-    for (const std::string& statement : statements_of(render(step.text, options)))
-      statement.starts_with("ALTER TABLE") ? add_key(connection, statement) : connection.execute(statement);
-    statements.get(texts::record_migration).add(done + 1, step.name).run();
-  }
-  const auto missing = [&](const std::string& script) { return missing_of(statements, render(script, options)); };
-  const std::string whole = current_schema(options) + std::string(options.full_indexes ? texts::full_indexes : "");
-  // Of a fresh database nobody wants to hear what it has.
-  make_parts(statements, missing(whole), found == 0 ? LogSink{} : options.log);
-  make_parts(statements, missing_for_subscriptions(statements), found == 0 ? LogSink{} : options.log);
-  create_delivery_tables(statements, options.table, options.log, missing, [](const auto& work) { work(); });
+  run_init(connection, options, nullptr);
 }
 
 std::vector<MissingPart> missing_for_subscriptions(Statements& statements) {
@@ -233,7 +220,28 @@ std::string mysql_schema_sql(const MysqlOptions& options) {
   text += mysql::render(delivery_tables_sql(mysql::driver_of(nullptr), kIfThere, options.table, connect), options);
   text += mysql::render(sql::mysql::create_subscription_tables, options) + "\n\n";
   if (options.full_indexes) text += std::string(sql::mysql::full_indexes) + "\n";
-  return text;
+  return backends::spaced_out(text);
+}
+
+std::string mysql_schema_sql(const MysqlOptions& options, MysqlServerKind kind) {
+  return mysql::without_comments(mysql_schema_sql(options), kind == MysqlServerKind::mariadb);
+}
+
+MysqlServerKind mysql_server_kind(const MysqlOptions& options) {
+  MysqlOptions server = options;
+  server.database.clear();
+  server.mode = OpenMode::read_only;
+  return mysql::Connection(server).is_mariadb() ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
+}
+
+std::vector<std::string> mysql_init_plan(const MysqlOptions& options) {
+  MysqlOptions reading = options;
+  reading.mode = OpenMode::read_only;
+  mysql::Connection connection(reading);
+  connection.execute("SET SESSION TRANSACTION READ ONLY");
+  std::vector<std::string> plan;
+  mysql::run_init(connection, reading, &plan);
+  return plan;
 }
 
 }  // namespace waybill

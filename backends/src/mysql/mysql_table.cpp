@@ -4,6 +4,7 @@
 #include "common/own_table.hpp"
 #include "mysql/mysql_locks.hpp"
 #include "mysql/mysql_queries.hpp"
+#include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_writer.hpp"
 
 namespace waybill::mysql {
@@ -15,6 +16,7 @@ class Own final : public backends::OwnTable {
 
   std::vector<AppendResult> append(backends::Batch& batch) override { return BatchWriter(batch, facts_).run(rows()); }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
+  std::vector<Finding> writer_findings() override { return writer_findings_of(rows()); }
   std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
     return mysql::try_lock_rows(rows(), ids);
   }

@@ -1,6 +1,7 @@
 #include "mysql/mysql_upkeep.hpp"
 
 #include "common/books.hpp"
+#include "common/repetitions.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
@@ -17,6 +18,17 @@ namespace texts = sql::mysql;
 std::vector<std::int64_t> removable(backends::Table& events, Timestamp before, std::size_t limit) {
   return still_unowed(events,
                       integers(unless_owed(events.upkeep(), texts::finished, unowed(events)).add(before, limit)));
+}
+
+/// Row by row only where the archive has one's id or number already.
+void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) {
+  try {
+    statements.get_list(texts::archive_copy, ids.size()).add_list(ids).run();
+  } catch (const ServerError& error) {
+    if (error.number() != kDuplicateEntry) throw;
+    // The server undid this statement only; the transaction goes on.
+    for (const std::int64_t id : ids) archive_apart(statements, id);
+  }
 }
 
 /// Of a table with an archive and daily counts.
@@ -60,7 +72,7 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
     const std::vector<std::int64_t> ids = removable(store.table(), before, limit);
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
       note_gone(statements, part);
-      statements.get_list(texts::archive_copy, part.size()).add_list(part).run();
+      copy_to_archive(statements, part);
       statements.remove(texts::delete_rows, part);
     });
     return ids.size();

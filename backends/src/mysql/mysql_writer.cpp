@@ -20,7 +20,7 @@ constexpr std::size_t kMostRows = 128;      // of one INSERT
 constexpr std::size_t kRowOverhead = 4096;  // all columns but payload and headers, at their widest in practice
 constexpr int kMostRounds = 16;
 constexpr std::string_view kRow =
-    "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, UTC_TIMESTAMP(6)), UTC_TIMESTAMP(6))";
+    "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, UTC_TIMESTAMP(6)), UTC_TIMESTAMP(6), 0, 0, 0, 0)";
 
 std::size_t bytes_of(const NewEvent& event) {
   return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0) + kRowOverhead;

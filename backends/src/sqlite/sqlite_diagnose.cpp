@@ -13,6 +13,7 @@
 #include "sqlite/sqlite_quarantine.hpp"
 #include "sqlite/sqlite_queries.hpp"
 #include "sqlite/sqlite_schema.hpp"
+#include "sqlite/sqlite_shape.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -140,7 +141,15 @@ bool is_beside(const std::filesystem::path& path, const std::filesystem::path& o
 
 std::vector<Finding> outbox_findings(Statements& statements) {
   const bool there = has_index(statements, "idx_outbox_published");
-  return {{Level::ok, "replay-index", there ? "there" : "not there; made when a zmq+pub: route first replays", {}}};
+  std::vector<Finding> findings = drift_findings(statements, shape_rules(), backends::kJobsName);
+  findings.push_back(checked("id-order", [&] { return id_order_finding(statements); }));
+  findings.push_back(
+      {Level::ok, "replay-index", there ? "there" : "not there; made when a zmq+pub: route first replays", {}});
+  return findings;
+}
+
+std::vector<Finding> writer_findings_of(Statements& statements) {
+  return own_writer_findings(statements, shape_rules());
 }
 
 std::vector<Finding> findings_of(Store& store) {

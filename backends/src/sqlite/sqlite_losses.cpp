@@ -4,6 +4,7 @@
 
 #include "common/books.hpp"
 #include "sqlite/sqlite_backup.hpp"
+#include "sqlite/sqlite_shape.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -25,7 +26,7 @@ std::string missing_ids(std::int64_t first, std::int64_t last) {
 std::string losses(Store& store) {
   const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
   const std::int64_t known = store.session().mark.value();
-  if (known > last && !backup_time(store.rows()))
+  if (known > last && !backup_time(store.rows()) && counts_its_ids(store.rows()))
     return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
   if (!store.session().cut_off ||
       read_note(store, kBootNote).value_or(store.options().boot_id) == store.options().boot_id)

@@ -2,6 +2,12 @@
 
 #include <SQLiteCpp/Database.h>
 
+#include <filesystem>
+#include <set>
+
+#include "common/init_run.hpp"
+#include "sqlite/sqlite_shape.hpp"
+#include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -10,41 +16,55 @@ namespace {
 namespace texts = sql::sqlite;
 using backends::MissingPart;
 
-/// The migrations one after the other: the schema as it is now.
-std::string current_schema() {
-  std::string script;
-  for (const auto& step : texts::kSchema) script += std::string(step.text) + "\n";
-  return script;
-}
-
 /// SQLite itself says what a script makes: it runs in memory, where nothing is yet.
 std::vector<MissingPart> missing_of(Statements& statements, const std::string& script) {
   const SQLite::Database memory(":memory:", SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE);
   Statements fresh(driver_of(memory.getHandle()));
   fresh.driver().execute(script, "read the schema");
+  std::set<std::string> there;
+  for (const Query parts(statements.get(texts::schema_parts)); parts->next();) there.emplace(parts->text(2));
   std::vector<MissingPart> missing;
-  const Query parts(fresh.get(texts::schema_parts));
-  while (parts->next()) {
-    const bool is_index = parts->integer(0) != 0;
+  for (const Query parts(fresh.get(texts::schema_parts)); parts->next();) {
+    const std::string table(parts->text(1));
     const std::string name(parts->text(2));
-    if (first_integer(statements.get(is_index ? texts::has_index : texts::has_table).add(name)) == 1) continue;
-    missing.push_back({std::string(parts->text(1)), is_index ? name : std::string{}, std::string(parts->text(3))});
+    if (!there.contains(name)) missing.push_back({table, name == table ? "" : name, std::string(parts->text(3))});
   }
   return missing;
 }
 
-void migrate(Statements& statements, const SqliteOptions& options) {
-  const std::size_t found = known_version(statements, "the store");
+void run_migrations(Statements& statements, std::size_t found) {
   statements.driver().execute(std::string(texts::create_version_table), "migrate");
   for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
     const auto& step = texts::kSchema[done];
-    statements.driver().execute(std::string(step.text), "migrate " + std::string(step.name));
+    statements.driver().execute(with_inbox_default(step.text), "migrate " + std::string(step.name));
     statements.get(texts::record_migration).add(done + 1, step.name).add_now().run();
   }
+}
+
+void migrate(backends::InitRun& run, const SqliteOptions& options) {
+  Statements& statements = run.statements();
+  const std::size_t found = known_version(statements, "the store");
+  // Its times would be in a form of its own, and so would its writers'.
+  if (found == 0 && has_table(statements, backends::kOutboxName))
+    throw StorageError(ErrorCode::schema,
+                       "the table biz_outbox_event that is there was not made by waybill; nothing was changed. Drop "
+                       "it, or rename it and describe it in a [table] section");
   const std::string script = current_schema() + std::string(texts::create_subscription_tables) +
                              std::string(options.full_indexes ? texts::full_indexes : "");
-  // Of a fresh store nobody wants to hear what it has.
-  make_parts(statements, missing_of(statements, script), found == 0 ? LogSink{} : options.log);
+  if (lacks_inbox_default(statements))
+    run.change("change", "column consume_time of biz_event_inbox to have the current time as its default",
+               [&] { add_inbox_default(statements); });
+  run.bring_up_to_date(found, {.rules = shape_rules(),
+                               .missing = [&] { return missing_of(statements, script); },
+                               .migrate = [&](std::size_t from) { run_migrations(statements, from); },
+                               .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
+}
+
+void run_init(backends::InitRun& run, const SqliteOptions& options,
+              const std::function<void(const std::function<void()>&)>& at_once) {
+  at_once([&] { migrate(run, options); });
+  const auto missing = [&](const std::string& script) { return missing_of(run.statements(), script); };
+  create_delivery_tables(run.statements(), options.table, run.log(), missing, at_once);
 }
 
 }  // namespace
@@ -52,15 +72,24 @@ void migrate(Statements& statements, const SqliteOptions& options) {
 void create_tables(SqliteOptions options) {
   options.mode = OpenMode::create;
   Connection connection(options);
-  Statements& statements = connection.statements();
-  const auto at_once = [&](const std::function<void()>& work) {
+  // A table that is made anew must not take the rows with it that refer to it.
+  connection.statements().driver().execute("PRAGMA foreign_keys = OFF", "migrate");
+  // Nothing is said of changes that are rolled back.
+  std::vector<std::pair<LogLevel, std::string>> lines;
+  const auto say = [&] {
+    for (const auto& [level, line] : std::exchange(lines, {}))
+      if (options.log) options.log(level, line);
+  };
+  const LogSink keep = [&](LogLevel level, std::string_view line) { lines.emplace_back(level, line); };
+  backends::InitRun run(connection.statements(), keep, nullptr);
+  run_init(run, options, [&](const std::function<void()>& work) {
+    say();
     WriteTransaction transaction(connection);
     work();
     transaction.commit();
-  };
-  at_once([&] { migrate(statements, options); });
-  const auto missing = [&](const std::string& script) { return missing_of(statements, script); };
-  create_delivery_tables(statements, options.table, options.log, missing, at_once);
+    say();
+  });
+  say();
 }
 
 std::vector<MissingPart> missing_parts(backends::Table& table) {
@@ -82,21 +111,42 @@ void ensure_index(Statements& statements, std::string_view name, std::string_vie
 namespace waybill {
 
 std::string sqlite_schema_sql(const SqliteOptions& options) {
-  // The plain client creates what a fresh file gets from `init`.
-  std::string text = sqlite::new_file_pragmas(options) + "PRAGMA journal_mode = WAL;\nBEGIN IMMEDIATE;\n\n";
+  // The plain client creates what a fresh file gets from `init`. A savepoint is a transaction there, and part of the
+  // one that a migration tool brings.
+  std::string text = sqlite::new_file_pragmas(options) + "SAVEPOINT waybill_init;\n";
   text += std::string(sql::sqlite::create_version_table) + ";\n\n";
   std::size_t version = 0;
   for (const auto& step : sql::sqlite::kSchema) {
     ++version;
-    text += std::string(step.text) + "\n\nINSERT INTO waybill_schema (version, name, applied)\nVALUES (" +
-            std::to_string(version) + ", '" + std::string(step.name) + "', unixepoch() * 1000000);\n\n";
+    text += sqlite::with_inbox_default(step.text) +
+            "\n\nINSERT INTO waybill_schema (version, name, applied)\nVALUES (" + std::to_string(version) + ", '" +
+            std::string(step.name) + "', unixepoch() * 1000000);\n\n";
   }
   std::optional<sqlite::Connection> connection;
   const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
   text += backends::delivery_tables_sql(sqlite::driver_of(nullptr), "", options.table, connect);
   text += std::string(sql::sqlite::create_subscription_tables) + "\n\n";
   if (options.full_indexes) text += std::string(sql::sqlite::full_indexes) + "\n\n";
-  return text + "COMMIT;\n";
+  // Last, since SQLite refuses it at the beginning of a transaction, but ignores it in one that has written.
+  return backends::spaced_out(text + "RELEASE waybill_init;\nPRAGMA journal_mode = WAL;\n");
+}
+
+std::vector<std::string> sqlite_init_plan(const SqliteOptions& options) {
+  SqliteOptions reading = options;
+  reading.mode = OpenMode::read_only;
+  std::vector<std::string> plan;
+  std::error_code unknown;
+  if (!std::filesystem::exists(options.path, unknown) && !unknown) {
+    plan.push_back("create the file " + options.path);
+    reading.path = ":memory:";
+  }
+  sqlite::Connection connection(reading);
+  if (plan.empty() && !connection.is_immutable() &&
+      first_text(connection.statements().get("PRAGMA journal_mode")) != "wal")
+    plan.emplace_back("change the journal mode to WAL");
+  backends::InitRun run(connection.statements(), options.log, &plan);
+  sqlite::run_init(run, reading, [](const std::function<void()>& work) { work(); });
+  return plan;
 }
 
 }  // namespace waybill

@@ -6,8 +6,8 @@
 
 namespace waybill::sqlite {
 
-/// Runs the migrations that are missing, and makes what the store has lost of the others, in one transaction; then the
-/// delivery tables. Idempotent. Throws `schema` for a future version.
+/// Runs the migrations that are missing, makes what the store has lost of the others and mends what tools have altered,
+/// in one transaction; then the delivery tables. Idempotent. Throws `schema` for a future version.
 void create_tables(SqliteOptions options);
 /// What the store lacks of the schema that its table works with.
 [[nodiscard]] std::vector<backends::MissingPart> missing_parts(backends::Table& table);

@@ -6,6 +6,7 @@
 #include "common/own_table.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_queries.hpp"
+#include "sqlite/sqlite_shape.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/limits.hpp"
 
@@ -53,6 +54,7 @@ class Own final : public backends::OwnTable {
     return insert_events(rows(), batch, bounds_of(options_), options_.clock->now());
   }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
+  std::vector<Finding> writer_findings() override { return writer_findings_of(rows()); }
 
  private:
   const SqliteOptions& options_;

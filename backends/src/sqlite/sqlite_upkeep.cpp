@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "common/books.hpp"
+#include "common/repetitions.hpp"
 #include "common/stored_ages.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
@@ -205,8 +206,9 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
     const Ids ids = still_finished(store.table(), EventTable::main, before, found);
     note_gone(store.table().upkeep(), ids);
     for (const std::int64_t id : ids) {
-      store.table().upkeep().get(texts::archive_copy).add(id, time).run();
-      store.table().upkeep().get(texts::delete_rows).add(id).run();
+      Statements& upkeep = store.table().upkeep();
+      if (upkeep.get(texts::archive_copy).add(id, time).run() == 0) archive_apart(upkeep, id);
+      upkeep.get(texts::delete_rows).add(id).run();
     }
     return ids.size();
   };

@@ -1,10 +1,10 @@
 -- Appends: new events, their duplicates, and room for them.
 
 -- name: append
--- The server gives the ids, rising in the order of the rows.
+-- The server gives the ids, rising in the order of the rows. No column is left to its default, which a tool may drop.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
-    next_retry_time, create_time, update_time)
+    next_retry_time, create_time, update_time, publish_status, retry_count, version, deleted)
 VALUES {rows}
 
 -- name: insert_facts
@@ -31,3 +31,10 @@ SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list}) LIMIT 65536
 
 -- name: find_archived_numbers
 SELECT {columns} FROM biz_outbox_event_archive WHERE event_no IN ({list}) LIMIT 65536
+
+-- name: archive_in_use
+SELECT EXISTS (SELECT 1 FROM biz_outbox_event_archive)
+
+-- name: archived_numbers
+-- numbers…: those that the archive has, out of its index alone.
+SELECT event_no FROM biz_outbox_event_archive WHERE event_no IN ({list})

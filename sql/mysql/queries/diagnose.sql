@@ -62,3 +62,18 @@ UPDATE `{table}` SET `{column}` = NULL LIMIT 0
 
 -- name: may_delete
 DELETE FROM `{table}` LIMIT 0
+
+-- name: null_rows
+-- How many, and one's number. Only asked where a tool has taken NOT NULL away.
+SELECT COUNT(*), MIN(event_no) FROM {table} WHERE {column} IS NULL
+
+-- name: repeated_numbers
+-- How many, and one of them. Only asked where a tool has taken the unique key away.
+SELECT COUNT(*), MIN(event_no) FROM (SELECT event_no FROM {table} GROUP BY event_no HAVING COUNT(*) > 1) AS repeated
+
+-- name: newest_rows
+-- A sample of what the writers send.
+SELECT {what} FROM biz_outbox_event ORDER BY id DESC LIMIT 1000
+
+-- name: highest_id
+SELECT MAX(id) FROM {table}

@@ -73,3 +73,6 @@ SELECT /*!80000 @@session.transaction_isolation *//*M! @@session.tx_isolation */
 
 -- name: server_time
 SELECT UTC_TIMESTAMP(6)
+
+-- name: show_table
+SHOW CREATE TABLE `{table}`

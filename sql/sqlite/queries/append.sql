@@ -1,11 +1,12 @@
 -- Appends: new events, their duplicates, and room for them.
 
 -- name: append
--- DO NOTHING only on the event number: other broken rules still raise an error.
+-- DO NOTHING only on the event number: other broken rules still raise an error. No column is left to its default,
+-- which a tool may drop.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
-    next_retry_time, create_time, update_time)
-VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)
+    next_retry_time, create_time, update_time, publish_status, retry_count, version, deleted)
+VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, 0, 0, 0, 0)
 ON CONFLICT (event_no) DO NOTHING
 
 -- name: find_numbers
@@ -20,6 +21,11 @@ CROSS JOIN biz_outbox_event_archive ON event_no = wanted
 
 -- name: archive_in_use
 SELECT EXISTS (SELECT 1 FROM biz_outbox_event_archive)
+
+-- name: archived_numbers
+-- ?1 event numbers as JSON: those that the archive has as the table does, be it as text or as bytes.
+SELECT live.event_no FROM json_each(?1) CROSS JOIN biz_outbox_event_archive AS old CROSS JOIN biz_outbox_event AS live
+WHERE old.event_no IN (value, CAST(value AS BLOB)) AND live.event_no = old.event_no
 
 -- name: last_event_id
 -- The highest id an event has ever had; the bound name keeps it about the outbox, whatever table is delivered from.

@@ -37,3 +37,18 @@ SET version = iif(publish_status <> 1 AND version << 32 >> 32 = 2147483647, 0, v
     max_retry_count = max(-2147483648, min(CAST(max_retry_count AS INTEGER), 2147483647)),
     locked_by = iif(publish_status = 1, coalesce(CAST(locked_by AS TEXT), ''), locked_by)
 WHERE id = ?1
+
+-- name: null_rows
+-- How many, and one's number. Only asked where a tool has taken NOT NULL away.
+SELECT count(*), min(event_no) FROM {table} WHERE {column} IS NULL
+
+-- name: repeated_numbers
+-- How many, and one of them. Only asked where a tool has taken the unique key away.
+SELECT count(*), min(event_no) FROM (SELECT event_no FROM {table} GROUP BY event_no HAVING count(*) > 1) AS repeated
+
+-- name: newest_rows
+-- A sample of what the writers send.
+SELECT {what} FROM biz_outbox_event ORDER BY id DESC LIMIT 1000
+
+-- name: highest_id
+SELECT max(id) FROM {table}

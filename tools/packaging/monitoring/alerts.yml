@@ -52,6 +52,16 @@ groups:
           action: "`waybill resume` lets its events go."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationpaused
 
+      - alert: WaybillTableAltered
+        # Such rows are in no backlog, so no other alert sees them.
+        expr: max without (instance) (waybill_table_findings{level="error"}) > 0
+        for: 5m # a migration that is under way
+        labels: { severity: critical }
+        annotations:
+          summary: "Another program has altered the table of events, and events are held up"
+          action: "`waybill doctor` names the change; `waybill init` mends it."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilltablealtered
+
       - alert: WaybillBacklogHigh
         # A relay delivers thousands of events a second: what is still there after 10 minutes is not being worked off.
         expr: max without (instance) (waybill_backlog_events) > 10000

@@ -69,6 +69,22 @@ tests:
               action: "Look after the destination; `waybill stats` has its last error."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationdown
 
+  - name: a table that an ORM has altered
+    interval: 1m
+    input_series:
+      - { series: 'waybill_table_findings{instance="a",level="warning"}', values: 1x30 }
+      - { series: 'waybill_table_findings{instance="a",level="error"}', values: 0x10 2x20 }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: WaybillTableAltered }
+      - eval_time: 17m
+        alertname: WaybillTableAltered
+        exp_alerts:
+          - exp_labels: { severity: critical, level: error }
+            exp_annotations:
+              summary: "Another program has altered the table of events, and events are held up"
+              action: "`waybill doctor` names the change; `waybill init` mends it."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilltablealtered
+
   - name: a backlog that stays, told by two relays
     interval: 1m
     input_series:

@@ -10,6 +10,7 @@
 
 #include "server/subscription_figures.hpp"
 #include "waybill/backlog_age.hpp"
+#include "waybill/writer_findings.hpp"
 
 namespace waybill::server {
 namespace {
@@ -20,6 +21,7 @@ using Json = nlohmann::json;
 
 constexpr std::chrono::seconds kPause{1};
 constexpr std::chrono::minutes kRememberEvery{1};
+constexpr std::chrono::minutes kFindEvery{1};
 constexpr std::string_view kNote = "figures";
 
 double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
@@ -58,6 +60,11 @@ void StoreFigures::look() noexcept {
     figures->backlog = aged_backlog(*store_);
     figures->by_channel = store_->backlog_by_channel();
     figures->subscriptions = count_subscriptions(*store_);
+    if (const auto now = std::chrono::steady_clock::now(); now >= find_again_) {
+      findings_ = writer_findings(*store_);
+      find_again_ = now + kFindEvery;
+    }
+    figures->findings = findings_;
     publish(std::move(figures));
     if (memory_ == Memory::store) remember();
   } catch (const std::exception& error) {
@@ -190,6 +197,12 @@ void StoreFigures::write(MetricsPage& page) const {
   const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};
   page.metric("waybill_backlog_age_seconds", Type::gauge, "Age of the oldest event of the backlog; 0 without one.")
       .sample(std::max(0.0, seconds(age)));
+  page.metric("waybill_table_findings", Type::gauge, "What other programs have got wrong in the table; see doctor.");
+  for (const Finding::Level level : {Finding::Level::warning, Finding::Level::error}) {
+    const auto is_it = [level](const Finding& finding) { return finding.level == level; };
+    page.sample(static_cast<double>(std::count_if(figures->findings.begin(), figures->findings.end(), is_it)),
+                {{"level", level == Finding::Level::error ? "error" : "warning"}});
+  }
   page.metric("waybill_store_counted_timestamp_seconds", Type::gauge, "When these events were counted.")
       .sample(seconds(figures->time.time_since_epoch()));
   write_subscriptions(figures->subscriptions, figures->time, page);

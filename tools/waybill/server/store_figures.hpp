@@ -24,6 +24,7 @@ struct Figures {
   Backlog backlog{};
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
+  std::vector<Finding> findings{};  ///< about the table's writers; looked for less often than the rest is counted
 };
 
 /// An SQLite store's.
@@ -71,6 +72,8 @@ class StoreFigures {
   Keep keep_;
   std::unique_ptr<IEventRepository> store_;
   Timestamp remembered_{};
+  std::vector<Finding> findings_;
+  std::chrono::steady_clock::time_point find_again_{};
 
   mutable std::mutex mutex_;
   mutable std::condition_variable counted_;

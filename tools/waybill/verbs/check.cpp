@@ -12,6 +12,7 @@
 #include "verb.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/wait.hpp"
+#include "waybill/writer_findings.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -20,6 +21,7 @@ constexpr const char* kCheckExamples =
     R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
 Zabbix and whatever else runs monitoring plug-ins. A destination that is down or paused is always named; one that is
 down changes the state by --down-warn and --down-crit. The deliveries of subscriptions count as events do.
+What other programs have done to the table is named too: it is critical where events are held up or lost by it.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
 
@@ -44,6 +46,7 @@ struct CheckOptions {
   Thresholds<std::size_t> dead{1, 100};
   Thresholds<std::size_t> ahead{1, 0};
   Thresholds<Duration> down{};
+  Thresholds<std::size_t> table{1, 1};
 };
 
 std::uint64_t plain(std::size_t value) { return value; }
@@ -103,6 +106,21 @@ void measure_troubles(std::vector<RouteTrouble> troubles, bool paused, const Thr
     if (&one != &worst) text += "; also " + name + ": " + one.route;
   std::replace(text.begin(), text.end(), '|', '/');  // it would begin the performance data
   measures.push_back(measure(name, safe_text(text), "s", worst.lasts, limits));
+}
+
+/// All findings count towards a warning, and the errors among them towards critical. The first of the worst is named.
+void measure_table(const std::vector<Finding>& findings, const Thresholds<std::size_t>& limits,
+                   std::vector<Measure>& measures) {
+  if (findings.empty()) return;
+  const Finding& worst = *std::max_element(findings.begin(), findings.end(),
+                                           [](const Finding& a, const Finding& b) { return a.level < b.level; });
+  std::string text = worst.detail + " -> " + worst.advice;
+  if (findings.size() > 1) text += "; `waybill doctor` has " + std::to_string(findings.size() - 1) + " more";
+  std::replace(text.begin(), text.end(), '|', '/');  // it would begin the performance data
+  const auto errors = static_cast<std::size_t>(std::count_if(
+      findings.begin(), findings.end(), [](const Finding& one) { return one.level == Finding::Level::error; }));
+  const Thresholds<std::size_t> reached{limits.warn, errors >= limits.crit ? limits.crit : 0};
+  measures.push_back(measure("table", safe_text(text), "", findings.size(), reached));
 }
 
 /// Why the backlog's age can't be believed; empty: it can. Producers may write their local time, so a day is allowed.
@@ -166,7 +184,8 @@ void print_plugin_line(const std::vector<Measure>& measures, State state) {
   print_line("WAYBILL " + std::string{kStateNames[static_cast<int>(state)]} + " - " + text + " | " + perfdata);
 }
 
-void print_json(const std::vector<Measure>& measures, const std::vector<RouteTrouble>& troubles, State state) {
+void print_json(const std::vector<Measure>& measures, const std::vector<RouteTrouble>& troubles,
+                const std::vector<Finding>& findings, State state) {
   nlohmann::ordered_json object{{"state", kStateNames[static_cast<int>(state)]}};
   for (const Measure& m : measures)
     object[m.name] = {
@@ -174,21 +193,33 @@ void print_json(const std::vector<Measure>& measures, const std::vector<RouteTro
   for (const RouteTrouble& one : troubles)
     object[one.paused ? "paused" : "down"]["routes"].push_back(
         {{"route", one.route}, {"detail", one.detail}, {"advice", one.advice}});
+  for (const Finding& one : findings)
+    object["table"]["findings"].push_back({{"name", one.name}, {"detail", one.detail}, {"advice", one.advice}});
   print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 int run(const CheckOptions& options, const Session& session) {
   const auto store = session.open(OpenMode::read_only);
-  std::vector<SubscriptionStats> subscriptions;
-  if constexpr (kWithSubscriptions) subscriptions = server::count_subscriptions(*store);
-  std::vector<Measure> measures = ask(options, *store, subscriptions);
-  std::vector<RouteTrouble> troubles = troubles_if_allowed(*store, session);
-  if constexpr (kWithSubscriptions) add_subscription_troubles(subscriptions, store->now(), session, troubles);
+  const std::vector<Finding> findings = writer_findings(*store);
+  std::vector<Measure> measures;
+  std::vector<RouteTrouble> troubles;
+  try {
+    std::vector<SubscriptionStats> subscriptions;
+    if constexpr (kWithSubscriptions) subscriptions = server::count_subscriptions(*store);
+    measures = ask(options, *store, subscriptions);
+    troubles = troubles_if_allowed(*store, session);
+    if constexpr (kWithSubscriptions) add_subscription_troubles(subscriptions, store->now(), session, troubles);
+  } catch (const StorageError& error) {
+    // The state is unknown all the same, but a missing index or column has a cause worth telling.
+    if (findings.empty()) throw;
+    throw StorageError(error.code(), error.what() + ("; " + findings.front().detail));
+  }
+  measure_table(findings, options.table, measures);
   measure_troubles(troubles, false, options.down, measures);
   measure_troubles(troubles, true, {}, measures);
   State state = State::ok;
   for (const Measure& m : measures) state = std::max(state, m.state);
-  session.common.json ? print_json(measures, troubles, state) : print_plugin_line(measures, state);
+  session.common.json ? print_json(measures, troubles, findings, state) : print_plugin_line(measures, state);
   return static_cast<int>(state);
 }
 
@@ -206,6 +237,8 @@ Action define_check(CLI::App& app, Session& session) {
             "leases and retry times that began in the future: warning from here on");
   add_duration(app, "--down-warn", options->down.warn, "how long a destination has been down: warning from here on");
   add_duration(app, "--down-crit", options->down.crit, "critical from here on");
+  add_count(app, "--table-warn", options->table.warn, "findings about the table's writers: warning from here on");
+  add_count(app, "--table-crit", options->table.crit, "those of them that hold up events: critical from here on");
   app.footer(kCheckExamples);
   return [options, &session] { return run(*options, session); };
 }

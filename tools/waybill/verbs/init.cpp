@@ -9,6 +9,7 @@
 #include "store_setup.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/backends/schema_tools.hpp"
 #include "waybill/origin.hpp"
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
@@ -21,22 +22,30 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kInitExamples =
-    R"(Creates the tables, brings older ones up to date, and makes again what they have lost, such as an index; running
+    R"(Creates the tables, brings older ones up to date, makes again what they have lost, such as an index, and mends
+what an ORM has altered, without making a column narrower. It says each change to a table that was there; running
 it again changes nothing. With [[store]]s in --config it does so for each, or for that of --store NAME.
   --indexes lean   what delivery needs (default on SQLite)
   --indexes full   also indexes for searching big tables; costs every write (default on MySQL)
+
+--print-sql gives single statements, an empty line behind each, for the plain client or a migration tool. MySQL and
+MariaDB name their collations differently, so the server is asked which it is, unless --server says so. Without an
+answer, or with --server any, the text names both in comments, which Liquibase strips.
 
 Examples:
   waybill init --store sqlite:events.db
   waybill init --store sqlite:events.db --indexes full
   waybill init --store sqlite:sensor.db --origin device-7
+  waybill init --store sqlite:events.db --dry-run
   waybill init --store sqlite:events.db --print-sql | sqlite3 events.db
   waybill init --store mysql://app@db.example/shop --indexes lean)";
 
 struct InitOptions {
   std::string indexes;
   std::string origin;
+  std::string server;
   bool print_sql{false};
+  bool dry_run{false};
 };
 
 /// The URL with `indexes=` as the flag says; only stores that have tables know it.
@@ -48,23 +57,64 @@ Url with_indexes(Url url, const std::string& indexes) {
   return url;
 }
 
-void print_schema(const Url& url, const Session& session) {
+OpenContext reading_context(const Session& session) {
   OpenContext context;
   context.mode = OpenMode::read_only;
   context.table = session.common.table;
-#ifdef WAYBILL_WITH_SQLITE
-  if (url.scheme == "sqlite") {
-    print(sqlite_schema_sql(sqlite_options(url, context)));
-    return;
+  context.log = session.log();
+  return context;
+}
+
+#ifdef WAYBILL_WITH_MYSQL
+bool is_server(const Url& url) { return url.scheme == "mysql" || url.scheme == "mariadb"; }
+
+std::string server_schema(const MysqlOptions& options, const std::string& server) {
+  if (server == "any") return mysql_schema_sql(options);
+  MysqlServerKind kind = server == "mariadb" ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
+  try {
+    if (server.empty()) kind = mysql_server_kind(options);
+  } catch (const StorageError& error) {
+    const std::string text = mysql_schema_sql(options);
+    options.log(LogLevel::info, std::string(error.what()) +
+                                    ". So the text names the collations of both servers in comments; for a " +
+                                    "tool that strips comments, say --server mysql or --server mariadb");
+    return text;
   }
+  return mysql_schema_sql(options, kind);
+}
+#endif
+
+std::string schema_text(const Url& url, [[maybe_unused]] const InitOptions& options, const Session& session) {
+#ifdef WAYBILL_WITH_SQLITE
+  if (url.scheme == "sqlite") return sqlite_schema_sql(sqlite_options(url, reading_context(session)));
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-  if (url.scheme == "mysql" || url.scheme == "mariadb") {
-    print(mysql_schema_sql(mysql_options(url, context)));
-    return;
-  }
+  if (is_server(url)) return server_schema(mysql_options(url, reading_context(session)), options.server);
 #endif
   throw ConfigError("the store " + url.redacted() + " has no tables to print");
+}
+
+std::vector<std::string> planned_changes(const Url& url, const Session& session) {
+#ifdef WAYBILL_WITH_SQLITE
+  if (url.scheme == "sqlite") return sqlite_init_plan(sqlite_options(url, reading_context(session)));
+#endif
+#ifdef WAYBILL_WITH_MYSQL
+  if (is_server(url)) return mysql_init_plan(mysql_options(url, reading_context(session)));
+#endif
+  session.stores.check(url.to_string());
+  return {};
+}
+
+void print_plan(const Url& url, const InitOptions& options, const Session& session) {
+  std::vector<std::string> changes = planned_changes(url, session);
+  if (!options.origin.empty()) changes.push_back("set the origin to " + options.origin);
+  if (session.common.json) {
+    const nlohmann::ordered_json plan{{"store", session.store_name()}, {"dry_run", true}, {"changes", changes}};
+    print_json_line(plan.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    return;
+  }
+  for (const std::string& change : changes) print_line(safe_text(session.common.log_prefix + "would " + change));
+  session.tell("init: " + session.store_name() + " needs " + counted(changes.size(), "change") + "; none was made");
 }
 
 int run(const InitOptions& options, const Session& session) {
@@ -72,7 +122,11 @@ int run(const InitOptions& options, const Session& session) {
   if (!options.origin.empty() && !is_origin(options.origin))
     throw ConfigError("--origin must be 1 to 64 letters, digits and -._:/@");
   if (options.print_sql) {
-    print_schema(url, session);
+    print(schema_text(url, options, session));
+    return kDone;
+  }
+  if (options.dry_run) {
+    print_plan(url, options, session);
     return kDone;
   }
   const auto repository = create_store(session, url);
@@ -110,7 +164,11 @@ Action define_init(CLI::App& app, Session& session) {
   app.add_option("--origin", options->origin,
                  "the name by which another waybill knows this store; default: a random one")
       ->type_name("NAME");
-  app.add_flag("--print-sql", options->print_sql, "only print the statements; nothing is opened or changed");
+  app.add_flag("--print-sql", options->print_sql, "only print the statements for a new store; nothing is changed");
+  app.add_option("--server", options->server, "with --print-sql: mysql, mariadb or any; default: as the server says")
+      ->type_name("KIND")
+      ->check(CLI::IsMember({"mysql", "mariadb", "any"}));
+  app.add_flag("--dry-run", options->dry_run, "only say what would be changed");
   app.footer(kInitExamples);
   return [options, &session] { return init_each_store(*options, session); };
 }

@@ -13,6 +13,7 @@
 #include "subscriptions/report.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/writer_findings.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -65,6 +66,7 @@ StoreCounts ask(const StatsOptions& options, const Session& session) {
   if (!options.topic.empty()) request.topic = options.topic;
   if (!options.since.empty()) request.created_from = resolve_time(options.since, now);
   if (!options.until.empty()) request.created_until = resolve_time(options.until, now);
+  log_writer_findings(*repository, session.log());  // rows without a status are in none of the counts
   const Stats stats = repository->stats(request);
   const std::vector<RouteState> routes = routes_to_count(options, session, *repository);
   std::vector<ChannelBacklog> by_channel;

@@ -1,0 +1,179 @@
+#include "mysql/mysql_shape.hpp"
+
+#include <array>
+#include <charconv>
+
+#include "waybill_sql_mysql.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+using backends::ColumnShape;
+
+/// One collation by its names, and as comments that only the one or the other server reads.
+struct Collation {
+  std::string_view mysql;
+  std::string_view mariadb;
+
+  [[nodiscard]] std::string for_both() const {
+    return "/*!80017 " + std::string(mysql) + " *//*M! " + std::string(mariadb) + " */";
+  }
+};
+constexpr Collation kExact{"utf8mb4_0900_bin", "utf8mb4_nopad_bin"};
+constexpr Collation kUsual{"utf8mb4_0900_ai_ci", "utf8mb4_uca1400_ai_ci"};
+constexpr std::string_view kExactName = "exact";
+constexpr std::string_view kFullCharset = "utf8mb4";
+
+enum class TypeKind { whole, text, time, other };
+
+/// `size` compares those of one kind: bits, characters, or digits of a second's fraction.
+struct TypeMeasure {
+  TypeKind kind;
+  std::uint64_t size;
+};
+
+std::uint64_t figure_behind(std::string_view text, std::string_view mark) {
+  std::uint64_t figure = 0;
+  if (const std::size_t at = text.find(mark); at != std::string_view::npos)
+    (void)std::from_chars(text.data() + at + mark.size(), text.data() + text.size(), figure);
+  return figure;
+}
+
+std::string_view base_of(std::string_view type) { return type.substr(0, type.find_first_of("( ")); }
+
+// The TEXT types count bytes, of which a character takes up to four. JSON is less than LONGTEXT: it rounds numbers.
+TypeMeasure measure_of(std::string_view type) {
+  using enum TypeKind;
+  constexpr std::array<std::pair<std::string_view, TypeMeasure>, 10> kFixed{{{"tinyint", {whole, 8}},
+                                                                             {"smallint", {whole, 16}},
+                                                                             {"mediumint", {whole, 24}},
+                                                                             {"int", {whole, 32}},
+                                                                             {"bigint", {whole, 64}},
+                                                                             {"tinytext", {text, 63}},
+                                                                             {"text", {text, 16383}},
+                                                                             {"mediumtext", {text, 4194303}},
+                                                                             {"json", {text, 1U << 29U}},
+                                                                             {"longtext", {text, 1U << 30U}}}};
+  const std::string_view base = base_of(type);
+  for (const auto& [name, measure] : kFixed)
+    if (name == base) return measure;
+  const std::uint64_t length = figure_behind(type, "(");
+  if (base == "varchar") return {text, length};
+  return {base == "datetime" ? time : other, length};
+}
+
+std::string server_type_for(const ColumnShape& real, const ColumnShape& wanted) {
+  const TypeMeasure is = measure_of(real.type);
+  const TypeMeasure needed = measure_of(wanted.type);
+  if (is.kind == needed.kind && is.size >= needed.size) return real.type;
+  const std::string_view base = base_of(real.type);
+  if (needed.kind == TypeKind::time)
+    return is.kind == TypeKind::time || base == "timestamp" || base == "date" ? wanted.type : "";
+  // Hibernate maps a Boolean to BIT. The place of a value in an ENUM is not the number that is meant.
+  if (needed.kind == TypeKind::whole) return is.kind == TypeKind::whole || real.type == "bit(1)" ? wanted.type : "";
+  // What is there may be no JSON, and must stay as it is.
+  if (wanted.type == "json" || base.ends_with("blob")) return "longtext";
+  // CHAR drops trailing blanks, and BINARY is not compared as text.
+  const bool is_longer = (base == "char" || base.ends_with("binary")) && is.size > needed.size;
+  return is_longer ? "varchar(" + std::to_string(is.size) + ")" : wanted.type;
+}
+
+std::string server_collation_for(const ColumnShape& real, const ColumnShape& wanted) {
+  if (measure_of(wanted.type).kind != TypeKind::text) return real.collation;
+  if (!wanted.collation.empty()) return is_exact(real.collation) ? real.collation : std::string(kExactName);
+  return real.collation.empty() || real.collation.starts_with(kFullCharset) ? real.collation
+                                                                            : std::string(kFullCharset);
+}
+
+backends::TableShape read_server_table(Statements& statements, const std::string& table) {
+  const auto show = statements.prepare(sql::mysql::show_table, {{"table", table}});
+  const Query row(*show);
+  backends::TableShape shape = backends::shape_in(row->next() ? row->text(1) : "", table, true);
+  const std::string& options = shape.options;
+  shape.last_id = static_cast<std::int64_t>(std::max<std::uint64_t>(figure_behind(options, "auto_increment="), 1) - 1);
+  std::string of_table;
+  for (const std::string_view mark : {"charset=", "collate="})
+    if (const std::size_t at = options.find(mark); at != std::string::npos)
+      of_table = options.substr(at + mark.size(), options.find_first_of(" \n", at) - at - mark.size());
+  for (ColumnShape& column : shape.columns) {
+    const std::string_view base = base_of(column.type);
+    if (column.collation.empty() && (base.ends_with("char") || base.ends_with("text") || base == "enum"))
+      column.collation = of_table;
+  }
+  return shape;
+}
+
+std::string server_definition(const ColumnShape& column) {
+  std::string text = "`" + column.name + "` " + column.type;
+  if (column.collation == kExactName)
+    text += " COLLATE " + kExact.for_both();
+  else if (!column.collation.empty())
+    text += (column.collation.find('_') == std::string::npos ? " CHARACTER SET " : " COLLATE ") + column.collation;
+  text += column.not_null ? " NOT NULL" : " NULL";
+  if (!column.fallback.empty()) text += " DEFAULT " + column.fallback;
+  return text + (column.on_update.empty() ? "" : " " + column.on_update) + (column.counts ? " AUTO_INCREMENT" : "") +
+         column.rest;
+}
+
+std::string replaced_everywhere(std::string text, const std::string& from, std::string_view to) {
+  for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at + to.size()))
+    text.replace(at, from.size(), to);
+  return text;
+}
+
+}  // namespace
+
+std::string render(std::string_view text, const MysqlOptions& options) {
+  return backends::render_sql(text, {{"exact", kExact.for_both()},
+                                     {"collation", kUsual.for_both()},
+                                     {"json", options.text_payload ? "LONGTEXT" : "JSON"},
+                                     {"claim_key", options.full_indexes ? ", retry_count" : ""}});
+}
+
+std::string without_comments(std::string text, bool mariadb) {
+  for (const Collation& one : {kExact, kUsual})
+    text = replaced_everywhere(std::move(text), one.for_both(), mariadb ? one.mariadb : one.mysql);
+  return text;
+}
+
+std::string current_schema(const MysqlOptions& options) {
+  std::string script;
+  for (const auto& step : sql::mysql::kSchema) script += render(step.text, options) + "\n";
+  return script;
+}
+
+bool is_exact(std::string_view collation) { return collation == kExact.mysql || collation == kExact.mariadb; }
+
+backends::ShapeRules shape_rules(const MysqlOptions& options) {
+  return {.script = replaced_everywhere(current_schema(options), kExact.for_both(), kExactName),
+          .escapes = true,
+          .read = read_server_table,
+          .type_for = server_type_for,
+          .collation_for = server_collation_for,
+          .cause = "Hibernate's ddl-auto=update and GORM's AutoMigrate do that to a table that an entity maps"};
+}
+
+void mend_table(Statements& statements, const backends::TableDrift& drift) {
+  const std::string& table = drift.real.name;
+  const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "mend " + table); };
+  std::string changes;
+  const auto add = [&](const std::string& change) { changes += (changes.empty() ? " " : ", ") + change; };
+  for (const backends::ColumnDrift& column : drift.columns) {
+    const ColumnShape& mended = column.mended;
+    if (column.nulls.count != 0) {
+      // The default comes first, or writers that are at work would add more such rows before the table is altered.
+      if (!mended.fallback.starts_with('('))
+        run("ALTER TABLE " + table + " ALTER `" + mended.name + "` SET DEFAULT " + mended.fallback);
+      run("UPDATE " + table + " SET `" + mended.name + "` = " + mended.fallback + " WHERE `" + mended.name +
+          "` IS NULL");
+    }
+    add((column.real ? "MODIFY " : "ADD ") + server_definition(mended));
+    if (mended.name == "id" && drift.real.primary_key.empty()) add("ADD PRIMARY KEY (id)");
+  }
+  for (const backends::KeyDrift& key : drift.keys) add("DROP KEY " + key.wanted.name + ", ADD " + key.wanted.text);
+  if (drift.archived_id != 0)
+    add("AUTO_INCREMENT = " + std::to_string(static_cast<std::uint64_t>(drift.archived_id) + 1));
+  run("ALTER TABLE " + table + changes);
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,152 @@
+#include "sqlite/sqlite_shape.hpp"
+
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+using backends::ColumnShape;
+using backends::TableShape;
+
+constexpr const char* kInboxName = "biz_event_inbox";
+constexpr std::string_view kBareInboxTime = "consume_time INTEGER NOT NULL,";
+
+/// The table's CREATE statement first, then those of its indexes and triggers.
+std::vector<std::string> parts_of(Statements& statements, const std::string& table) {
+  std::vector<std::string> parts;
+  for (const Query row(statements.get(sql::sqlite::schema_parts)); row->next();)
+    if (row->text(1) == table) parts.emplace(row->text(2) == table ? parts.begin() : parts.end(), row->text(3));
+  return parts;
+}
+
+TableShape read_file_table(Statements& statements, const std::string& table) {
+  std::string script;
+  for (const std::string& part : parts_of(statements, table)) script += part + "\n;";
+  TableShape shape = backends::shape_in(script, table);
+  if (const ColumnShape* id = shape.column("id"); id != nullptr && id->counts)
+    shape.last_id = first_integer(statements.get(sql::sqlite::last_event_id).add(table)).value_or(0);
+  return shape;
+}
+
+// Only a type's affinity matters, but that the row's own number, and the time that tells ours from a user's table of
+// jobs, are called INTEGER.
+std::string file_type_for(const ColumnShape& real, const ColumnShape& wanted) {
+  const auto has = [&](std::string_view part) { return real.type.find(part) != std::string::npos; };
+  if (wanted.name == "id" || wanted.name == "create_time") return "integer";
+  if (wanted.type.find("int") != std::string::npos || wanted.type.starts_with("bool"))
+    return has("int") || has("bool") ? real.type : "integer";
+  return !has("int") && (has("char") || has("text") || has("clob")) ? real.type : "text";
+}
+
+std::string file_collation_for(const ColumnShape& real, const ColumnShape& /*wanted*/) {
+  return real.collation == "binary" ? real.collation : "";
+}
+
+// A CHECK that a tool has dropped does not come back: it would refuse values that its writers have sent since.
+std::string file_definition(const ColumnShape& column) {
+  return column.name + " " + column.type + (column.not_null ? " NOT NULL" : "") +
+         (column.fallback.empty() ? "" : " DEFAULT " + column.fallback) + column.rest;
+}
+
+/// SQLite can't alter a column. Views, triggers and foreign keys of other tables go on naming the new table.
+void make_anew(Statements& statements, const std::string& table, const std::string& create, const std::string& columns,
+               const std::string& values) {
+  std::string script = "PRAGMA legacy_alter_table = ON; ALTER TABLE " + table + " RENAME TO waybill_former; " +
+                       "PRAGMA legacy_alter_table = OFF; " + create + "; INSERT INTO " + table + " (" + columns +
+                       ") SELECT " + values + " FROM waybill_former; DROP TABLE waybill_former";
+  const std::vector<std::string> parts = parts_of(statements, table);
+  for (const std::string& part : std::span(parts).subspan(1)) script += "\n;" + part;
+  statements.driver().execute(script, "mend " + table);
+}
+
+void mend_columns(Statements& statements, const backends::TableDrift& drift) {
+  const TableShape& table = drift.real;
+  std::string definitions;
+  std::string columns;
+  std::string values;
+  const auto add = [](std::string& list, const std::string& item) { list += (list.empty() ? "" : ",\n    ") + item; };
+  const bool is_archive = table.name.ends_with("_archive");
+  bool has_key = false;
+  for (const ColumnShape& real : table.columns) {
+    const auto is_it = [&](const backends::ColumnDrift& one) { return one.mended.name == real.name; };
+    const auto found = std::find_if(drift.columns.begin(), drift.columns.end(), is_it);
+    const ColumnShape* mended = found != drift.columns.end() ? &found->mended : nullptr;
+    const bool is_key = real.name == "id" && (table.primary_key.empty() || table.primary_key == std::vector{real.name});
+    has_key = has_key || is_key;
+    if (is_key)
+      add(definitions, std::string("id INTEGER PRIMARY KEY") + (is_archive ? "" : " AUTOINCREMENT") + real.rest);
+    else
+      add(definitions, mended != nullptr ? file_definition(*mended) : real.text);
+    if (const std::string rest = backends::in_small_letters(real.rest);
+        rest.starts_with(" generated") || rest.starts_with(" as"))
+      continue;  // SQLite works it out itself
+    const std::string name = "\"" + real.name + "\"";
+    add(columns, name);
+    add(values,
+        mended != nullptr && found->nulls.count != 0 ? "coalesce(" + name + ", " + mended->fallback + ")" : name);
+  }
+  if (!has_key)
+    throw StorageError(ErrorCode::schema, table.name + " can't be mended while id is not its primary key; nothing " +
+                                              "was changed. `waybill init --print-sql` shows how it should be");
+  for (const backends::ColumnDrift& column : drift.columns)
+    if (!column.real) add(definitions, file_definition(column.mended));
+  for (const std::string& constraint : table.constraints) add(definitions, constraint);
+  make_anew(statements, table.name, "CREATE TABLE " + table.name + " (\n    " + definitions + "\n)", columns, values);
+}
+
+}  // namespace
+
+std::string with_inbox_default(std::string_view migration) {
+  std::string text(migration);
+  if (const std::size_t at = text.find(kBareInboxTime); at != std::string::npos)
+    text.insert(at + kBareInboxTime.size() - 1,
+                " DEFAULT (CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER))");
+  return text;
+}
+
+bool lacks_inbox_default(Statements& statements) {
+  const std::vector<std::string> parts = parts_of(statements, kInboxName);
+  return !parts.empty() && sql::sqlite::kSchema[2].text.starts_with(parts.front());
+}
+
+void add_inbox_default(Statements& statements) {
+  const std::string columns = "consumer, event_no, consume_time";
+  make_anew(statements, kInboxName, with_inbox_default(parts_of(statements, kInboxName).front()), columns, columns);
+}
+
+std::string current_schema() {
+  std::string script;
+  for (const auto& step : sql::sqlite::kSchema) script += with_inbox_default(step.text) + "\n";
+  return script;
+}
+
+bool counts_its_ids(Statements& statements) {
+  const TableShape outbox = read_file_table(statements, backends::kOutboxName);
+  const ColumnShape* id = outbox.column("id");
+  return id == nullptr || id->counts;
+}
+
+backends::ShapeRules shape_rules() {
+  return {.script = current_schema(),
+          .escapes = false,
+          .read = read_file_table,
+          .type_for = file_type_for,
+          .collation_for = file_collation_for,
+          .cause =
+              "a Django migration, Alembic's batch mode, GORM's AutoMigrate and drizzle-kit do that when they "
+              "rebuild a table that a model maps"};
+}
+
+void mend_table(Statements& statements, const backends::TableDrift& drift) {
+  const std::string& table = drift.real.name;
+  const auto run = [&](const std::string& script) { statements.driver().execute(script, "mend " + table); };
+  for (const backends::KeyDrift& key : drift.keys) run("DROP INDEX " + key.wanted.name + "; " + key.wanted.text);
+  if (!drift.columns.empty()) mend_columns(statements, drift);
+  // The ids of events that were purged are not given again either.
+  const std::int64_t given = read_file_table(statements, table).last_id;
+  if (const std::int64_t last = std::max(drift.real.last_id, drift.archived_id); last > given)
+    run("DELETE FROM sqlite_sequence WHERE name = '" + table + "'; INSERT INTO sqlite_sequence VALUES ('" + table +
+        "', " + std::to_string(last) + ")");
+}
+
+}  // namespace waybill::sqlite

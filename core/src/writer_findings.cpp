@@ -1,0 +1,29 @@
+#include "waybill/writer_findings.hpp"
+
+#include "waybill/error.hpp"
+#include "waybill/store_care.hpp"
+
+namespace waybill {
+
+std::vector<Finding> writer_findings(IEventUpkeep& store) {
+  try {
+    IStoreCare* care = store.care();
+    return care != nullptr ? care->writer_findings() : std::vector<Finding>{};
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied) throw;
+    return {};
+  }
+}
+
+void log_writer_findings(IEventUpkeep& store, const LogSink& log) {
+  if (!log) return;
+  try {
+    for (const Finding& finding : writer_findings(store))
+      log(finding.level == Finding::Level::error ? LogLevel::error : LogLevel::warning,
+          finding.detail + " -> " + finding.advice);
+  } catch (const StorageError&) {
+    // A relay that could start without this look still starts.
+  }
+}
+
+}  // namespace waybill

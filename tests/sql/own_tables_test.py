@@ -1,0 +1,340 @@
+"""own_tables_test.py WAYBILL sqlite|mysql [unittest's arguments]: what other programs do to waybill's own tables."""
+
+import contextlib
+import json
+import os
+import re
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pymysql
+
+COMMAND, DIALECT = sys.argv[1:3]
+OUTBOX, ARCHIVE, JOBS = "biz_outbox_event", "biz_outbox_event_archive", "biz_message_event"
+
+
+class Store(unittest.TestCase):
+    url = table = ""
+
+    def waybill(self, *words, stdin="", status=0):
+        done = subprocess.run([COMMAND, *words, "--store", self.url + self.table], input=stdin, capture_output=True,
+                              text=True, check=False)
+        if status is not None:
+            self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done
+
+    def insert(self, number, table=OUTBOX, **more):
+        row = {"event_no": number, "event_type": "T", "event_source": "shop", "event_payload": "{}"}
+        row |= ({"aggregate_type": "ORDER", "aggregate_id": "1", "publish_channel": "MQ"} if table == OUTBOX
+                else {"biz_type": "ORDER", "biz_id": "1"}) | more
+        self.sql(f"INSERT INTO {table} ({', '.join(row)}) VALUES ({', '.join('?' * len(row))})", *row.values())
+
+    def put(self, number):
+        self.waybill("put", stdin=json.dumps({"event_no": number, "aggregate_type": "ORDER", "aggregate_id": "1",
+                                              "event_type": "T", "event_payload": {}}))
+
+    def deliver(self, *more):
+        out = self.waybill("relay", "--drain", *(more or ("--to", "stdout:"))).stdout
+        return [json.loads(line)["id"] for line in out.splitlines()]
+
+    def archive(self):
+        self.waybill("archive", "--before", "2200-01-01T00:00:00Z")
+
+    def findings(self):
+        lines = map(json.loads, self.waybill("doctor", "--json", status=None).stdout.splitlines())
+        return {one["name"]: "{level}: {detail} -> {advice}".format(**one)
+                for one in reversed(list(lines)) if one["level"] != "ok"}
+
+    def mend(self):
+        """Runs init, after a dry run that changes nothing and announces as many changes. Returns what it said."""
+        before = self.everything()
+        planned = self.waybill("init", "--dry-run").stdout.splitlines()
+        self.assertEqual(self.everything(), before)
+        said = [line for line in self.waybill("init").stderr.splitlines() if not line.endswith("is ready")]
+        self.assertEqual(len(said), len(planned), (said, planned))
+        self.assertEqual(self.waybill("init", "--dry-run").stdout, "")
+        self.assertEqual(self.findings(), {})
+        return "\n".join(said)
+
+
+class OnEachDatabase:
+    def test_a_sound_store_is_quiet_and_a_dry_run_makes_nothing(self):
+        before = self.everything()
+        self.assertIn("would create table biz_outbox_event\n", self.waybill("init", "--dry-run").stdout)
+        self.assertEqual(self.everything(), before)
+        self.assertRegex(self.waybill("init").stderr, r"\Ainit: .* is ready\n\Z")
+        self.put("E1")
+        self.assertEqual(self.mend(), "")
+        self.assertIn("WAYBILL OK", self.waybill("check").stdout)
+
+    def test_rows_without_a_status_are_told_of_everywhere_and_init_brings_them_back(self):
+        self.waybill("init")
+        self.alter_as_an_orm(OUTBOX)
+        self.put("own")
+        self.insert("plain", topic="t" * 200)
+        self.assertRegex(self.findings()["null-rows"], "error: .* 1 row without publish_status, such as event plain")
+        self.assertRegex(self.findings()["columns"], f"error: .*publish_status[^;]*: NULL allowed.*{self.tool}")
+        self.assertIn("without publish_status", self.waybill("check", status=2).stdout)
+        self.waybill("check", "--table-crit", "0", status=1)
+        self.assertIn("without publish_status", self.waybill("stats").stderr)
+        relay = self.waybill("relay", "--drain", "--to", "stdout:")
+        self.assertIn('"own"', relay.stdout)
+        self.assertEqual(relay.stderr.count("without publish_status"), 1)
+        self.assertIn("changed publish_status of biz_outbox_event from NULL to its default in 1 row", self.mend())
+        self.insert("PLAIN")
+        self.assertEqual(self.deliver(), ["plain", "PLAIN"])
+        self.archive()
+        self.assertEqual(self.sql(f"SELECT topic FROM {ARCHIVE} WHERE event_no = 'plain'"), [("t" * 200,)])
+
+    def test_the_job_queue_is_mended_too(self):
+        self.waybill("init")
+        self.alter_as_an_orm(JOBS)
+        self.insert("J1", JOBS)
+        self.assertIn("without event_status", self.findings()["null-rows"])
+        self.assertIn("column event_status of biz_message_event", self.mend())
+        self.table = "?table=" + JOBS
+        self.assertEqual(self.deliver(), ["J1"])
+
+    def test_a_lost_unique_key_is_made_again_once_no_number_is_there_twice(self):
+        self.waybill("init")
+        self.drop_key("uk_event_no")
+        self.sql(f"CREATE INDEX uk_event_no ON {OUTBOX} (event_no)")
+        self.assertIn("uk_event_no was changed", self.waybill("check", status=2).stdout)
+        self.assertIn("replaced index uk_event_no", self.mend())
+        self.drop_key("uk_event_no")
+        self.insert("twice")
+        self.insert("twice")
+        self.assertRegex(self.findings()["keys"], "uk_event_no is missing.*such as twice")
+        self.assertIn("such as twice", self.waybill("init", status=1).stderr)
+        self.sql(f"DELETE FROM {OUTBOX} WHERE id = 2")
+        self.assertIn("created index uk_event_no", self.mend())
+
+    def test_a_number_that_is_archived_is_not_delivered_again(self):
+        self.waybill("init")
+        long = "事" * 64
+        for number in ("same", long):
+            self.insert(number)
+        self.deliver()
+        self.archive()
+        self.insert("same")
+        self.insert(long, event_payload="1")
+        self.insert("new")
+        self.assertEqual(self.deliver(), ["new"])
+        self.assertEqual(self.sql(f"SELECT event_no, publish_status FROM {OUTBOX} ORDER BY id"),
+                         [("same#3", 4), (long[:62] + "#4", 3), ("new", 2)])
+        self.assertIn("conflict with the archived event", self.waybill("list", "--status", "dead", "--json").stdout)
+        self.waybill("retry", "--status", "dead")
+        self.assertEqual(self.deliver(), [long[:62] + "#4"])
+
+    def test_the_archive_keeps_each_row_whose_id_or_number_it_has_already(self):
+        self.waybill("init")
+        for table, status in ((OUTBOX, "publish_status"), (JOBS, "event_status")):
+            self.table = "" if table == OUTBOX else "?table=" + JOBS
+            for batch in ([(1, "A"), (2, "B")], [(1, "C"), (3, "A"), (4, "D"), (2, "B")]):
+                for key, number in batch:
+                    self.insert(number, table, id=key, remark=f"{len(batch)} {key}", **{status: 2})
+                self.archive()
+            self.assertEqual(self.sql(f"SELECT id FROM {table}"), [])
+            self.assertEqual(self.sql(f"SELECT event_no, remark FROM {table}_archive ORDER BY remark"),
+                             [("A", "2 1"), ("B", "2 2"), ("C", "4 1"), ("B#2", "4 2"), ("A#3", "4 3"), ("D", "4 4")])
+
+    def test_ids_that_begin_again_are_raised_above_the_archive(self):
+        self.waybill("init")
+        self.insert("old", id=70, publish_status=2)
+        self.archive()
+        self.truncate()
+        self.assertIn("TRUNCATE", self.findings()["ids"])
+        self.assertIn("raised the next id", self.mend())
+        self.put("new")
+        self.assertEqual(self.sql(f"SELECT id FROM {OUTBOX}"), [(71,)])
+
+    def test_an_id_bound_as_a_float_is_told_of_but_not_a_version(self):
+        self.waybill("init")
+        for version in ("2.0", "2.1", "3.0"):
+            self.insert(version, aggregate_type="RELEASE", aggregate_id=version)
+        self.assertEqual(self.findings(), {})
+        self.insert("placed", aggregate_id="17.0")
+        self.assertRegex(self.findings()["aggregate-ids"], "ORDER 17.0 .*better-sqlite3")
+
+    def test_own_ids_against_the_order_of_writing_are_told_of(self):
+        self.waybill("init")
+        self.insert("first", id=9 << 50, create_time=self.time(0.1), publish_status=2)
+        self.insert("backdated", create_time=self.time(0.05), publish_status=2)
+        self.insert("of another", id=7 << 50, aggregate_id="2", create_time=self.time(0.2), publish_status=2)
+        self.assertEqual(self.findings(), {})
+        self.insert("second", id=8 << 50, create_time=self.time(0.3), publish_status=2)
+        self.assertRegex(self.findings()["id-order"], "second of ORDER 1 was written after first.*Snowflake")
+
+    def test_the_printed_statements_run_one_by_one_in_a_tools_transaction(self):
+        script = self.waybill("init", "--print-sql").stdout
+        self.assertNotRegex(script, r"(?m)/\*|--|^(BEGIN|COMMIT)")
+        statements = script.strip().split(";\n\n")
+        self.assertEqual(len(statements), script.count(";"))
+        for statement in ["BEGIN", *statements, "COMMIT"]:
+            self.sql(statement)
+        self.put("E1")
+        self.assertEqual(self.deliver(), ["E1"])
+        self.assertEqual(self.waybill("init", "--dry-run").stdout, "")
+        self.sql("INSERT INTO biz_event_inbox (consumer, event_no) VALUES ('billing', 'E1')")
+
+
+class OnSqlite(Store, OnEachDatabase):
+    tool = "Django"
+
+    def setUp(self):
+        self.path = Path(self.enterContext(tempfile.TemporaryDirectory())) / "a.db"
+        self.url, self.connection = f"sqlite:{self.path}", None
+
+    def sql(self, text, *values):
+        if self.connection is None:
+            self.connection = self.enterContext(contextlib.closing(sqlite3.connect(self.path, isolation_level=None)))
+        return self.connection.execute(text, values).fetchall()
+
+    def everything(self):
+        return self.path.exists() and self.sql("SELECT 1") and list(self.connection.iterdump())
+
+    def time(self, seconds):
+        return 1_700_000_000_000_000 + int(seconds * 1e6)
+
+    def drop_key(self, name):
+        self.sql(f"DROP INDEX {name}")
+
+    def truncate(self):
+        self.sql("DELETE FROM sqlite_sequence")
+
+    def alter_as_an_orm(self, table):
+        """No default, no constraint and other names for the types, but the indexes are made again."""
+        indexes = self.sql("SELECT sql FROM sqlite_schema WHERE tbl_name = ? AND type = 'index'", table)
+        columns = ['"id" integer NOT NULL PRIMARY KEY AUTOINCREMENT', '"event_no" varchar(255) COLLATE NOCASE']
+        columns += [f'"{name}" ' + ("varchar(255)" if kind == "TEXT" else "integer")
+                    for name, kind in self.sql("SELECT name, type FROM pragma_table_info(?)", table)[2:]]
+        self.sql(f"DROP TABLE {table}")
+        self.sql(f'CREATE TABLE "{table}" ({", ".join(columns)})')
+        for (index,) in indexes:
+            self.sql(index)
+
+    def test_a_table_that_is_made_anew_keeps_what_its_user_gave_it(self):
+        self.waybill("init")
+        (create,), *indexes = self.sql("SELECT sql FROM sqlite_schema WHERE tbl_name = ? ORDER BY rowid", OUTBOX)
+        self.sql(f"DROP TABLE {OUTBOX}")
+        create = create.replace(" PRIMARY KEY AUTOINCREMENT", " NOT NULL").replace("NOT NULL DEFAULT 5", "DEFAULT 9")
+        self.sql(create[:-1] + ", key TEXT DEFAULT 'a, (b' -- the tenant's\n, twice AS (id * 2), PRIMARY KEY (id), "
+                 "CHECK (id > 0))")
+        for statement in [*(index for (index,) in indexes), f"CREATE INDEX mine ON {OUTBOX} (key)",
+                          f"CREATE TABLE child (event REFERENCES {OUTBOX} (id) ON DELETE CASCADE)",
+                          f"CREATE VIEW seen AS SELECT key, twice, max_retry_count FROM {OUTBOX}",
+                          f"CREATE TRIGGER told AFTER INSERT ON {OUTBOX} BEGIN INSERT INTO child VALUES (new.id); END"]:
+            self.sql(statement)
+        self.insert("E1", key="kept")
+        self.assertIn("no auto-increment", self.mend())
+        self.insert("E2")
+        self.assertEqual(self.sql("SELECT * FROM seen"), [("kept", 2, 9), ("a, (b", 4, 9)])
+        self.assertEqual(self.sql("SELECT * FROM child"), [(1,), (2,)])
+        self.assertEqual(self.sql("SELECT name FROM sqlite_schema WHERE name = 'mine' OR sql LIKE '%former%'"),
+                         [("mine",)])
+        for refused in ({"id": -1}, {"publish_status": 7}):
+            self.assertRaises(sqlite3.IntegrityError, self.insert, "E3", **refused)
+
+    def test_a_lost_autoincrement_is_no_loss_of_events(self):
+        self.waybill("init")
+        self.put("E1")
+        self.sql("PRAGMA writable_schema = ON")
+        self.sql("UPDATE sqlite_schema SET sql = replace(sql, 'AUTOINCREMENT', '') WHERE name = ?", OUTBOX)
+        self.sql("PRAGMA writable_schema = RESET")
+        self.truncate()
+        self.assertEqual(self.deliver(), ["E1"])
+        self.assertEqual(list(self.findings()), ["columns"])
+        self.mend()
+
+    def test_the_inbox_of_a_release_gets_a_default_time(self):
+        self.waybill("init")
+        self.sql("DROP TABLE biz_event_inbox")
+        self.connection.executescript((Path(__file__).parents[2] / "sql/sqlite/schema/0003_inbox.sql").read_text())
+        self.sql("INSERT INTO biz_event_inbox VALUES ('billing', 'E1', 7)")
+        self.assertEqual(self.findings(), {})
+        self.assertIn("consume_time", self.mend())
+        self.sql("INSERT INTO biz_event_inbox (consumer, event_no) VALUES ('billing', 'E2')")
+        self.assertEqual(self.sql("SELECT consume_time > 7 FROM biz_event_inbox ORDER BY event_no"), [(0,), (1,)])
+
+
+class OnServer(Store):
+    tool = "Hibernate"
+    server = None
+
+    def setUp(self):
+        name = f"waybill_own_{os.getpid()}"
+        self.cursor = pymysql.connect(host=self.server.hostname, port=self.server.port or 3306, autocommit=True,
+                                      user=self.server.username, password=self.server.password,
+                                      ssl={"check_hostname": False}).cursor()
+        self.addCleanup(self.cursor.connection.close)
+        self.sql(f"CREATE DATABASE {name} CHARACTER SET utf8mb4")
+        self.addCleanup(self.sql, f"DROP DATABASE {name}")
+        self.sql(f"USE {name}")
+        self.url = self.server._replace(path="/" + name).geturl()
+
+    def sql(self, text, *values):
+        self.cursor.execute(text.replace("?", "%s"), values or None)
+        return list(self.cursor.fetchall())
+
+    def everything(self):
+        return [self.sql(f"SHOW CREATE TABLE {table}") + self.sql(f"SELECT * FROM {table}")
+                for (table,) in self.sql("SHOW TABLES")]
+
+    def time(self, seconds):
+        return f"2023-11-14 22:13:{seconds:09.6f}"
+
+    def drop_key(self, name):
+        self.sql(f"DROP INDEX {name} ON {OUTBOX}")
+
+    def truncate(self):
+        self.sql(f"TRUNCATE {OUTBOX}")
+
+    def alter_as_an_orm(self, table):
+        more = "publish_status integer, MODIFY topic varchar(255)" if table == OUTBOX else "event_status integer"
+        self.sql(f"ALTER TABLE {table} MODIFY id bigint NOT NULL AUTO_INCREMENT, MODIFY event_no varchar(255), "
+                 "MODIFY deleted bit, MODIFY create_time datetime(3), MODIFY update_time timestamp NULL, "
+                 f"MODIFY event_payload varchar(255), MODIFY remark varchar(255) CHARACTER SET latin1, MODIFY {more}")
+
+    def test_an_applications_own_table_is_made_no_narrower_and_each_change_is_said(self):
+        script = self.waybill("init", "--print-sql").stdout
+        self.sql(next(one for one in script.split(";\n\n") if f"EXISTS {OUTBOX} (" in one))
+        self.sql(f"ALTER TABLE {OUTBOX} MODIFY topic VARCHAR(255) COMMENT 'it''s, (\\\\', DROP trace_id, "
+                 "MODIFY max_retry_count BIGINT NOT NULL DEFAULT 9, MODIFY publish_status ENUM('NEW', 'SENT'), "
+                 "MODIFY create_time DATETIME NOT NULL DEFAULT CURRENT_TIMESTAMP")
+        before = self.everything()
+        self.assertIn("nothing was changed", self.waybill("init", status=1).stderr)
+        self.assertEqual(self.everything(), before)
+        self.sql(f"ALTER TABLE {OUTBOX} MODIFY publish_status TINYINT NOT NULL DEFAULT 0")
+        said = self.waybill("init").stderr
+        self.assertEqual(re.findall(rf"(\w+ column \w+) of {OUTBOX}\b", said),
+                         ["changed column topic", "created column trace_id", "changed column create_time"])
+        self.assertIn(f"created index idx_deleted_create_time of {OUTBOX}", said)
+        self.assertNotIn("biz_event_stat", said)
+        table = self.sql(f"SHOW CREATE TABLE {OUTBOX}")[0][1]
+        self.assertRegex(table, r"`topic` varchar\(255\) .*_bin .*COMMENT 'it''s, \(\\\\'")
+        self.assertRegex(table, r"`max_retry_count` bigint.* DEFAULT '?9")
+        self.assertEqual(self.findings(), {})
+
+    def test_without_a_server_the_printed_statements_serve_both_kinds_or_the_one_that_is_named(self):
+        asked = self.waybill("init", "--print-sql").stdout
+        self.url = f"mysql://nobody@localhost/shop?socket={self.enterContext(tempfile.TemporaryDirectory())}/none"
+        both = self.waybill("init", "--print-sql")
+        self.assertIn("--server", both.stderr)
+        self.assertEqual(both.stdout, self.waybill("init", "--print-sql", "--server", "any").stdout)
+        kind = "mariadb" if "MariaDB" in self.sql("SELECT VERSION()")[0][0] else "mysql"
+        self.assertEqual(self.waybill("init", "--print-sql", "--server", kind).stdout, asked)
+
+
+def load_tests(loader, _tests, _pattern):
+    servers = map(urlsplit, os.environ["WAYBILL_TEST_MYSQL"].split()) if DIALECT == "mysql" else []
+    kinds = [type(f"OnPort{url.port}", (OnServer, OnEachDatabase), {"server": url}) for url in servers] or [OnSqlite]
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, kinds))
+
+
+if __name__ == "__main__":
+    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
