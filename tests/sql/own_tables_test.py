@@ -72,6 +72,16 @@ class OnEachDatabase:
         self.assertEqual(self.mend(), "")
         self.assertIn("WAYBILL OK", self.waybill("check").stdout)
 
+    def test_a_dry_run_for_a_table_of_the_users_changes_nothing_either(self):
+        self.sql("CREATE TABLE outboxevent (id VARCHAR(36) PRIMARY KEY, aggregatetype VARCHAR(255), "
+                 "aggregateid VARCHAR(255), type VARCHAR(255), payload TEXT)")
+        self.table = "?table=debezium"
+        before = self.everything()
+        self.assertRegex(self.waybill("init", "--dry-run").stdout, "(?s)create table waybill_delivery.*a trigger")
+        self.assertEqual(self.everything(), before)
+        self.waybill("init")
+        self.assertNotIn("table", self.waybill("init", "--dry-run").stdout)
+
     def test_rows_without_a_status_are_told_of_everywhere_and_init_brings_them_back(self):
         self.waybill("init")
         self.alter_as_an_orm(OUTBOX)

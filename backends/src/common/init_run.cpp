@@ -64,7 +64,10 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   if (plan_ == nullptr) return;
   Driver driver = real_.driver();
   driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_.driver(), sql); };
-  driver.execute = [this](const std::string& /*sql*/, const std::string& doing) { plan(doing); };
+  driver.execute = [this](const std::string& sql, const std::string& doing) {
+    // Each `init` copies the rows that a trigger has missed. That is a change to tell only behind another one.
+    if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);
+  };
   rehearsing_.emplace(std::move(driver));
   log_ = [this, told = std::move(log_)](LogLevel level, std::string_view line) {
     // The delivery table of the jobs can't be worked out while their table is only planned.

@@ -10,11 +10,10 @@ namespace waybill::backends {
 /// `init` makes it, `doctor` names it.
 struct MissingPart {
   std::string table;
-  std::string index;  ///< or trigger; empty: it is the table itself
+  std::string index;  ///< empty: it is the table itself
   std::string text;   ///< the statement that makes it
 
   [[nodiscard]] std::string name() const {
-    if (text.starts_with("CREATE TRIGGER")) return "trigger " + index + " of " + table;
     return index.empty() ? "table " + table : "index " + index + " of " + table;
   }
 };
