@@ -119,6 +119,5 @@ SERVED = "INSERT INTO waybill_note VALUES ('table of x', 'c'), ('keys x', 'd')"
 case("adopted_is_served", lambda w: [1], ["c"], after=SERVED)
 case("adopted_is_served", lambda w: [], ["a"], after=SERVED)
 case("adopted_key_notes", lambda w: ["keys x"], [], after=SERVED)
-case("adopted_columns", lambda w: ["a", "b"], mysql=["sample"])
 case("adopted_table_name", lambda w: ["sample"], mysql=["SAMPLE"])
 case("adopted_table_name", lambda w: [None], mysql=["elsewhere"])

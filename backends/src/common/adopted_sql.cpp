@@ -51,6 +51,12 @@ std::string AdoptedTable::append_text() const {
     columns.push_back(quoted_name(mapped("publish_status").name));
     values.push_back(first_of({&model_.status.pending}));
   }
+  // An ORM may have taken their defaults from the job queue.
+  for (const char* count : {"retry_count", "version", "deleted"})
+    if (has_archive()) {
+      columns.push_back(quoted_name(mapped(count).name));
+      values.emplace_back("0");
+    }
   for (const auto& [one, unused] : fields_of(NewEvent{}, Timestamp{})) {
     if (!has(one)) continue;
     columns.push_back(quoted_name(mapped(one).name));

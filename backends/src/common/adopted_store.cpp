@@ -7,6 +7,7 @@
 #include "common/adopted_columns.hpp"
 #include "common/event_row.hpp"
 #include "common/findings.hpp"
+#include "common/repetitions.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 
@@ -240,6 +241,7 @@ ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
   const bool more = bring_in(request, is_full_scan);
   ClaimResult result = finished(scan(), more);
   result.dead = std::exchange(dead_, {});
+  set_repetitions_aside(*this, result);
   const auto rescan_in = [&](Duration wait) { result.rescan_in = std::min(wait, result.rescan_in.value_or(wait)); };
   if (was_locked_out_)
     rescan_in(kAfterLockOut);

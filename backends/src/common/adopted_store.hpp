@@ -58,7 +58,7 @@ class AdoptedStore : public Table {
   /// Only once, because it walks an index: a row whose status means nothing would never be delivered. Tells `log`, if
   /// it is there, what findings() warns of.
   void check_at_start(const LogSink& log) final;
-  std::vector<Finding> writer_findings() final;
+  std::vector<Finding> writer_findings() override;
   /// An event whose row the database refuses to change is dead, with that as its reason.
   void show(std::span<const std::int64_t> ids) final { (void)show_or_give_up(ids); }
   /// Not of the fenced: their rows may have been changed by hand since.

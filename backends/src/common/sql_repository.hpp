@@ -7,6 +7,7 @@
 #include "common/consuming.hpp"
 #include "common/positions.hpp"
 #include "common/questions.hpp"
+#include "common/repetitions.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
 #include "common/stored_ages.hpp"
@@ -179,7 +180,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     std::optional<std::int64_t> commits() override { return store_.commits(); }
     void wait(Duration timeout) override { store_.wait_for_commit(timeout); }
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
-      return list_events(store_, filter, page);
+      return with_repetitions_withdrawn(store_.table(), list_events(store_, filter, page));
     }
 
    private:

@@ -12,7 +12,7 @@ namespace {
 
 void read_columns(Statements& statements, TableFacts& facts) {
   std::map<std::int64_t, std::string> key;
-  for (const Query row(statements.named("adopted_columns").add(facts.name)); row->next();) {
+  for (const Query row(statements.named("table_columns").add(facts.name)); row->next();) {
     const std::string collation = row->is_null(2) ? "" : " COLLATE " + std::string(row->text(2));
     facts.columns.push_back({std::string(row->text(0)), std::string(row->text(1)), collation,
                              static_cast<std::size_t>(row->integer(3)), row->integer(4) != 0, row->integer(6) != 0,

@@ -4,6 +4,7 @@
 #include "common/own_table.hpp"
 #include "mysql/mysql_locks.hpp"
 #include "mysql/mysql_queries.hpp"
+#include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_writer.hpp"
 
 namespace waybill::mysql {
@@ -15,6 +16,7 @@ class Own final : public backends::OwnTable {
 
   std::vector<AppendResult> append(backends::Batch& batch) override { return BatchWriter(batch, facts_).run(rows()); }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
+  std::vector<Finding> writer_findings() override { return writer_findings_of(rows()); }
   std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
     return mysql::try_lock_rows(rows(), ids);
   }
@@ -33,6 +35,11 @@ class Adopted final : public backends::AdoptedStore {
 
   std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
     return mysql::try_lock_rows(rows(), ids, text("adopted_lockable_rows"), text("adopted_present_rows"));
+  }
+  std::vector<Finding> writer_findings() override {
+    std::vector<Finding> findings = AdoptedStore::writer_findings();
+    for (Finding& finding : writer_findings_of(upkeep())) findings.push_back(std::move(finding));
+    return findings;
   }
   bool shows_claims() const override { return table().shows_claims(); }
 

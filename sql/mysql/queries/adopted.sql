@@ -42,14 +42,6 @@ SELECT reason, COUNT(*), MIN(shown_key) FROM (
     LIMIT ?) AS unfinished
 WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
 
--- name: adopted_columns
--- ? table: name, type, collation or NULL, longest text in characters, may be NULL, no place in the primary key (its
--- index says that), is AUTO_INCREMENT, is set at each UPDATE.
-SELECT column_name, column_type, collation_name, COALESCE(character_maximum_length, 0), is_nullable = 'YES', 0,
-       extra LIKE '%auto_increment%', extra LIKE '%on update%'
-FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ?
-ORDER BY ordinal_position
-
 -- name: adopted_delete
 -- keys…, ? how many.
 DELETE FROM {source} WHERE {key_name} IN ({list}) ORDER BY {key_name} LIMIT ?

@@ -50,11 +50,6 @@ SELECT reason, COUNT(*), MIN(shown_key) FROM (
     LIMIT ?) AS unfinished
 WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
 
--- name: adopted_columns
--- ?1 table: name, type, no collation, no bound on its length, may be NULL, place in the primary key (0: none), and two
--- things that only a server does to a column.
-SELECT name, lower(type), NULL, 0, NOT ("notnull" OR pk), pk, 0, 0 FROM pragma_table_info(?1) ORDER BY cid
-
 -- name: adopted_delete_row
 -- The columns of its key.
 DELETE FROM {source} WHERE {key_is}
