@@ -26,9 +26,10 @@ SELECT table_collation FROM information_schema.tables
 WHERE table_schema = DATABASE() AND table_name = ?
 
 -- name: table_columns
--- ? table: name, type, collation or NULL, longest text in characters, may be NULL. Types are in small letters, but for
--- the values of an ENUM.
-SELECT column_name, column_type, collation_name, COALESCE(character_maximum_length, 0), is_nullable = 'YES'
+-- ? table: name, type, collation or NULL, longest text in characters, may be NULL, no place in the primary key (its
+-- index says that), is AUTO_INCREMENT, is set at each UPDATE.
+SELECT column_name, column_type, collation_name, COALESCE(character_maximum_length, 0), is_nullable = 'YES', 0,
+       extra LIKE '%auto_increment%', extra LIKE '%on update%'
 FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ?
 ORDER BY ordinal_position
 
@@ -73,3 +74,6 @@ SELECT /*!80000 @@session.transaction_isolation *//*M! @@session.tx_isolation */
 
 -- name: server_time
 SELECT UTC_TIMESTAMP(6)
+
+-- name: show_table
+SHOW CREATE TABLE `{table}`
