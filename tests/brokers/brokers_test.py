@@ -72,9 +72,9 @@ class Kafka(Contract, Partitioned, unittest.TestCase):
                          "topic": self.topic, "event_payload": ["x"], "event_headers": {"id": "no", "tenant": "eu"}}])
         with contextlib.closing(sqlite3.connect(self.stage.folder / "events.db")) as store, store:
             store.execute("UPDATE biz_outbox_event SET event_payload = json_quote('' || event_payload)")
-        self.finish(self.relay(mode="debezium"))
-        self.assertEqual([(each.headers, each.body) for each in self.peer.read(self.topic)],
-                         [({"id": "E1", "tenant": "eu"}, rb'"[\"x\"]"')])
+        self.finish(self.relay(mode="debezium", key='"{aggregate_id}"'))
+        self.assertEqual([(each.native["key"], each.headers, each.body) for each in self.peer.read(self.topic)],
+                         [(b'"1"', {"id": "E1", "tenant": "eu"}, rb'"[\"x\"]"')])
 
     def test_a_batch_beyond_the_limit_of_its_topic_kills_no_event(self):
         self.topic = "narrow"

@@ -159,7 +159,10 @@ def subscription_figures(ledger, events, destination, said):
 
 
 def check_tells(ledger):
-    """A probe must not be OK if a delivery had been owed for its age when it began, and still was when it ended."""
+    """A probe must not be OK if a delivery had been owed for its age when it began, and still was when it ended.
+
+    Nobody can know the age of an event once the clock has been set back to before its creation.
+    """
     probes = sorted((probe for probe in ledger.probes if probe.is_ok), key=lambda probe: probe.start)
     starts, waiting = [probe.start for probe in probes], defaultdict(list)
     for event, destination in ledger.owed():
@@ -167,6 +170,8 @@ def check_tells(ledger):
             since, until = max(event.committed, event.due), ledger.first_arrival(event, destination)
             for index in range(bisect_left(starts, since), bisect_left(starts, until)):
                 probe = probes[index]
+                if event.begun < ledger.stepped_back < probe.end:
+                    continue
                 if probe.store == event.store and since + probe.age + CLOCK_TOLERANCE < probe.start:
                     waiting[index].append((event, destination))
     for index, deliveries in sorted(waiting.items()):

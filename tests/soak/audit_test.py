@@ -172,6 +172,13 @@ class Views(History):
         self.ledger.probes.append(Probe("a", 15, 16, 1, True))
         self.expect("check")
 
+    def test_a_step_back_excuses_check_only_for_what_was_created_before(self):
+        self.ledger.probes.append(Probe("a", 15, 16, 1, True))
+        self.ledger.stepped_back = 12
+        self.expect()
+        self.ledger.stepped_back = 10.5
+        self.expect("check")
+
     def test_steady_growth_is_found_and_a_start_is_not(self):
         gauges = Gauges()
         for minute in range(40):

@@ -115,6 +115,7 @@ class Ledger:
     keeps_all: bool = True         # No retention and no bound removes rows.
     may_drop: bool = False
     keeps_copies: bool = False     # Each INSERT is copied, so deleting its row takes no event back.
+    stepped_back: float = math.inf  # Then the clock of the stores was set back.
     events: dict = field(default_factory=dict)
     destinations: list = field(default_factory=list)
     arrivals: dict = field(default_factory=lambda: defaultdict(list))  # The key is number and destination's name.

@@ -308,6 +308,8 @@ class Trial:
         (self.folder / "clock.next").write_text(f"{seconds:+}\n")
         (self.folder / "clock.next").replace(self.folder / "clock")
         self.note(f"the clock is set to {seconds:+} s")
+        if seconds < 0 and self.stores[0].is_file:
+            self.ledger.stepped_back = time.monotonic()
         for store in self.stores:
             store.clock_offset = seconds if store.is_file else 0
 
