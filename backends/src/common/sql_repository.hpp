@@ -97,7 +97,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     return page;
   }
   std::vector<Finding> diagnose() override {
-    return store_.guarded("doctor", [&] { return findings_of(store_); });
+    std::vector<Finding> findings = store_.guarded("doctor", [&] { return findings_of(store_); });
+    for (Finding& finding : writer_findings()) findings.push_back(std::move(finding));
+    return findings;
   }
   std::size_t waits_ahead() override {
     const auto reached = store_.read("read waits", [&] { return last_position_time(store_.rows()); });
@@ -145,6 +147,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   void work_in_background() override { manner_ = Manner::background; }
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
   bool has_undated() override { return ages_.has_undated(); }
+  std::vector<Finding> writer_findings() override {
+    return store_.guarded("doctor", [&] { return store_.table().writer_findings(); });
+  }
 
   void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) override {
     require_valid(events, store_.options().limits);
