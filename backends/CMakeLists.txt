@@ -25,7 +25,9 @@ waybill_library(backends SOURCES
   src/common/subscription_changes.cpp
   src/common/subscription_tables.cpp
   src/common/table_facts.cpp
+  src/common/time_zone.cpp
   src/common/unoffered.cpp
+  src/common/zone_watch.cpp
   src/memory/memory_repository.cpp
   src/memory/memory_subscriptions.cpp)
 target_include_directories(waybill_backends PRIVATE src)
@@ -62,7 +64,9 @@ if(WAYBILL_WITH_SQLITE)
     src/sqlite/sqlite_statement.cpp
     src/sqlite/sqlite_store.cpp
     src/sqlite/sqlite_table.cpp
+    src/sqlite/sqlite_time_forms.cpp
     src/sqlite/sqlite_types.cpp
+    src/sqlite/sqlite_units.cpp
     src/sqlite/sqlite_upkeep.cpp
     src/sqlite/sqlite_wakeup.cpp
     src/sqlite/sqlite_writer.cpp)
@@ -97,9 +101,11 @@ if(WAYBILL_WITH_MYSQL)
     src/mysql/mysql_statement.cpp
     src/mysql/mysql_store.cpp
     src/mysql/mysql_table.cpp
+    src/mysql/mysql_times.cpp
     src/mysql/mysql_tls.cpp
     src/mysql/mysql_upkeep.cpp
-    src/mysql/mysql_writer.cpp)
+    src/mysql/mysql_writer.cpp
+    src/mysql/mysql_zone.cpp)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)
   # PUBLIC: mysql_outbox.hpp takes the caller's MYSQL*.
   target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_MYSQL PRIVATE $<BUILD_INTERFACE:waybill::sql>)

@@ -11,6 +11,7 @@ add_subdirectory(backends)
 add_subdirectory(mysql)
 add_subdirectory(cluster)
 add_subdirectory(sql)
+add_subdirectory(times)
 add_subdirectory(transports)
 add_subdirectory(crash)
 if(NOT WAYBILL_SANITIZE)  # It has no threads and parses nothing, and the contract suite reaches the same code.

@@ -39,8 +39,17 @@ Backlog aged_backlog(IEventQueries& store) {
   EventFilter unfinished;
   unfinished.statuses = {Status::pending, Status::in_progress, Status::failed};
   unfinished.dead = false;
-  for (const Event& event : store.query(unfinished, {kLookedAt, false, std::nullopt, false}))
-    backlog.oldest = std::min(event.create_time, backlog.oldest.value_or(event.create_time));
+  const std::vector<Event> events = store.query(unfinished, {kLookedAt, false, std::nullopt, false});
+  // A store that finds its writers west of the zone in which it reads them has moved the first event's time by that.
+  Duration moved{};
+  if (!events.empty() && backlog.oldest > events.front().create_time && events.front().create_time > Timestamp{})
+    moved = *backlog.oldest - events.front().create_time;
+  if (moved % std::chrono::minutes{15} != Duration{0}) moved = {};
+  for (const Event& event : events) {
+    const Timestamp created =
+        event.create_time < Timestamp::max() - moved ? event.create_time + moved : event.create_time;
+    backlog.oldest = std::min(created, backlog.oldest.value_or(created));
+  }
   return backlog;
 }
 

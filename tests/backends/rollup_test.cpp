@@ -162,7 +162,7 @@ TEST_CASE("deleted rows are not counted, and times that are none fall on the fir
   insert_plain(database, "P5", "-1");
   roll_up(*store);
   CHECK(rows_of(database, kCounts) ==
-        Rows{"0000-01-01 CREATED 0 1", "1969-12-31 CREATED 0 1", "9999-12-31 CREATED 0 2"});
+        Rows{"0000-01-01 CREATED 0 1", "1969-12-31 CREATED 0 1", "2025-05-13 CREATED 0 1", "9999-12-31 CREATED 0 1"});
   CHECK(store->rollup(10) == RollupResult{});
   database.exec("UPDATE biz_outbox_event SET deleted = 1 WHERE event_no IN ('P2', 'P4')");
   roll_up(*store);

@@ -91,10 +91,21 @@ void adopt_a_table(const StatementTrace& trace) {
   for (const char* name : {"first", "second"}) REQUIRE(Subscriptions(*store).add({.name = name, .to = "test:"}));
 }
 
+/// With a create_time in milliseconds.
+void mend_a_unit() {
+  StoreFile file;
+  const auto store = file.create();
+  append(*store, make_event("M1"));
+  file.other_program().exec("UPDATE biz_outbox_event SET create_time = create_time / 1000");
+  (void)store->rollup(1);
+}
+
 /// Those that the store's own connection has.
 void declare_functions(SQLite::Database& database) {
   for (const char* name : {"waybill_is_utf8", "waybill_text"})
     database.createFunction(name, 1, true, nullptr, [](sqlite3_context*, int, sqlite3_value**) {});
+  for (const char* name : {"waybill_time", "waybill_time_like"})
+    database.createFunction(name, -1, true, nullptr, [](sqlite3_context*, int, sqlite3_value**) {});
 }
 
 /// Every way to use a store; the texts it ran.
@@ -114,6 +125,7 @@ std::set<std::string> texts_of_a_tour() {
   StoreFile subscribed;
   subscribe_in_every_way(*subscribed.create(), *subscribed.clock);
   fill_a_buffer();
+  mend_a_unit();
   (void)fail_often(10);
   consume(file);
   adopt_a_table(trace);

@@ -7,6 +7,7 @@
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
+#include "waybill/store_care.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -105,6 +106,19 @@ class Tour : protected OnPrivateServers {
     for (const char* name : {"first", "second"}) REQUIRE(Subscriptions(*store).add({.name = name, .to = "test:"}));
   }
 
+  /// A store with subscriptions moves to another zone, and a table has a number for a time.
+  void use_other_times() {
+    MysqlOptions zoned = server.new_database();
+    REQUIRE(Subscriptions(*open_mysql(zoned)).add({.name = "first", .to = "test:"}));
+    zoned.time_zone = "+08:00";
+    (void)open_mysql(zoned)->care()->writer_findings();
+    (void)value_of(zoned, kMysqlShopTable);
+    (void)value_of(zoned, "ALTER TABLE shop_event MODIFY created BIGINT");
+    zoned.mode = OpenMode::create;
+    zoned.table = shop_table();
+    (void)open_mysql(zoned);
+  }
+
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
 
  private:
@@ -130,6 +144,7 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   use_others_transactions();
   use_own_table("seq");
   use_own_table("nr");
+  use_other_times();
   const std::set<std::string> texts = take_sent_statements();
   for (const sql::mysql::Named& query : sql::mysql::kQueries) {
     INFO(query.name << ": no method sends it, or this tour lacks that method");

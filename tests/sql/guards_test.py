@@ -10,6 +10,7 @@ import databases
 import guards
 import models
 import subscription_models  # noqa: F401  (it adds cases)
+import time_models  # noqa: F401  (it adds cases)
 import world
 from cases import CASES, NAMES
 

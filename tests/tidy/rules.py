@@ -264,7 +264,7 @@ def check_markup(sources):
                 yield Finding(source.path, line, f"{match.group(0)}: text becomes text nodes, never HTML or code")
 
 
-_TABLES_OWN = re.compile(r"backends/src/(common/adopted_.*|\w+/\w+_table\.cpp)")
+_TABLES_OWN = re.compile(r"backends/src/(common/(adopted_.*|column_times.cpp)|\w+/\w+_table\.cpp)")
 _ADOPTED = re.compile(r"\b[Aa]dopted")
 
 

@@ -29,12 +29,20 @@ std::string wrong_times_note(const std::vector<WrongTimes>& all) {
   return note;
 }
 
-std::optional<Timestamp> first_created_by_now(std::optional<Timestamp> first, EventFilter filter,
-                                              IEventRepository& store) {
-  if (!first || !is_ahead(first, store.now())) return first;
+std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilter filter, IEventRepository& store,
+                                       const TrueTime& true_time) {
+  const auto ask = [&]() -> std::optional<Timestamp> {
+    const std::vector<Event> events = store.query(filter, {.limit = 1, .after_id = {}, .payloads = false});
+    return events.empty() ? first : events.front().create_time;
+  };
+  if (!first) return first;
+  // It may be in another unit, which only the whole event tells.
+  if (true_time && (*first < kEarliestSetClock || is_ahead(first, store.now() + std::chrono::years{1000})))
+    first = ask();
+  const std::optional<Timestamp> believed = true_time ? true_time(first) : first;
+  if (!is_ahead(first, store.now())) return believed;
   filter.created_until = store.now() + kClockTolerance;
-  const std::vector<Event> events = store.query(filter, {.limit = 1, .after_id = {}, .payloads = false});
-  return events.empty() ? first : std::optional(events.front().create_time);
+  return std::min(believed, ask());
 }
 
 }  // namespace
@@ -102,21 +110,21 @@ void WrongTimesLog::start_ages(Timestamp now, const Redate& redate) {
   });
 }
 
-Backlog with_true_oldest(Backlog backlog, IEventRepository& store) {
+Backlog with_true_oldest(Backlog backlog, IEventRepository& store, const TrueTime& true_time) {
   EventFilter filter;
   filter.statuses = {Status::pending, Status::in_progress, Status::failed};
   filter.dead = false;
-  backlog.oldest = first_created_by_now(backlog.oldest, std::move(filter), store);
+  backlog.oldest = first_created(backlog.oldest, std::move(filter), store, true_time);
   return backlog;
 }
 
-Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store) {
+Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store, const TrueTime& true_time) {
   EventFilter filter;
   filter.statuses = {Status::pending};
   filter.event_type = request.event_type;
   filter.topic = request.topic;
   filter.created_from = request.created_from;
-  stats.oldest_pending = first_created_by_now(stats.oldest_pending, std::move(filter), store);
+  stats.oldest_pending = first_created(stats.oldest_pending, std::move(filter), store, true_time);
   return stats;
 }
 

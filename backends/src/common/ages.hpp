@@ -46,8 +46,13 @@ class WrongTimesLog {
   Timestamp noted_until_{Timestamp::min()};  ///< a clock that only runs on needs no new note before
 };
 
-/// An event from the future must not hide how long those behind it have waited.
-[[nodiscard]] Backlog with_true_oldest(Backlog backlog, IEventRepository& store);
-[[nodiscard]] Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store);
+/// When an event with this create_time was really created.
+using TrueTime = std::function<std::optional<Timestamp>(std::optional<Timestamp> created)>;
+
+/// An event from the future must not hide how long it has waited, nor how long those behind it have. Without
+/// `true_time`, events are believed.
+[[nodiscard]] Backlog with_true_oldest(Backlog backlog, IEventRepository& store, const TrueTime& true_time = {});
+[[nodiscard]] Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store,
+                                     const TrueTime& true_time = {});
 
 }  // namespace waybill::backends

@@ -11,6 +11,7 @@
 #include "common/rollup.hpp"
 #include "common/stored_ages.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/zone_watch.hpp"
 #include "waybill/consuming_store.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
@@ -23,7 +24,8 @@ namespace waybill::backends {
 template <class Store>
 class SqlRepository final : public IEventRepository, public IOriginStore, public IConsumingStore, public IStoreCare {
  public:
-  explicit SqlRepository(const typename Store::Options& options) : store_(options) {}
+  explicit SqlRepository(const typename Store::Options& options)
+      : store_(options), times_(times_of(store_, options.mode)) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override {
     require_valid(events, store_.options().limits);
@@ -55,33 +57,39 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     return extend_leases(store_, tokens, lease);
   }
   std::vector<ExpiredLease> expired(std::size_t limit) override {
-    return store_.options().mode == OpenMode::read_only ? waits_->run_out(limit) : clock_watch_.expired(*waits_, limit);
+    if (store_.options().mode == OpenMode::read_only) return waits_->run_out(limit);
+    zone_watch_.patrol();
+    return clock_watch_.expired(*waits_, limit);
   }
   Timestamp now() override { return store_.now(); }
   bool wait_for_work(Duration timeout) override { return store_.wait_for_work(timeout); }
   void wake() noexcept override { store_.wake(); }
 
   std::optional<Event> find(std::string_view event_no) override {
-    return store_.read("find", [&] { return store_.table().find(event_no); });
+    return store_.read("find", [&] {
+      std::optional<Event> event = store_.table().find(event_no);
+      if (event) times_->put_in_units({&*event, 1});
+      return event;
+    });
   }
   std::vector<Event> find_all(std::span<const std::string> numbers) override {
-    return store_.read("find", [&] { return find_numbers(store_.table(), numbers); });
+    return store_.read("find", [&] { return in_units(find_numbers(store_.table(), numbers)); });
   }
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
-    return store_.read("list", [&] { return list_events(store_, filter, page); });
+    return store_.read("list", [&] { return in_units(list_events(store_, filter, page)); });
   }
   void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) override {
     store_.read("search", [&] { scan_events(store_, filter, page, visit); });
   }
   Stats stats(const StatsRequest& request) override {
     const auto count = [&] { return with_gone(store_.table(), count_events(store_, request)); };
-    return with_true_oldest(store_.read("stats", count), request, *this);
+    return with_true_oldest(store_.read("stats", count), request, *this, true_time());
   }
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override {
     return store_.read("daily stats", [&] { return daily_counts(store_, request); });
   }
   Backlog backlog() override {
-    return with_true_oldest(store_.read("backlog", [&] { return count_backlog(store_); }), *this);
+    return with_true_oldest(store_.read("backlog", [&] { return count_backlog(store_); }), *this, true_time());
   }
   std::vector<ChannelBacklog> backlog_by_channel() override {
     return store_.read("backlog", [&] { return count_by_channel(store_.table()); });
@@ -98,7 +106,15 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   }
   std::vector<Finding> diagnose() override {
     std::vector<Finding> findings = store_.guarded("doctor", [&] { return findings_of(store_); });
-    for (Finding& finding : writer_findings()) findings.push_back(std::move(finding));
+    try {
+      for (Finding& finding : writer_findings()) findings.push_back(std::move(finding));
+    } catch (const StorageError& error) {
+      // The other findings say more about a store that can't even be asked this.
+      const auto is_error = [](const Finding& one) { return one.level == Finding::Level::error; };
+      if (std::none_of(findings.begin(), findings.end(), is_error))
+        findings.push_back(
+            {Finding::Level::error, "writers", error.what(), "mend that, then run `waybill doctor` again"});
+    }
     return findings;
   }
   std::size_t waits_ahead() override {
@@ -133,6 +149,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   }
   RollupResult rollup(std::size_t limit) override {
     if (limit == 0) return {};
+    times_->before_rollup();
     return audits_.run(manner_ == Manner::background,
                        [&](bool audits) { return roll_up(store_, limit, manner_, audits); });
   }
@@ -148,7 +165,14 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
   bool has_undated() override { return ages_.has_undated(); }
   std::vector<Finding> writer_findings() override {
-    return store_.guarded("doctor", [&] { return store_.table().writer_findings(); });
+    std::vector<Finding> findings = store_.guarded("doctor", [&] { return store_.table().writer_findings(); });
+    try {
+      for (Finding& finding : zone_watch_.findings()) findings.push_back(std::move(finding));
+    } catch (const StorageError&) {
+      // Its events may be out of reach because of what was done to the table, and that is what has to be told.
+      if (findings.empty()) throw;
+    }
+    return findings;
   }
 
   void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) override {
@@ -164,6 +188,14 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   }
 
  private:
+  std::vector<Event> in_units(std::vector<Event> events) {
+    times_->put_in_units(events);
+    return events;
+  }
+  TrueTime true_time() {
+    return [this](std::optional<Timestamp> created) { return zone_watch_.true_time(created); };
+  }
+
   std::size_t change(const EventFilter& filter, Command command, std::string_view reason, std::size_t limit) {
     const std::optional<EventFilter> allowed = narrowed(filter, command);
     const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, command, reason, limit) : 0;
@@ -173,25 +205,30 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
 
   class Subscribed final : public SqlSubscriptionTables {
    public:
-    explicit Subscribed(Store& store) : SqlSubscriptionTables(store), store_(store) {}
+    Subscribed(Store& store, StoreTimes& times) : SqlSubscriptionTables(store), store_(store), times_(times) {}
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }
     void wait(Duration timeout) override { store_.wait_for_commit(timeout); }
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
-      return list_events(store_, filter, page);
+      std::vector<Event> events = list_events(store_, filter, page);
+      times_.put_in_units(events);
+      return events;
     }
 
    private:
     Store& store_;
+    StoreTimes& times_;
   };
 
   Store store_;
+  std::unique_ptr<StoreTimes> times_;
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
-  Subscribed subscription_tables_{store_};
+  Subscribed subscription_tables_{store_, *times_};
 #endif
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
+  ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};
   StoredAges ages_{store_, *this};
   Bookmark bookmark_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
   AuditSchedule audits_;

@@ -43,7 +43,14 @@ std::string_view Statements::text(std::string_view name) const {
 std::unique_ptr<Statement> Statements::prepare(std::string_view text, Replacements replacements) const {
   std::vector<Substitution> names(replacements);
   names.insert(names.end(), driver_.names.begin(), driver_.names.end());
-  return driver_.prepare(texts_.render(text, std::move(names)));
+  return prepare_rendered(texts_.render(text, std::move(names)));
+}
+
+std::unique_ptr<Statement> Statements::prepare_rendered(std::string sql) const {
+  // An adopted table's other texts convert its times themselves, and its delivery table is in UTC.
+  const bool in_zone = driver_.prepare_in_zone && (texts_.is_outbox() || texts_.table == "biz_message_event") &&
+                       sql.find(texts_.table) != std::string::npos;
+  return in_zone ? driver_.prepare_in_zone(std::move(sql)) : driver_.prepare(sql);
 }
 
 template <class Prepare>

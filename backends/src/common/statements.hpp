@@ -15,6 +15,7 @@ namespace waybill::backends {
 enum class Dialect { sqlite, mysql };
 
 class Statements;
+class TimeZone;
 
 /// A connection, ours or the caller's, and the texts of its dialect.
 struct Driver {
@@ -28,7 +29,11 @@ struct Driver {
   bool list_places;                                   ///< a list is a {list} of places; else it is one value
   bool (*id_before)(std::int64_t a, std::int64_t b);  ///< the tables' order of ids
   bool (*has_table)(Statements& statements, std::string_view name);
-  std::string (*kept_name)(std::string name);  ///< of a note or a counter, as its column can hold it
+  std::string (*kept_name)(std::string name);      ///< of a note or a counter, as its column can hold it
+  std::shared_ptr<const TimeZone> writers_zone{};  ///< as the store's options name it; nullptr: they don't
+  std::shared_ptr<const TimeZone> own_zone{};      ///< of waybill's tables of events; nullptr: UTC
+  /// `prepare` for a text about one of those tables, where they are not in UTC. Its statement takes and gives UTC.
+  std::function<std::unique_ptr<Statement>(std::string sql)> prepare_in_zone{};
 };
 
 /// Among a dialect's kQueries, which are sorted by name. Empty: it has none of that name.
@@ -74,6 +79,8 @@ class Statements {
   [[nodiscard]] Statement& get_rows(std::string_view text, std::size_t count, std::string_view row);
   /// With replacements made at run time; not kept.
   [[nodiscard]] std::unique_ptr<Statement> prepare(std::string_view text, Replacements replacements = {}) const;
+  /// The same of SQL that is put together from what texts() has rendered.
+  [[nodiscard]] std::unique_ptr<Statement> prepare_rendered(std::string sql) const;
 
   /// The first column of the first row; 0 when there is none.
   [[nodiscard]] std::int64_t integer(std::string_view text) { return first_integer(get(text)).value_or(0); }

@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "mysql/mysql_tls.hpp"
+#include "mysql/mysql_zone.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -53,6 +54,8 @@ Connection::Connection(const MysqlOptions& options)
   connect(options);
   (void)::fcntl(handle_->net.fd, F_SETFD, FD_CLOEXEC);  // no program that this one starts inherits the login
   set_session(options);
+  statements_ =
+      Statements(driver_in_zone(handle_.get(), options.time_zone, clock_ ? clock_->now() : SystemClock{}.now()));
 }
 
 void Connection::connect(const MysqlOptions& options) {

@@ -2,6 +2,7 @@
 // What a relay does, each in transactions of its own. The requests were checked.
 
 #include "common/clock_watch.hpp"
+#include "common/store_times.hpp"
 #include "mysql/mysql_store.hpp"
 
 namespace waybill::mysql {
@@ -13,5 +14,7 @@ namespace waybill::mysql {
                                              const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease);
 [[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
+/// `mode`: in which the store was opened.
+[[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
 
 }  // namespace waybill::mysql

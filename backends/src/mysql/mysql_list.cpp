@@ -76,7 +76,7 @@ std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& p
     else
       text.append(text.empty() ? "(" : " UNION ALL (").append(one).append(")");
   }
-  const auto list = statements.driver().prepare(text);
+  const auto list = statements.prepare_rendered(std::move(text));
   for (const Part& part : parts) part.conditions.bind(*list).add(page.limit);
   return backends::page_among(*list, page, [&](const Event& a, const Event& b) {
     return parts.size() > 1 && (page.newest_first ? id_before(b.id, a.id) : id_before(a.id, b.id));

@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdlib>
 
+#include "common/time_zone.hpp"
 #include "waybill/backends/mysql.hpp"
 #include "waybill/text_file.hpp"
 
@@ -11,7 +12,7 @@ namespace {
 
 constexpr const char* kPasswordVariable = "WAYBILL_MYSQL_PASSWORD";
 
-constexpr std::array<OptionSpec, 11> kMysqlOptions{{
+constexpr std::array<OptionSpec, 12> kMysqlOptions{{
     {"password_file", OptionType::text, "", "file whose first line is the password; else WAYBILL_MYSQL_PASSWORD"},
     {"socket", OptionType::text, "", "path of the server's Unix socket, instead of host and port"},
     {"tls", OptionType::choice, "preferred",
@@ -28,6 +29,8 @@ constexpr std::array<OptionSpec, 11> kMysqlOptions{{
     {"attempts", OptionType::integer, "10000", "failed deliveries remembered, for `show`; 0: none", "0..1000000"},
     {"payload", OptionType::choice, "json",
      "init: json (MySQL orders keys anew, rounds long numbers), or text: the payload's bytes are kept", "json|text"},
+    {"time_zone", OptionType::text, "",
+     "zone in which other programs write times, as Asia/Shanghai or +08:00; the database remembers it"},
 }};
 
 constexpr std::array<std::pair<std::string_view, MysqlTls>, 4> kTls{{{"off", MysqlTls::off},
@@ -83,6 +86,8 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   options.full_indexes = given.text("indexes") == "full";
   options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
   options.text_payload = given.text("payload") == "text";
+  options.time_zone = given.text("time_zone");
+  (void)backends::TimeZone::named(options.time_zone);
   options.mode = context.mode;
   options.clock = context.clock;
   options.log = context.log;

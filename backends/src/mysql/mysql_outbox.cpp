@@ -9,6 +9,7 @@
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
+#include "mysql/mysql_zone.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill {
@@ -76,6 +77,7 @@ MysqlOutbox::MysqlOutbox(MYSQL* connection, Options options)
                                         mysql::DigitWatch(std::move(options.log))})) {
   require_utf8mb4(impl_->statements);
   require_current(impl_->statements, "this database");
+  impl_->statements = mysql::Statements(mysql::driver_in_zone(connection, options.time_zone, SystemClock{}.now()));
   impl_->facts.emplace(impl_->statements);
 }
 

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "common/time_zone.hpp"
 #include "mysql/mysql_errors.hpp"
 #include "waybill/fitted.hpp"
 #include "waybill_sql_mysql.hpp"
@@ -89,7 +90,7 @@ bool is_still_in_transaction(MYSQL* mysql) {
 
 class Prepared final : public Statement {
  public:
-  Prepared(MYSQL* mysql, const std::string& sql);
+  Prepared(MYSQL* mysql, const std::string& sql, std::shared_ptr<const backends::TimeZone> zone = {});
 
   /// The same 64 bits without a sign, as ids are in the tables: see id_before().
   Statement& add_id(std::int64_t id) override {
@@ -108,7 +109,10 @@ class Prepared final : public Statement {
   Type type(int column) const override { return field(column).null != 0 ? Type::null : field(column).type; }
   std::int64_t integer(int column) const override { return field(column).null != 0 ? 0 : field(column).number; }
   std::string_view text(int column) const override;
-  Timestamp time(int column) const override { return is_null(column) ? Timestamp{} : from_mysql(field(column).time); }
+  Timestamp time(int column) const override {
+    if (is_null(column)) return {};
+    return zone_ ? zone_->from_steady(from_mysql(field(column).time)) : from_mysql(field(column).time);
+  }
 
  private:
   struct Close {
@@ -150,6 +154,7 @@ class Prepared final : public Statement {
   [[nodiscard]] const Field& field(int column) const { return fields_[static_cast<std::size_t>(column)]; }
 
   std::unique_ptr<MYSQL_STMT, Close> handle_;
+  std::shared_ptr<const backends::TimeZone> zone_;  ///< nullptr: UTC
   std::vector<MYSQL_BIND> binds_;
   std::vector<Parameter> parameters_;
   std::vector<MYSQL_BIND> results_;
@@ -157,7 +162,8 @@ class Prepared final : public Statement {
   bool streamed_{false};
 };
 
-Prepared::Prepared(MYSQL* mysql, const std::string& sql) : handle_(mysql_stmt_init(mysql)) {
+Prepared::Prepared(MYSQL* mysql, const std::string& sql, std::shared_ptr<const backends::TimeZone> zone)
+    : handle_(mysql_stmt_init(mysql)), zone_(std::move(zone)) {
   if (handle_ == nullptr) throw_last_error(mysql, "prepare");
   const bool in_transaction = was_in_transaction(mysql) && is_still_in_transaction(mysql);
   if (mysql_stmt_prepare(handle_.get(), sql.data(), static_cast<unsigned long>(sql.size())) != 0)
@@ -195,7 +201,7 @@ void Prepared::put(std::string_view value) {
 
 void Prepared::put(Timestamp value) {
   const std::size_t at = place(MYSQL_TYPE_DATETIME);
-  parameters_[at].time = to_mysql(value);
+  parameters_[at].time = to_mysql(zone_ ? zone_->to_steady(value) : value);
   binds_[at].buffer = &parameters_[at].time;
 }
 
@@ -288,6 +294,11 @@ std::string_view Prepared::text(int column) const {
 }
 
 }  // namespace
+
+std::unique_ptr<Statement> prepare_in(MYSQL* mysql, const std::string& sql,
+                                      std::shared_ptr<const backends::TimeZone> zone) {
+  return std::make_unique<Prepared>(mysql, sql, std::move(zone));
+}
 
 backends::Driver driver_of(MYSQL* mysql) {
   const auto execute = [mysql](const std::string& text, const std::string& doing) {

@@ -6,6 +6,7 @@
 #include "common/books.hpp"
 #include "common/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
+#include "sqlite/sqlite_units.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -67,6 +68,7 @@ void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
 ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool writes) {
   begin(request, now);
   writes_ = writes;
+  if (statements_.texts().is_outbox()) put_due_times_in_units(statements_, now);
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
   const auto left = [&] { return request.limit - result_.events.size(); };
   budget_.begin_share(shares.retries);
@@ -104,6 +106,7 @@ void ClaimScanner::take(std::vector<Event> events) {
   if (events.empty()) return;
   for (Event& event : events) {
     if (!odd_.empty() && std::erase(odd_, event.id) != 0) event = mended(statements_, event.id);
+    if (statements_.texts().is_outbox() && put_in_units(event, now_)) write_times(statements_, event);
     // Cannot fail: the scans select claimable rows only.
     (void)apply(event, CommandInput{Command::claim, now_, request_->owner, 0, request_->lease, {}, {}});
     event.update_time = now_;

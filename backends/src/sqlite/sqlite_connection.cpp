@@ -13,6 +13,7 @@
 
 #include "common/books.hpp"
 #include "sqlite/sqlite_errors.hpp"
+#include "sqlite/sqlite_time_forms.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
 #include "waybill/quoting.hpp"
 
@@ -200,10 +201,11 @@ Connection::Connection(const SqliteOptions& options)
     : options_(options),
       busy_(options.busy_timeout),
       database_(open_database(options)),
-      statements_(driver_of(handle(), options.clock.get())) {
+      statements_(with_writers_zone(driver_of(handle(), options.clock.get()), options.time_zone)) {
   counted_.emplace_back(real_path());
   busy_.install(handle());
   set_pragmas();
+  add_time_functions(handle());
 }
 
 Connection::~Connection() = default;

@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <array>
 
+#include "common/time_zone.hpp"
 #include "waybill/backends/sqlite.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 13> kSqliteOptions{{
+constexpr std::array<OptionSpec, 14> kSqliteOptions{{
     {"profile", OptionType::choice, "standard",
      "device: fewer bytes and syncs for flash, less memory; give it to init too", "standard|device"},
     {"synchronous", OptionType::choice, "full",
@@ -34,6 +35,8 @@ constexpr std::array<OptionSpec, 13> kSqliteOptions{{
      "failed deliveries remembered, for `show`; 0: none, the default with max_bytes or profile=device", "0..1000000"},
     {"checkpoint_pages", OptionType::integer, "1000", "WAL pages (of 4 KiB) after which a checkpoint runs",
      "100..1000000"},
+    {"time_zone", OptionType::text, "",
+     "zone of the times that your own table has as texts without one, as Asia/Shanghai or +08:00; else UTC"},
 }};
 
 constexpr std::uint64_t kSmallestBound = 1U << 20;
@@ -75,6 +78,8 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
     options.checkpoint_pages =
         std::min(options.checkpoint_pages,
                  static_cast<std::uint32_t>(std::min<std::uint64_t>(options.max_bytes / 16384, 1U << 20)));
+  options.time_zone = given.text("time_zone");
+  (void)backends::TimeZone::named(options.time_zone);
   options.clock = context.clock;
   options.log = context.log;
   return options;

@@ -106,9 +106,10 @@ UPDATE biz_outbox_event FORCE INDEX (PRIMARY) SET {end} = ?, update_time = ?, la
 WHERE id = ? AND publish_status = {status} AND {end} = ?
 
 -- name: add_attempts
--- ? event table, ? outcome, ? route, ? microseconds, ? reason, ids…
+-- ? event table, ? outcome, ? route, ? microseconds, ? reason, ids… In small letters the time stays UTC, in whatever
+-- zone the events are kept: see mysql_zone.cpp.
 INSERT INTO waybill_attempt (event_id, event_table, attempt_time, outcome, route, took, reason)
-SELECT id, ?, UTC_TIMESTAMP(6), ?, ?, ?, ? FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})
+SELECT id, ?, utc_timestamp(6), ?, ?, ?, ? FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})
 
 -- name: last_attempt_to_go
 -- ? how many stay. Counted, because ids have gaps: in a cluster they rise by the number of its nodes.

@@ -43,9 +43,14 @@ struct MysqlOptions {
   std::optional<TableModel> table;      ///< deliver from this table of the user's; empty: biz_outbox_event
   std::shared_ptr<const IClock> clock;  ///< empty: the server's clock
   LogSink log;
+  /// The zone in which other programs write DATETIMEs: `Asia/Shanghai`, `+08:00`. The first store that is opened for
+  /// writing with it moves waybill's tables of events to that zone, and the database remembers it. For `table` it is
+  /// the default of TableModel::time_zone. Empty: as the database remembers, or else UTC.
+  std::string time_zone{};
 };
 
-/// Throws StorageError: `schema` (no database, no tables, old, future), `denied`, `unavailable`.
+/// Throws StorageError: `schema` (no database, no tables, old, future), `denied`, `unavailable`. Throws
+/// ConfigError for a time_zone that is none, or not the one that the database remembers.
 [[nodiscard]] std::unique_ptr<IEventRepository> open_mysql(const MysqlOptions& options);
 /// `mysql://user[:password]@host[:port]/database?options` -> options. Throws ConfigError.
 [[nodiscard]] MysqlOptions mysql_options(const Url& url, const OpenContext& context);

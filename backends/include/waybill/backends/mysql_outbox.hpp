@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -23,6 +24,8 @@ class MysqlOutbox {
   struct Options {
     Limits limits{};
     LogSink log{};  ///< hears of the first payload with a number that MySQL's JSON type rounds
+    /// The store's MysqlOptions::time_zone. It is only needed by a user who may not read waybill_note.
+    std::string time_zone{};
   };
   /// Throws StorageError `schema` when the tables are not there, `invalid` for another character set.
   explicit MysqlOutbox(MYSQL* connection) : MysqlOutbox(connection, Options{}) {}

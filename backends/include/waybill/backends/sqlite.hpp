@@ -57,6 +57,9 @@ struct SqliteOptions {
   std::uint64_t reserve{32U << 20};  ///< bytes of the disk kept back for delivery and purge, at most; 0: none
   SqliteProfile profile{SqliteProfile::standard};
   bool verify{false};  ///< with `quarantine`: read the whole file at each opening, not only when there is a reason
+  /// The zone of times that other programs write as texts without one: `Asia/Shanghai`, `+08:00`; empty: UTC. It is the
+  /// default of TableModel::time_zone. Waybill's own tables hold numbers, which have no zone.
+  std::string time_zone{};
 };
 
 /// Throws StorageError: `schema` (no tables, old, future), `corrupt`, `denied`, `unavailable`, `busy`.

@@ -1,0 +1,204 @@
+// A store's time zone: moving its tables to the one that is asked for, and following when another program has.
+
+#include <algorithm>
+#include <map>
+
+#include "common/column_times.hpp"
+#include "mysql/mysql_delivery.hpp"
+#include "mysql/mysql_zone.hpp"
+#include "waybill_sql_mysql.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+using backends::format_offset;
+
+Zone zone_or_utc(const std::string& name) { return backends::TimeZone::named(name.empty() ? "UTC" : name); }
+
+/// Not those of a biz_message_event that is somebody's own, and of another shape.
+std::vector<OwnTime> served_times(Statements& statements) {
+  std::vector<OwnTime> times = own_times(statements);
+  if (!has_table(statements, known_table("biz_message_event")->delivery_table))
+    std::erase_if(times, [](const OwnTime& time) { return time.table.starts_with("biz_message_event"); });
+  return times;
+}
+
+/// A condition: the time in this column is likely to be waybill's own, or its default's. Those have a fraction of a
+/// second, which NOW() has not, and do not lie ahead. `shift` is how far the new zone is ahead of `from`.
+std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Duration shift) {
+  const auto has_fraction = [](const std::string& column) { return "MICROSECOND(" + column + ") <> 0"; };
+  const std::string claimed = time.table.starts_with("biz_outbox_event") ? "last_publish_time" : "last_handle_time";
+  const std::string now = to_local_sql(from, "UTC_TIMESTAMP(6)");
+  const std::string created = has_fraction("create_time") + " AND create_time <= IF(" + has_fraction(claimed) + ", " +
+                              claimed + ", " + now + ") + INTERVAL 1 MINUTE";
+  if (time.column == "create_time") return created;
+  if (time.column == "update_time")
+    return has_fraction("update_time") + " AND update_time <= " + now + " + INTERVAL 1 MINUTE";
+  if (time.column != "next_retry_time") return has_fraction(backends::quoted_name(time.column));
+  // A schedule beside a create_time of ours is ours as well, unless it only makes sense as a local time: it is before
+  // the event's creation, or within an hour of it in the new zone.
+  const std::int64_t seconds = shift / std::chrono::seconds{1};
+  const std::string is_local = "TIMESTAMPDIFF(SECOND, create_time, next_retry_time) BETWEEN " +
+                               std::to_string(seconds - 2) + " AND " +
+                               std::to_string(seconds < 0 ? -2 : seconds + 3600);
+  return "IF(" + has_fraction(claimed) + ", " + has_fraction("next_retry_time") + " OR next_retry_time <= " + claimed +
+         ", " + created + " AND NOT (" + is_local + "))";
+}
+
+/// An assignment that lets a time of ours keep its meaning. The others were written in the new zone all along.
+std::string time_moved(const OwnTime& time, const backends::TimeZone& from, const backends::TimeZone& to,
+                       Timestamp now) {
+  const std::string column = backends::quoted_name(time.column);
+  return column + " = IF(" + is_our_time(time, from, to.offset_at(now) - from.offset_at(now)) + ", " +
+         to_local_sql(to, to_utc_sql(from, column)) + ", " + column + ")";
+}
+
+/// One transaction, so that the note is always true of the rows. False: another program was first.
+bool move_tables(Connection& connection, const std::string& noted, const backends::TimeZone& to) {
+  Statements statements(driver_of(connection.handle()));
+  const Zone from = zone_or_utc(noted);
+  std::map<std::string, std::string> assignments;  // by table; they are made from left to right
+  for (const OwnTime& time : served_times(statements)) {
+    std::string& list = assignments[time.table];
+    list += (list.empty() ? "" : ", ") + time_moved(time, *from, to, connection.now());
+  }
+  const bool has_marks = has_table(statements, "waybill_subscription_mark");
+  Transaction transaction(connection);
+  statements.named("add_note").add(kZoneNote, "").run();  // This locks it, be it there or not.
+  if (noted_zone(statements) != noted) return false;
+  for (const auto& [table, list] : assignments)
+    statements.prepare(sql::mysql::move_times, {{"table", table}, {"assignments", list}})->run();
+  // Else subscriptions would take each event whose create_time is now read otherwise for a new one.
+  if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
+  statements.named("set_note").add(kZoneNote, to.name()).run();
+  try {
+    transaction.commit();
+  } catch (const LostCommit& lost) {
+    throw StorageError(lost.error);
+  }
+  return true;
+}
+
+class ServerTimes final : public backends::StoreTimes {
+ public:
+  ServerTimes(Store& store, OpenMode mode) : store_(store), is_ours_(store.table().traits().archive) {
+    // A user's table has a zone of its own, and leaves those of waybill as they are.
+    if (!is_ours_ || (!driver().own_zone && mode != OpenMode::create)) return;
+    const Zone asked = driver().writers_zone;
+    const std::optional<std::string> noted = store_.guarded("time zone", [&] { return noted_zone(base()); });
+    const bool moves = noted && is_move(asked, *noted, store_.now());
+    if (moves && !noted->empty() && mode != OpenMode::create)
+      throw ConfigError("time_zone=" + asked->name() + ": '" + store_.options().database + "' keeps its times in " +
+                        *noted + "; leave the option out, or change the zone with `waybill init`");
+    if (mode == OpenMode::read_only) return;
+    if (moves) move_to(*noted, *asked);
+    if (moves || mode == OpenMode::create) set_defaults(mode);
+  }
+
+  std::string place() const override {
+    const MysqlOptions& options = store_.options();
+    return options.socket + options.host + ":" + std::to_string(options.port) + "/" + options.database + " " +
+           (options.table ? options.table->table : "");
+  }
+
+  Offsets offsets() override {
+    const std::optional<Duration> server = server_offset(base());
+    const Zone zone = is_ours_ ? driver().own_zone : told_zone(driver(), *store_.options().table);
+    if (zone) return {zone->offset_at(store_.now_in_transaction()), server, true};
+    if (is_ours_) return {Duration{0}, server, false};
+    const std::string& known_there = store_.options().table->time_zone;
+    return {(known_there.empty() ? server : server_offset(base(), known_there)).value_or(Duration{0}), server,
+            !known_there.empty()};
+  }
+
+  std::vector<Finding> findings() override {
+    if (!is_ours_) return {};
+    const Duration offset = own_zone()->offset_at(store_.now_in_transaction());
+    for (const OwnTime& time : own_times(base())) {
+      if (time.default_text.empty() || time.column != "create_time") continue;
+      if (const Duration given = offset_of_default(base(), time); given != offset)
+        return {{Finding::Level::warning, "time-defaults",
+                 time.table + " is read in the time zone " + own_zone()->name() +
+                     ", but an INSERT without create_time " + "gets a time in " + format_offset(given),
+                 "run `waybill init` with this store's URL: it sets the columns' defaults"}};
+    }
+    return {};
+  }
+
+  void follow_zone() override {
+    constexpr unsigned kServerGone = 2006;
+    store_.guarded("time zone", [&] {
+      const std::string noted = noted_zone(base()).value_or("");
+      // A connection's statements are made for one zone. The store answers this error with a new connection.
+      if (!noted.empty() && noted != own_zone()->name()) throw_error(kServerGone, "", "the time zone has changed");
+    });
+  }
+
+ private:
+  [[nodiscard]] Statements& base() const { return store_.connection().statements(); }
+  [[nodiscard]] const backends::Driver& driver() const { return base().driver(); }
+  [[nodiscard]] Zone own_zone() const { return driver().own_zone ? driver().own_zone : zone_or_utc(""); }
+  void say(LogLevel level, const std::string& what) const {
+    if (store_.options().log) store_.options().log(level, what);
+  }
+
+  void move_to(const std::string& noted, const backends::TimeZone& to) {
+    constexpr int kMostTries = 3;
+    MysqlOptions patient = store_.options();
+    patient.timeout = std::max<Duration>(patient.timeout, std::chrono::hours{24});  // It reads every row.
+    for (int tries = 1;; ++tries) {
+      try {
+        Connection connection(patient);
+        if (move_tables(connection, noted, to)) say(LogLevel::info, "moved " + move_in_words(noted, to));
+        return follow_zone();
+      } catch (const StorageError& error) {
+        if (error.code() == ErrorCode::busy && tries < kMostTries) continue;
+        throw StorageError(error.code(), "move '" + patient.database + "' to the time zone " + to.name() +
+                                             ", as `waybill init` does with this URL: " + error.what());
+      }
+    }
+  }
+
+  // Daylight saving time is spelled out in them, for as far ahead as a short text allows. Each `init` renews that.
+  void set_defaults(OpenMode mode) {
+    const Timestamp now = store_.now();
+    const Timestamp until = now + std::chrono::years{25};
+    const auto set = [&] {
+      const Zone zone = own_zone();
+      const bool is_fixed = zone->changes().empty() || zone->changes().back().at < now;
+      const std::string seconds = std::to_string(zone->offset_at(now) / std::chrono::seconds{1});
+      const std::string text = zone->is_utc() ? "(UTC_TIMESTAMP(6))"
+                               : is_fixed     ? "(UTC_TIMESTAMP(6) + INTERVAL " + seconds + " SECOND)"
+                                              : to_local_sql(*zone, "UTC_TIMESTAMP(6)", now, until);
+      for (const OwnTime& time : served_times(base())) {
+        if (time.default_text.empty()) continue;
+        const bool was_fixed = time.default_text.find("elt(") == std::string::npos;
+        if (is_fixed && was_fixed && offset_of_default(base(), time) == zone->offset_at(now)) continue;
+        // Writers queue up behind an ALTER that waits for somebody's transaction.
+        store_.connection().execute("SET lock_wait_timeout = 2");
+        store_.connection().execute(backends::render_sql(
+            sql::mysql::set_time_default,
+            {{"table", time.table}, {"column", backends::quoted_name(time.column)}, {"default", text}}));
+        store_.connection().execute("SET lock_wait_timeout = DEFAULT");
+      }
+    };
+    try {
+      store_.guarded("set the defaults of times", set);
+    } catch (const StorageError& error) {
+      if (mode == OpenMode::create) throw;
+      say(LogLevel::warning, error.what() + std::string("; until `waybill init` has run with this URL, an INSERT "
+                                                        "without create_time gets a wrong one"));
+    }
+  }
+
+  Store& store_;
+  bool is_ours_;  ///< Only the outbox and the table of messages have an archive.
+};
+
+}  // namespace
+
+std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode) {
+  return std::make_unique<ServerTimes>(store, mode);
+}
+
+}  // namespace waybill::mysql
