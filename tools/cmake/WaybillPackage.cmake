@@ -11,6 +11,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_COMMAND_PACKAGE_NAME waybill)
 set(CPACK_DEBIAN_COMMAND_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_COMMAND_PACKAGE_DEPENDS ca-certificates)  # libcurl only recommends it, and no https: works without
+set(CPACK_DEBIAN_COMMAND_PACKAGE_RECOMMENDS tzdata)  # for time_zone=NAME
 # Each is loaded when its broker is first used.
 set(CPACK_DEBIAN_COMMAND_PACKAGE_SUGGESTS "librdkafka1, librabbitmq4, libnats3.4, libmosquitto1")
 set(CPACK_DEBIAN_COMMAND_DESCRIPTION "transactional outbox and event delivery

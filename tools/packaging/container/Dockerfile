@@ -2,7 +2,7 @@
 FROM debian:12-slim AS build
 WORKDIR /src
 COPY tools/setup tools/setup
-RUN tools/setup build && apt-get install -y --no-install-recommends busybox ca-certificates curl
+RUN tools/setup build && apt-get install -y --no-install-recommends busybox ca-certificates curl tzdata
 COPY . .
 RUN cmake -G Ninja -B build -DCMAKE_BUILD_TYPE=Release -DWAYBILL_BUILD_TESTS=OFF \
  && cmake --build build --parallel "$(nproc)" \
