@@ -60,5 +60,20 @@ TEST_CASE_METHOD(OnPrivateServers, "a user without any right on the database is 
   CHECK(is(error_of([&] { (void)open_mysql(user); }), ErrorCode::denied, {options.database, "GRANT"}));
 }
 
+TEST_CASE_METHOD(OnPrivateServers, "a user who can't learn the zone of the events is refused, unless it is given") {
+  options = server.new_database();
+  options.time_zone = "+08:00";
+  REQUIRE(append(*open(), make_event("E1")) == AppendStatus::inserted);
+  MysqlOptions watcher = user_with("USAGE");
+  for (const char* table : {"biz_outbox_event", "waybill_schema"})
+    (void)value(std::string("GRANT SELECT ON ") + table + " TO " + watcher.user);
+  watcher.mode = OpenMode::read_only;
+  watcher.time_zone.clear();
+  CHECK(is(error_of([&] { (void)open_mysql(watcher); }), ErrorCode::denied, {"waybill_note", "time_zone"}));
+  watcher.time_zone = "+08:00";
+  const auto store = open_mysql(watcher);
+  CHECK(std::chrono::abs(store->find("E1")->create_time - store->now()) < 10min);
+}
+
 }  // namespace
 }  // namespace waybill::test

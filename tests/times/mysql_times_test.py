@@ -130,6 +130,18 @@ class Cases:
         self.insert("in UTC")
         self.assert_now(self.deliver())
 
+    def test_dates_that_no_calendar_has_stop_no_move(self):
+        self.init()
+        self.sql("SET sql_mode = 'ALLOW_INVALID_DATES'")
+        self.insert("zero", create_time="'0000-00-00'", next_retry_time="'0000-00-00'")
+        self.insert("odd", create_time="'2026-02-31 10:00:00.5'", next_retry_time="'2026-00-10 00:00:00.5'")
+        self.insert("never", next_retry_time="'9999-12-31 23:59:59.999999'")
+        self.init("time_zone=Europe/Berlin")
+        self.assertEqual(self.sql("SELECT event_no FROM biz_outbox_event WHERE next_retry_time IS NULL"), [])
+        self.assertEqual(self.ok("relay", "--to", "stdout:", "--drain").count("\n"), 2)
+        self.ok("purge", "--older-than", "0s")
+        self.ok("rollup")
+
     def test_an_offset_is_recognised(self):
         self.init()
         offsets = {"+08:00": 8, "+05:30": 5.5, "+05:45": 5.75}

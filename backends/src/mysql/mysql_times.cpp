@@ -49,8 +49,9 @@ std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Dur
 std::string time_moved(const OwnTime& time, const backends::TimeZone& from, const backends::TimeZone& to,
                        Timestamp now) {
   const std::string column = backends::quoted_name(time.column);
-  return column + " = IF(" + is_our_time(time, from, to.offset_at(now) - from.offset_at(now)) + ", " +
-         to_local_sql(to, to_utc_sql(from, column)) + ", " + column + ")";
+  const std::string ours = is_our_time(time, from, to.offset_at(now) - from.offset_at(now));
+  return column + " = COALESCE(IF(" + ours + ", " + to_local_sql(to, to_utc_sql(from, column)) + ", NULL), " + column +
+         ")";
 }
 
 /// One transaction, so that the note is always true of the rows. False: another program was first.

@@ -25,7 +25,8 @@ SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(6), {default})
 ALTER TABLE {table} ALTER COLUMN {column} SET DEFAULT {default}
 
 -- name: move_times
-UPDATE {table} SET {assignments}
+-- IGNORE: to reckon with a date that no calendar has gives a warning, which must not end the statement.
+UPDATE IGNORE {table} SET {assignments}
 
 -- name: unsign_marks
 -- ? event table. A mark without its fingerprint, which covers create_time, stands for whatever event has its id.
