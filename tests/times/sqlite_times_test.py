@@ -83,6 +83,15 @@ class OwnTables(InFile):
             self.assertEqual(set(delivered), {f"{kind} {unit}" for kind in ("due", "plain") for unit in UNITS})
             self.assert_now(delivered)
 
+    def test_a_running_relay_meets_another_unit(self):
+        self.put("first")
+        self.start_relay()
+        self.wait_for_log("first")
+        self.insert("later", next_retry_time=int(time.time()) + 1800)
+        self.insert("soon", next_retry_time=int(time.time() * 1000) + 500)
+        self.wait_for_log("soon")
+        self.assertNotIn("later", self.log.read_text())
+
     def test_a_subscription_gets_each_once_and_in_time(self):
         self.subscribe()
         self.write_in_all_units("biz_outbox_event")

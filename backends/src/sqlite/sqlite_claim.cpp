@@ -68,7 +68,7 @@ void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
 ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool writes) {
   begin(request, now);
   writes_ = writes;
-  if (statements_.texts().is_outbox()) put_due_times_in_units(statements_, now);
+  units_unsure_ = units_unsure_ && statements_.texts().is_outbox() && !put_due_times_in_units(statements_, now);
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
   const auto left = [&] { return request.limit - result_.events.size(); };
   budget_.begin_share(shares.retries);

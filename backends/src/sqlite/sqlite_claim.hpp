@@ -35,6 +35,8 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   }
   /// Any row may have changed since the last claim, also among those that it has passed over.
   void note_change() noexcept;
+  /// Another connection has committed, which may count time in another unit.
+  void note_commit() noexcept { units_unsure_ = true; }
   /// Something in front of the cursors may have changed (a requeue, say): look again from the start.
   void start_over() noexcept;
   [[nodiscard]] backends::NewEventCursor& cursor() noexcept { return cursor_; }
@@ -96,6 +98,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   Timed retries_;
   Timed scheduled_;
   bool timed_changed_{false};  ///< rows may have changed behind a walk over retries or scheduled events
+  bool units_unsure_{true};    ///< due times may be in another unit than microseconds
   backends::NewEventCursor cursor_;
 };
 

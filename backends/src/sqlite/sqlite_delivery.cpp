@@ -242,6 +242,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   const std::int64_t version = store.connection().data_version();
   const bool has_news = version != store.session().seen_version;
   if (has_news) store.table().note_commit();
+  if (has_news) store.scanner().note_commit();
   ClaimResult result = store.table().claim(request, [&] {
     // Only here: the rows that an adopted table has just registered count too.
     const int changes = sqlite3_total_changes(store.connection().handle());

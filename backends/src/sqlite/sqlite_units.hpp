@@ -12,6 +12,7 @@ bool put_in_units(Event& event, Timestamp now);
 /// Within a write transaction: the event's row gets these three times.
 void write_times(backends::Statements& statements, const Event& event);
 /// Within a write transaction, before a claim: both, for the events that would be claimed too early, or never.
-void put_due_times_in_units(backends::Statements& statements, Timestamp now);
+/// True: there was none, so there is no need to look again until somebody writes, even if this transaction fails.
+[[nodiscard]] bool put_due_times_in_units(backends::Statements& statements, Timestamp now);
 
 }  // namespace waybill::sqlite
