@@ -9,6 +9,7 @@
 #include "support/temp_dir.hpp"
 #include "waybill/backends/backup.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
+#include "waybill/store_care.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -139,6 +140,19 @@ class Tour : protected OnPrivateServers {
     (void)restore(server.new_database(false), file);
   }
 
+  /// A store with subscriptions moves to another zone, and a table has a number for a time.
+  void use_other_times() {
+    MysqlOptions zoned = server.new_database();
+    REQUIRE(Subscriptions(*open_mysql(zoned)).add({.name = "first", .to = "test:"}));
+    zoned.time_zone = "+08:00";
+    (void)open_mysql(zoned)->care()->writer_findings();
+    (void)value_of(zoned, kMysqlShopTable);
+    (void)value_of(zoned, "ALTER TABLE shop_event MODIFY created BIGINT");
+    zoned.mode = OpenMode::create;
+    zoned.table = shop_table();
+    (void)open_mysql(zoned);
+  }
+
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
 
  private:
@@ -166,6 +180,7 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   use_own_table("seq");
   use_own_table("nr");
   use_odd_tables();
+  use_other_times();
   const std::set<std::string> texts = take_sent_statements();
   for (const sql::mysql::Named& query : sql::mysql::kQueries) {
     INFO(query.name << ": no method sends it, or this tour lacks that method");

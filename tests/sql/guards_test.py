@@ -12,6 +12,7 @@ import guards
 import models
 import schema_models  # noqa: F401  (it adds cases)
 import subscription_models  # noqa: F401  (it adds cases)
+import time_models  # noqa: F401  (it adds cases)
 import world
 from cases import CASES, NAMES
 
