@@ -18,7 +18,11 @@ struct Described {
 /// Of a product's layouts, the first that fits. What is wrong with the last is told, since that asks for the least.
 Described describe(Statements& statements, const TableModel& given) {
   std::vector<TableModel> models;
-  for (TableModel& layout : product_layouts(given.layout)) models.push_back(with_layout(given, std::move(layout)));
+  for (TableModel& layout : product_layouts(given.layout)) {
+    if (statements.driver().writers_zone)
+      layout.time_zone.clear();  // The user knows better than the product's default.
+    models.push_back(with_layout(given, std::move(layout)));
+  }
   if (models.empty()) models.push_back(given);
   const auto fits = [](const TableFacts& facts, const TableModel& model) {
     return std::all_of(model.columns.begin(), model.columns.end(),

@@ -214,6 +214,7 @@ std::vector<Finding> AdoptedTable::findings() const {
         {Level::warning, "order",
          name() + " has no column that says in which order events happened: its key is " + first_key().type,
          "name one with order = \"…\", or do not rely on --order aggregate"});
+  for (Finding& finding : times_.findings()) findings.push_back(std::move(finding));
   return findings;
 }
 

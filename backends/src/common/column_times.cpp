@@ -34,7 +34,7 @@ std::shared_ptr<const TimeZone> told_zone(const Driver& driver, const TableModel
   if (is_message_table(model)) return driver.own_zone ? driver.own_zone : TimeZone::find("UTC");
   std::string said = model.time_zone;
   // A model that only names its product has not been given one of its layouts yet.
-  if (said.empty() && !model.columns.contains("event_payload"))
+  if (said.empty() && !driver.writers_zone)
     for (const TableModel& layout : product_layouts(model.layout)) said = std::max(said, layout.time_zone);
   return said.empty() ? driver.writers_zone : TimeZone::find(said);
 }
@@ -48,6 +48,7 @@ std::optional<Duration> server_offset(Statements& statements, const std::string&
 ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts)
     : dialect_(statements.driver().dialect),
       table_(model.table),
+      source_(quoted_name(facts.name)),
       is_ours_(is_our_table(dialect_, model, facts)),
       zone_(told_zone(statements.driver(), model)) {
   for (const auto& [ours, theirs] : model.columns) {
@@ -60,8 +61,8 @@ ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const 
       throw StorageError(ErrorCode::schema, "table '" + table_ + "': its column '" + one->name + "' is of type " +
                                                 one->type + "; a " + ours + " must be DATETIME or TIMESTAMP" +
                                                 (is_ours_ ? "" : ", or an INT or BIGINT that counts from 1970"));
-    const auto sample = statements.prepare(statements.text("time_sample"),
-                                           {{"column", quoted_name(one->name)}, {"source", quoted_name(table_)}});
+    const auto sample =
+        statements.prepare(statements.text("time_sample"), {{"column", quoted_name(one->name)}, {"source", source_}});
     samples_[one->name] = first_integer(*sample).value_or(0);
   }
   if (zone_ || !needs_zone()) return;
@@ -116,7 +117,7 @@ std::string ColumnTimes::written_in_file(std::string_view name, const std::strin
   std::string samples;
   for (const Column* one : alike(name)) {
     if (in_row) samples += ", " + value_in_row(*one);
-    samples += ", (SELECT sample FROM (SELECT " + quoted_name(one->name) + " AS sample FROM " + quoted_name(table_) +
+    samples += ", (SELECT sample FROM (SELECT " + quoted_name(one->name) + " AS sample FROM " + source_ +
                " LIMIT 32) WHERE sample NOT IN (0, '', '0'))";
   }
   const std::string fresh = "waybill_time_like(" + value + ", " + zone_literal() +

@@ -33,7 +33,6 @@ class ColumnTimes {
   [[nodiscard]] std::string is_unreadable(std::string_view name) const;
   /// When a finished row was last changed; empty: no column tells.
   [[nodiscard]] std::string finished_time() const;
-  [[nodiscard]] std::string assumption() const { return {}; }
 
   /// For `init`: the zone that is assumed because nobody has named one. Empty: there is nothing to say.
   [[nodiscard]] std::string assumption() const;
@@ -53,8 +52,9 @@ class ColumnTimes {
   [[nodiscard]] std::string written_as_count(std::string_view name, const std::string& value) const;
 
   Dialect dialect_;
-  std::string table_;
-  bool is_ours_;  ///< the table of messages, which keeps its times as biz_outbox_event does
+  std::string table_;   ///< for messages
+  std::string source_;  ///< for statements: the table that has the columns, quoted
+  bool is_ours_;        ///< the table of messages, which keeps its times as biz_outbox_event does
   std::shared_ptr<const TimeZone> zone_;
   std::string server_zone_;  ///< without zone_: a name that only the server knows; empty: the server's own
   Duration server_offset_{};

@@ -12,7 +12,7 @@ namespace {
 
 constexpr const char* kPasswordVariable = "WAYBILL_MYSQL_PASSWORD";
 
-constexpr std::array<OptionSpec, 12> kMysqlOptions{{
+constexpr std::array<OptionSpec, 13> kMysqlOptions{{
     {"password_file", OptionType::text, "", "file whose first line is the password; else WAYBILL_MYSQL_PASSWORD"},
     {"socket", OptionType::text, "", "path of the server's Unix socket, instead of host and port"},
     {"tls", OptionType::choice, "preferred",
@@ -22,13 +22,16 @@ constexpr std::array<OptionSpec, 12> kMysqlOptions{{
     {"connect_timeout", OptionType::duration, "5s", "how long to try to connect", "1s..10m"},
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},
     {"table", OptionType::text, "",
-     "deliver from your own table: biz_message_event, domain_event_outbox, outbox, or that of [table] in --config"},
+     "deliver from your own table: biz_message_event, domain_event_outbox, outbox, debezium, modulith, cap, "
+     "masstransit, or that of [table] in --config"},
     {"max_payload", OptionType::bytes, "1MiB", "largest event_payload", "1..1GiB"},
     {"indexes", OptionType::choice, "full",
      "init: full: also indexes for questions on big tables; lean: what delivery needs", "full|lean"},
     {"attempts", OptionType::integer, "10000", "failed deliveries remembered, for `show`; 0: none", "0..1000000"},
     {"payload", OptionType::choice, "json",
      "init: json (MySQL orders keys anew, rounds long numbers), or text: the payload's bytes are kept", "json|text"},
+    {"existing", OptionType::choice, "deliver",
+     "first init of your own table without a status: deliver the rows that are there, or skip them", "deliver|skip"},
     {"time_zone", OptionType::text, "",
      "zone in which other programs write times, as Asia/Shanghai or +08:00; the database remembers it"},
 }};
@@ -83,6 +86,7 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   options.timeout = given.duration("timeout");
   options.limits.max_payload_bytes = static_cast<std::size_t>(given.bytes("max_payload"));
   options.table = chosen_table(given.text("table"), context.table);
+  if (options.table && given.text("existing") == "skip") options.table->skip_existing = true;
   options.full_indexes = given.text("indexes") == "full";
   options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
   options.text_payload = given.text("payload") == "text";

@@ -9,7 +9,7 @@
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 14> kSqliteOptions{{
+constexpr std::array<OptionSpec, 15> kSqliteOptions{{
     {"profile", OptionType::choice, "standard",
      "device: fewer bytes and syncs for flash, less memory; give it to init too", "standard|device"},
     {"synchronous", OptionType::choice, "full",
@@ -30,11 +30,14 @@ constexpr std::array<OptionSpec, 14> kSqliteOptions{{
     {"indexes", OptionType::choice, "lean",
      "init: lean is what delivery needs; full adds indexes for searching big tables", "lean|full"},
     {"table", OptionType::text, "",
-     "deliver from your own table: biz_message_event, domain_event_outbox, outbox, or that of [table] in --config"},
+     "deliver from your own table: biz_message_event, domain_event_outbox, outbox, debezium, modulith, cap, "
+     "masstransit, or that of [table] in --config"},
     {"attempts", OptionType::integer, "10000",
      "failed deliveries remembered, for `show`; 0: none, the default with max_bytes or profile=device", "0..1000000"},
     {"checkpoint_pages", OptionType::integer, "1000", "WAL pages (of 4 KiB) after which a checkpoint runs",
      "100..1000000"},
+    {"existing", OptionType::choice, "deliver",
+     "first init of your own table without a status: deliver the rows that are there, or skip them", "deliver|skip"},
     {"time_zone", OptionType::text, "",
      "zone of the times that your own table has as texts without one, as Asia/Shanghai or +08:00; else UTC"},
 }};
@@ -67,6 +70,7 @@ SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
   options.verify = given.text("recover") == "verify";
   if (given.text("profile") == "device") options.profile = SqliteProfile::device;
   options.table = chosen_table(given.text("table"), context.table);
+  if (options.table && given.text("existing") == "skip") options.table->skip_existing = true;
   options.full_indexes = given.text("indexes") == "full";
   if ((options.max_bytes == 0 && options.profile != SqliteProfile::device) || given.given("attempts"))
     options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
