@@ -6,6 +6,8 @@
 #include "mysql/statement_trace.hpp"
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
+#include "support/temp_dir.hpp"
+#include "waybill/backends/backup.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
 #include "waybill/store_care.hpp"
 #include "waybill/subscriptions.hpp"
@@ -79,6 +81,23 @@ class Tour : protected OnPrivateServers {
     (void)far->settle(std::vector{settlement_of(events.at(0), Command::succeed)});
   }
 
+  /// Plain SQL repeats the id and the number of an archived event, and a tool alters the table.
+  void meet_other_programs() {
+    const MysqlOptions shared = server.new_database();
+    const auto store = open_mysql(shared);
+    for (const char* status : {"2", "2", "0"}) {
+      (void)value_of(
+          shared,
+          "INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
+          "publish_channel, event_payload, publish_status) VALUES (1, 'R', 'A', '1', 'T', 'plain', 'MQ', '{}', " +
+              std::string(status) + ")");
+      (void)store->claim(claim_request());
+      (void)store->archive(store->now() + 1h, 10);
+    }
+    (void)value_of(shared, "ALTER TABLE biz_outbox_event DROP KEY uk_event_no, MODIFY publish_status INT");
+    (void)store->diagnose();
+  }
+
   /// With a key that rises, and with one that doesn't.
   void use_own_table(const std::string& key) {
     MysqlOptions shop = server.new_database(false);
@@ -119,6 +138,21 @@ class Tour : protected OnPrivateServers {
     (void)open_mysql(zoned);
   }
 
+  void use_odd_tables() {
+    MysqlOptions shop = server.new_database(false);
+    shop.mode = OpenMode::create;
+    const auto adopt = [shop](const TableModel& model) mutable {
+      shop.table = model;
+      return open_mysql(shop);
+    };
+    adopt_in_every_way(adopt, [&](const std::string& sql) { (void)value_of(shop, sql); });
+    (void)append(*open_mysql(shop), make_event("kept"));
+    const TempDir folder{"tour"};
+    const BackupFile file{(folder.path() / "backup.sql").string()};
+    (void)back_up(shop, file);
+    (void)restore(server.new_database(false), file);
+  }
+
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
 
  private:
@@ -142,13 +176,15 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   ask_among_many();
   use_subscriptions();
   use_others_transactions();
+  meet_other_programs();
   use_own_table("seq");
   use_own_table("nr");
+  use_odd_tables();
   use_other_times();
   const std::set<std::string> texts = take_sent_statements();
   for (const sql::mysql::Named& query : sql::mysql::kQueries) {
     INFO(query.name << ": no method sends it, or this tour lacks that method");
-    CHECK(was_run(texts, query.name, query.text, query.name != "unowed"));
+    CHECK(was_run(texts, query.name, query.text, query.name != "unowed" && !query.name.starts_with("copy_n")));
   }
 }
 

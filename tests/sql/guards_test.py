@@ -6,9 +6,11 @@ import re
 import sys
 from types import SimpleNamespace
 
+import adopted_models  # noqa: F401  (it adds cases)
 import databases
 import guards
 import models
+import schema_models  # noqa: F401  (it adds cases)
 import subscription_models  # noqa: F401  (it adds cases)
 import time_models  # noqa: F401  (it adds cases)
 import world

@@ -7,6 +7,7 @@
 #include "common/consuming.hpp"
 #include "common/positions.hpp"
 #include "common/questions.hpp"
+#include "common/repetitions.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
 #include "common/stored_ages.hpp"
@@ -211,7 +212,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     std::optional<std::int64_t> commits() override { return store_.commits(); }
     void wait(Duration timeout) override { store_.wait_for_commit(timeout); }
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
-      std::vector<Event> events = list_events(store_, filter, page);
+      std::vector<Event> events = with_repetitions_withdrawn(store_.table(), list_events(store_, filter, page));
       times_.put_in_units(events);
       return events;
     }

@@ -17,8 +17,8 @@ namespace waybill::backends {
 
 /// Lists those of the events as changed that were not offered yet: once they are finished, no status leads to them.
 void note_claimed(Table& table, std::span<const Event> events);
-/// Lists the events as changed, so that their deliveries are cancelled, too.
-void note_cancelled(Table& table, std::span<const std::int64_t> ids);
+/// Lists the events as changed, so that their deliveries follow when they are cancelled or replaced.
+void note_changed(Table& table, std::span<const std::int64_t> ids);
 /// Erases the marks of events that leave the table, since their ids may be used again. `statements`: Table::upkeep().
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids);
 
