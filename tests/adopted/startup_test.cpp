@@ -146,7 +146,7 @@ TEST_CASE_METHOD(OnServers,
                  "adopted: a time in a column of another type is refused, a DATETIME and a TIMESTAMP are read") {
   shop->run(
       "CREATE TABLE job (id BIGINT PRIMARY KEY AUTO_INCREMENT, body JSON, state INT NOT NULL DEFAULT 0, "
-      "made BIGINT NOT NULL DEFAULT 0, born DATETIME DEFAULT CURRENT_TIMESTAMP, seen TIMESTAMP DEFAULT "
+      "made DOUBLE NOT NULL DEFAULT 0, born DATETIME DEFAULT CURRENT_TIMESTAMP, seen TIMESTAMP DEFAULT "
       "CURRENT_TIMESTAMP, KEY (state))");
   TableModel model;
   model.table = "job";
@@ -154,7 +154,7 @@ TEST_CASE_METHOD(OnServers,
   model.status = {{"0"}, {}, {}, {"1"}, {}, {}, false};
   CHECK_THAT(
       refusal(ErrorCode::schema, [&] { (void)shop->adopt(model); }),
-      Contains("its column 'made' is of type bigint") && Contains("a create_time must be DATETIME or TIMESTAMP"));
+      Contains("its column 'made' is of type double") && Contains("a create_time must be DATETIME or TIMESTAMP"));
   shop->run("INSERT INTO job (body) VALUES ('{}')");
   for (const char* column : {"born", "seen"}) {
     INFO(column);

@@ -65,6 +65,7 @@ class Cases:
         self.assertEqual(self.value(f"SELECT COUNT(*) FROM {table} WHERE next_retry_time > NOW()"), 2)
         self.assertLess(self.age(query), 120)
         self.assertEqual(self.told(query), "")
+        self.ok("check", query=query)
         delivered = self.deliver(query)
         self.assertEqual(set(delivered), {"now", "defaults", "due", "retry", "put"})
         self.assert_now(delivered)
@@ -86,7 +87,9 @@ class Cases:
 
     def test_now_is_right_in_the_zone_given(self):
         for zone in ("Asia/Shanghai", "America/New_York"):
+            self.assertIn(f"to {zone}", self.ok("init", "--dry-run", query=f"time_zone={zone}"))
             self.init(f"time_zone={zone}")
+            self.assertEqual(self.ok("init", "--dry-run", query=f"indexes=lean&time_zone={zone}"), "")
             self.write_in(offset_of(zone))
             for table in TABLES:
                 with self.subTest(zone=zone, table=table):
@@ -153,6 +156,7 @@ class Cases:
             self.write_in(offset)
             self.insert(offset, table, create_time="NOW() - INTERVAL 10 MINUTE")
             self.assertIn(f"time_zone={offset}", self.told(query))
+            self.assertIn(f"time_zone={offset}", self.call("check", query=query).stdout)
             self.assertAlmostEqual(self.age(query), 600, delta=120)
         self.sql("DELETE FROM biz_outbox_event")
         self.write_in("+12:00")

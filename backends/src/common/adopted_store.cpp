@@ -160,6 +160,7 @@ void AdoptedStore::check_at_start(const LogSink& log) {
 
 std::vector<Finding> AdoptedStore::findings() {
   std::vector<Finding> findings = table_.findings();
+  for (Finding& finding : table_.times().findings()) findings.push_back(std::move(finding));
   if (copies_)
     if (Finding trigger = copies_->finding(); trigger.level == Finding::Level::ok)
       findings.push_back(std::move(trigger));

@@ -33,7 +33,6 @@ class ColumnTimes {
   [[nodiscard]] std::string is_unreadable(std::string_view name) const;
   /// When a finished row was last changed; empty: no column tells.
   [[nodiscard]] std::string finished_time() const;
-  [[nodiscard]] std::string assumption() const { return {}; }
 
   /// For `init`: the zone that is assumed because nobody has named one. Empty: there is nothing to say.
   [[nodiscard]] std::string assumption() const;

@@ -14,7 +14,8 @@ bool says_the_same(std::string_view one, std::string_view other) {
   const auto essence = [](std::string_view text) {
     std::string kept = in_small_letters(text);
     std::erase_if(kept, [](char c) { return std::string_view(" \t\r\n()'\"").find(c) != std::string_view::npos; });
-    return kept;
+    // A store with a time zone adds its offset, over which mysql_times.cpp watches.
+    return kept.starts_with("utc_timestamp6+interval") ? std::string("utc_timestamp6") : kept;
   };
   return essence(one) == essence(other);
 }

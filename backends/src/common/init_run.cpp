@@ -64,6 +64,7 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   if (plan_ == nullptr) return;
   Driver driver = real_.driver();
   driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_.driver(), sql); };
+  driver.prepare_in_zone = nullptr;  // It would lead past the rehearsal.
   driver.execute = [this](const std::string& sql, const std::string& doing) {
     // Each `init` copies the rows that a trigger has missed. That is a change to tell only behind another one.
     if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);

@@ -4,6 +4,7 @@
 
 #include "common/init_run.hpp"
 #include "mysql/mysql_shape.hpp"
+#include "mysql/mysql_zone.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -241,6 +242,11 @@ std::vector<std::string> mysql_init_plan(const MysqlOptions& options) {
   connection.execute("SET SESSION TRANSACTION READ ONLY");
   std::vector<std::string> plan;
   mysql::run_init(connection, reading, &plan);
+  const mysql::Zone asked = connection.statements().driver().writers_zone;
+  const std::string noted = mysql::noted_zone(connection.statements()).value_or("");
+  const bool is_ours = !options.table || *options.table == *known_table("biz_message_event");
+  if (is_ours && mysql::is_move(asked, noted, connection.now()))
+    plan.push_back("move " + mysql::move_in_words(noted, *asked));
   return plan;
 }
 
