@@ -47,7 +47,7 @@ struct TableModel {
   std::map<std::string, std::string> constants;
   StatusValues status;
   std::string filter;     ///< a further condition in the database's SQL; the table is `t`: `t.tenant = 'eu'`
-  std::string time_zone;  ///< MySQL: of its DATETIME columns, `+08:00`; empty: the server's. TIMESTAMP needs none
+  std::string time_zone;  ///< of its times that name none; empty: the store's option, or the server's, or UTC
   std::string order;      ///< a column whose values rise as events happen; empty: the key
   /// The columns of a key of several, where that is not the table's primary key.
   std::vector<std::string> key{};
