@@ -16,7 +16,7 @@ from products import plain
 from shop import Shop, server_of
 
 ROWS, EARLIER, BATCH = 1000, 100, 20
-LINES_BEFORE_KILLS = (70, 230, 310)
+LINES_BEFORE_KILLS = (70, 130, 170)  # A relay gets further by what its pipe holds, and must leave the next one enough.
 PATIENCE = 60
 
 
@@ -73,12 +73,11 @@ class Products(unittest.TestCase):
 
     def deliver_through_kills(self, shop):
         """Returns the events of each relay. Rows are written between the kills, too."""
-        lives, numbers = [], iter(range(EARLIER, ROWS, 300))
-        for lines in LINES_BEFORE_KILLS:
-            relay, first = self.relay(shop), next(numbers)
+        lives = []
+        for first, lines in zip(range(EARLIER, ROWS, 300), LINES_BEFORE_KILLS, strict=True):
+            relay = self.relay(shop)
             shop.write(range(first, first + 300))
-            relay.read_until(lambda relay=relay, lines=lines: len(relay.events) >= lines or (
-                len({event["id"] for life in [*lives, relay.events] for event in life}) == first + 300))
+            relay.read_until(lambda relay=relay, lines=lines: len(relay.events) >= lines)
             relay.kill()
             lives.append(relay.events)
         relay, seen = self.relay(shop), {event["id"] for life in lives for event in life}
