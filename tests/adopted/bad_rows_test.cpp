@@ -65,10 +65,13 @@ class LaxTable : public InShops {
                               {"remark", long_text},
                               {"trace_id", "X'FF'"}};
     if (bytes) all.push_back({"event_payload", "X'22FF22'", "bytes"});
+    const auto is_unreadable = [&](std::string_view time, std::string_view value) {
+      return shop->is_sqlite() && time == "next_retry_time" && value == "'2020-00-00'";
+    };
     for (const char* time : {"next_retry_time", "create_time", "update_time"})
       for (const char* value :
            {"'0000-00-00'", "'0001-01-01'", "'2020-00-00'", "-9223372036854775808", "1600000000000000000"})
-        all.push_back({time, value});
+        all.push_back({time, value, is_unreadable(time, value) ? "no time" : ""});
     for (const std::string text : {"event_no", "aggregate_type", "aggregate_id", "event_type", "event_source",
                                    "publish_channel", "topic", "routing_key"}) {
       const bool needed = text != "aggregate_id" && text != "topic" && text != "routing_key";

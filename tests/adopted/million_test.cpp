@@ -33,12 +33,12 @@ void place_orders(Shop& shop) {
   shop.run("INSERT INTO outbox (business_id, message_type, payload) VALUES " + rows);
 }
 
-void fill(Shop& shop) {
+void fill(Shop& shop, const std::string& status = "SENT") {
   const std::string count = std::to_string(kDelivered);
   const std::string numbers =
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < " + count + ") ";
   const std::string insert = "INSERT INTO outbox (business_id, message_type, payload, status) ";
-  const std::string rows = "SELECT i, 'ORDER_CREATED', '{}', 'SENT' FROM n";
+  const std::string rows = "SELECT i, 'ORDER_CREATED', '{}', '" + status + "' FROM n";
   if (shop.is_sqlite()) {
     shop.run(numbers + insert + rows);
   } else {
@@ -106,6 +106,25 @@ TEST_CASE_METHOD(InShops, "adopted: a claim reads none of the rows that were del
   fill(*shop);
   CHECK(work_of_two_cycles(*shop, claim_request(kPending)) < unordered + kDelivered / 2);
   CHECK(work_of_two_cycles(*shop, ordered_request()) < ordered + kDelivered / 2);
+}
+
+TEST_CASE_METHOD(InShops,
+                 "adopted: the first claims of a backlog do not read all of it, and any row can be cancelled") {
+  create_local_message_table(*shop);
+  shop->run("DROP INDEX idx_status_create", "DROP INDEX idx_status_create ON outbox");
+  shop->run("CREATE INDEX idx_status ON outbox (status)");
+  fill(*shop, "PENDING");
+  (void)shop->open(model_of("outbox"), OpenMode::create);
+  const WorkMeter meter;
+  const auto store = shop->open(model_of("outbox"));
+  const std::int64_t before = meter.read(*shop);
+  const ClaimRequest request = GENERATE(claim_request(10), ordered_request());
+  for (int claims = 0; claims < 2; ++claims) CHECK(store->claim(request).events.size() == request.limit);
+  // SQLite takes some hundred steps to register a row.
+  CHECK(meter.read(*shop) - before < (shop->is_sqlite() ? 40 : 1) * kDelivered);
+  EventFilter late;
+  late.event_no = "outbox:20000";
+  CHECK(store->cancel(late, "not wanted", 10) == 1);
 }
 
 }  // namespace

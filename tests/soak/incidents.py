@@ -170,17 +170,19 @@ def backup(trial):
 
 def step_clock(trial, seconds):
     """It steps while there are retry times and a dead relay's leases. A server's clock stays as it is."""
+    if seconds < 0:  # A delayed event that no relay has claimed keeps its time, which would then be an hour away.
+        with trial.producers_held():
+            trial.may_delay = False
+        trial.await_delivery("before the step", [event for event in list(trial.ledger.events.values()) if event.due])
     with failure_of(trial, list(trial.receivers)[-1]):
         trial.pass_time(0.4)
         kill_one(trial)
         with trial.producers_held():
-            delayed = [event for event in trial.ledger.events.values() if event.due]
-            if seconds < 0:  # A delayed event keeps its time, which would now be hours away.
-                trial.until(lambda: all(event.due < time.monotonic() for event in delayed), 5)
-            elif trial.stores[0].is_file:
-                for event in delayed:
+            if seconds > 0 and trial.stores[0].is_file:
+                for event in trial.ledger.events.values():
                     event.due = min(event.due, time.monotonic())
             trial.set_clock(seconds)
+            trial.may_delay = True
         trial.pass_time(0.5)
 
 

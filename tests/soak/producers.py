@@ -107,7 +107,8 @@ class Producer:
         self.commit(self.new_events(), lambda: time.sleep(0.02), roll_back=self.chance.random() < 0.4)
 
     def write_delayed(self):
-        self.commit([self.new_event(delay=self.chance.choice([0, self.chance.uniform(0.2, 1.5)])) for _ in range(2)])
+        delays = [self.chance.choice([0, self.chance.uniform(0.2, 1.5)]) for _ in range(2)]
+        self.commit([self.new_event(delay=delay if self.trial.may_delay else 0) for delay in delays])
 
     def victim(self):
         """Writes events. Half the time it returns one to be deleted, at any stage of its delivery."""

@@ -44,6 +44,7 @@ class Trial:
         self.ledger = Ledger(ordered="ordered" in case, keeps_all={"no-retention", "unbounded"} <= case,
                              may_drop="drop" in case or "max-bytes" in case,
                              keeps_copies="no-status" in case or "deleted-at-once" in case)
+        self.may_delay = True  # Producers of the style "delayed" write events that are due later.
         self.loses_leases = bool(options.minutes or case & LOSE_LEASES)
         self.lease = options.lease if self.loses_leases else LONG_LEASE
         self.environment = {key: value for key, value in os.environ.items()

@@ -111,6 +111,7 @@ case("adopted_known_key", lambda w: [t.id for t in w.archive if t.id <= ONE and 
                                      and (t.version == 1 or t.id in registered(w))][-1:], [ONE])
 case("adopted_unknown_key", lambda w: [min((t.id for t in w.archive if 3 < t.id <= 6 and live(t)
                                             and t.id not in registered(w)), default=None)], [3, 6])
+case("adopted_pending_key", lambda w: [t.id for t in w.archive if live(t) and t.id > ONE and t.id != 7][1:2], [ONE, 1])
 case("adopted_oldest", least(lambda e: e.publish_status == PENDING and not timed(e), lambda e: e.create_time), [])
 case("adopted_row_of_both", rows(lambda t: t.version == 1 and t.topic == "b", lambda t: 1, "archive", limit=1), [],
      names={"other_filter": "topic = 'b'"})

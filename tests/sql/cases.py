@@ -31,7 +31,7 @@ NAMES = {
     "again": "t.topic = 'a'", "finished_time": "t.update_time", "status": "'odd'",
     **dict.fromkeys(["live", "open", "live_by_key", "finished_by_key", "pending", "known"], "t.version = 1"),
     **dict.fromkeys(["same", "current"], "t.topic = 'a'"), "left": "1 = 0", "generations": "", "keys": "t.id",
-    "fingerprint": "t.id",
+    "fingerprint": "t.id", "up_to": "",
     "has_key": "t.id <> 7", "kept_key": "t.id", "key_text": "t.id", "since": "next_retry_time >= ? AND ", "flawed": "1",
     "flaw": "nullif(t.topic, 'a')", "never_found": "NULL", "shown_key": "t.id", "not_deleted": "t.deleted = 0",
     "registered_columns": ", ".join(NEEDED), "registered_values": ", ".join(f"t.{name}" for name in NEEDED),

@@ -350,10 +350,10 @@ class OnServer(Store):
         asked = self.waybill("init", "--print-sql").stdout
         self.url = f"mysql://nobody@localhost/shop?socket={self.enterContext(tempfile.TemporaryDirectory())}/none"
         both = self.waybill("init", "--print-sql")
-        self.assertIn("--server", both.stderr)
-        self.assertEqual(both.stdout, self.waybill("init", "--print-sql", "--server", "any").stdout)
+        self.assertIn("--dialect", both.stderr)
+        self.assertEqual(both.stdout, self.waybill("init", "--print-sql", "--dialect", "any").stdout)
         kind = "mariadb" if "MariaDB" in self.sql("SELECT VERSION()")[0][0] else "mysql"
-        self.assertEqual(self.waybill("init", "--print-sql", "--server", kind).stdout, asked)
+        self.assertEqual(self.waybill("init", "--print-sql", "--dialect", kind).stdout, asked)
 
 
 def load_tests(loader, _tests, _pattern):

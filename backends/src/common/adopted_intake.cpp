@@ -1,5 +1,7 @@
 // How the rows of an adopted table get into its delivery table, and how they leave it.
 
+#include <limits>
+
 #include "common/adopted_filters.hpp"
 #include "common/adopted_key_reuse.hpp"
 #include "common/adopted_store.hpp"
@@ -30,13 +32,16 @@ steady_clock::time_point end_of_rest(steady_clock::time_point begun, steady_cloc
 
 bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
   was_locked_out_ = false;
-  if (!complete_ || steady_clock::now() >= rest_until_) return lock_intake(waits) && look_at_all(request);
+  const bool is_resting = steady_clock::now() < rest_until_;
+  // Of a backlog, more is registered when claims run short: each search walks what is registered already.
+  if (!complete_ && is_resting && has_enough_) return true;
+  if (!complete_ || !is_resting) return lock_intake(waits) && look_at_all(request);
   if (!table_.key_is_id()) return false;
   const std::int64_t newest = newest_key();
   // A key of 2^63 or more is negative here.
   if ((newest <= newest_ && (newest < 0) == (newest_ < 0)) || !lock_intake(waits)) return false;
   if (request.ordering == Ordering::aggregate) return look_at_all(request);
-  complete_ = register_rows(request.lease, chunk_, newest_) < chunk_;
+  complete_ = register_rows(request.lease, chunk_, {.behind = newest_}) < chunk_;
   if (complete_) newest_ = newest;
   return !complete_;
 }
@@ -67,34 +72,52 @@ bool AdoptedStore::look_at_all(const ClaimRequest& request) {
   tidy();
   // Before the search: what is committed while it runs is behind this.
   const std::int64_t newest = table_.key_is_id() ? newest_key() : 0;
+  const KeyRange range{.last = complete_ ? std::nullopt : end_of_next_part()};
   const bool compares = begun >= compare_again_;
-  if (compares) forget_replaced();
-  complete_ = register_rows(request.lease, chunk_) < chunk_;
+  if (compares) forget_replaced(range);
+  complete_ = register_rows(request.lease, chunk_, range) < chunk_ && !range.last;
+  rest_until_ = end_of_rest(begun, kShortestRest);
   if (!complete_) {
-    // A search walks all that is registered already: the more there is, the more it should bring.
     chunk_ = std::min(kMost, 2 * chunk_);
     return true;
   }
   may_have_missed_ = may_have_missed_ && !compares;
   newest_ = newest;
   chunk_ = usual_chunk;
-  rest_until_ = end_of_rest(begun, kShortestRest);
   return false;
 }
 
-std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, std::optional<std::int64_t> behind) {
+// Without an end, each search would read and sort the whole backlog for one chunk of it.
+std::optional<std::int64_t> AdoptedStore::end_of_next_part() {
+  if (!table_.key_is_id()) return std::nullopt;
+  const std::int64_t lowest = traits().signed_ids ? std::numeric_limits<std::int64_t>::min() : 0;
+  const std::int64_t registered = first_integer(named("adopted_highest_id")).value_or(lowest);
+  return first_integer(add_key(named("adopted_pending_key"), registered).add(chunk_ - 1));
+}
+
+Statement& AdoptedStore::add_key(Statement& statement, std::int64_t key) const {
+  return traits().signed_ids ? statement.add(key) : statement.add_id(key);
+}
+
+Statement& AdoptedStore::add_last_key(Statement& statement, const KeyRange& range) const {
+  if (!table_.key_is_id()) return statement;
+  // Without a sign, -1 is the highest.
+  return add_key(statement, range.last.value_or(traits().signed_ids ? std::numeric_limits<std::int64_t>::max() : -1));
+}
+
+std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRange range) {
   std::optional<KeyReuse> reuse;
   if (table_.is_numbered_by_key())
     reuse.emplace(rows_, table_, [this](std::string_view name) -> Statement& { return named(name); });
   const bool is_reused = reuse && reuse->notice(now());
   if (is_reused) {
     // Rows with lower keys are new, too, and come first.
-    forget_replaced();
-    behind.reset();
+    forget_replaced(range);
+    range.behind.reset();
   }
-  Statement& insert = named(behind ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
-  if (behind) traits().signed_ids ? insert.add(*behind) : insert.add_id(*behind);
-  const std::size_t found = insert.add(most).run();
+  Statement& insert = named(range.behind ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
+  const std::size_t found =
+      (range.behind ? add_key(insert, *range.behind) : add_last_key(insert, range)).add(most).run();
   if (reuse && (is_reused || found != 0)) reuse->remember();
   if (found == 0) return 0;
   for (Event& event : give_up_flawed()) dead_.push_back(std::move(event));
@@ -103,10 +126,10 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, std::o
 
 // It reads every unfinished row, so it rests longer than the other searches have to. An event that is in progress
 // stays until it is settled, or its holder's token could fit the new one.
-void AdoptedStore::forget_replaced() {
+void AdoptedStore::forget_replaced(const KeyRange& range) {
   const auto begun = steady_clock::now();
-  const std::vector<std::int64_t> ids = integers(named("adopted_replaced").add(kMost));
-  forget(ids);
+  const std::vector<std::int64_t> ids =
+      forget_found([&] { return integers(add_last_key(named("adopted_replaced"), range).add(kMost)); });
   note_changed(*this, ids);
   compare_again_ = ids.size() == kMost ? begun : end_of_rest(begun, {});
 }
@@ -131,17 +154,31 @@ void AdoptedStore::tidy() {
   const auto tidied = [&](std::string_view name, std::string_view id) -> Statement& {
     return unless_owed(rows_, text(name), is_needed ? table_.render(unowed(*this, id)) : "");
   };
+  const Timestamp done_before = now() - kKeepDone;
   const auto search = [&] {
-    std::vector<std::int64_t> ids =
-        integers(tidied("adopted_done", "{delivery}.id").add(now() - kKeepDone, kMostTidied));
+    std::vector<std::int64_t> ids = integers(tidied("adopted_done", "{delivery}.id").add(done_before, kMostTidied));
     for (const std::int64_t id : integers(tidied("adopted_stale", "d.id").add(kMostTidied))) ids.push_back(id);
     return ids;
   };
-  if (!table_.model().status.in_progress.empty()) forget(integers(named("adopted_given_back")));
-  const std::vector<std::int64_t> ids = search();
-  if (!is_needed) return forget(ids);
-  // A replay may have queued one of them since. It can't while its note is locked.
-  if (!ids.empty() && lock_note(note_name(*this, kSubscriptionsNote), false)) forget(search());
+  if (!table_.model().status.in_progress.empty()) forget_found([&] { return integers(named("adopted_given_back")); });
+  // While its note is locked, no replay can queue one of them.
+  if (!is_needed || (!search().empty() && lock_note(note_name(*this, kSubscriptionsNote), false))) forget_found(search);
+}
+
+// On a server, another relay may have replaced or claimed a delivery row since the search saw it. So the rows are
+// locked, without waiting, and searched for again.
+std::vector<std::int64_t> AdoptedStore::forget_found(const std::function<std::vector<std::int64_t>()>& search) {
+  std::vector<std::int64_t> ids = search();
+  if (const std::string_view lockable = rows_.driver().text("lockable_rows"); !lockable.empty() && !ids.empty()) {
+    std::set<std::int64_t> locked;
+    in_parts(ids, [&](auto part) {
+      for (const std::int64_t id : integers(rows_.get_list(lockable, part.size()).add_list(part))) locked.insert(id);
+    });
+    ids = search();
+    std::erase_if(ids, [&](std::int64_t id) { return !locked.contains(id); });
+  }
+  forget(ids);
+  return ids;
 }
 
 }  // namespace waybill::backends

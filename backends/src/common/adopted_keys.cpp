@@ -176,6 +176,7 @@ void AdoptedTable::name_key() {
   parts_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);
   parts_["link"] = recast ? render("d.id = {kept_key} AND {key} = CAST(d.id AS SIGNED)") : list_of(links, " AND ");
   parts_["lookup"] = recast ? render("{key} = CAST({delivery}.id AS SIGNED)") : list_of(lookups, " AND ");
+  parts_["up_to"] = key_is_id_ ? " AND " + in_table.front() + " <= ?" : "";
   parts_["shown_key"] = key_as_text();
   parts_["has_key"] = has_key();
   parts_["same"] = is_same_row();

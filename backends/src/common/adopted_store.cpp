@@ -148,6 +148,11 @@ std::size_t AdoptedStore::run_on(std::string_view name, std::span<const std::int
   return changed;
 }
 
+// Only waybill writes the status of a copy.
+std::optional<std::string> AdoptedStore::unknown_status() {
+  return copies_ ? std::nullopt : first_text(named("adopted_unknown_status"));
+}
+
 void AdoptedStore::check_at_start(const LogSink& log) {
   if (const auto status = unknown_status()) table_.refuse_status(*status);
   if (!log) return;
@@ -241,6 +246,7 @@ ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
   if (is_full_scan) rest_until_ = compare_again_ = {};
   const bool more = bring_in(request, is_full_scan);
   ClaimResult result = finished(scan(), more);
+  has_enough_ = result.events.size() == request.limit;
   result.dead = std::exchange(dead_, {});
   set_repetitions_aside(*this, result);
   const auto rescan_in = [&](Duration wait) { result.rescan_in = std::min(wait, result.rescan_in.value_or(wait)); };
@@ -277,6 +283,9 @@ std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command co
     }
     std::move(events.begin(), events.end(), std::back_inserter(chosen));
   }
+  // The chosen may lie far back in a backlog. Rows are registered in their order, so all before them are, too.
+  if (!complete_ && table_.key_is_id() && !chosen.empty())
+    (void)register_rows(ClaimRequest{}.lease, std::numeric_limits<std::int32_t>::max(), {.last = chosen.back().id});
   return ids_of(chosen);
 }
 

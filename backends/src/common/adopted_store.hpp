@@ -65,7 +65,7 @@ class AdoptedStore : public Table {
   void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final;
   /// What was registered since the last commit is not: the transaction was rolled back.
   void rolled_back() noexcept final {
-    complete_ = false;
+    complete_ = has_enough_ = false;
     dead_.clear();
     chunk_ = (chunk_ + 3) / 4;  // the disk may have had no room for so many
   }
@@ -104,7 +104,7 @@ class AdoptedStore : public Table {
 
   [[nodiscard]] std::optional<Event> find_archived(std::string_view event_no);
   /// The status of some row that the model says nothing of.
-  [[nodiscard]] std::optional<std::string> unknown_status() { return first_text(named("adopted_unknown_status")); }
+  [[nodiscard]] std::optional<std::string> unknown_status();
   void forget(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }
   /// How many rows it has changed.
   std::size_t run_on(std::string_view name, std::span<const std::int64_t> ids);
@@ -113,13 +113,25 @@ class AdoptedStore : public Table {
   [[nodiscard]] ClaimResult finished(ClaimResult claimed, bool more);
 
   // How rows get into the delivery table, and out of it: adopted_intake.cpp. A result says whether there may be more.
+  /// Only where the key is the events' id.
+  struct KeyRange {
+    std::optional<std::int64_t> behind{};
+    std::optional<std::int64_t> last{};
+  };
   bool bring_in(const ClaimRequest& request, bool waits);
   bool look_at_all(const ClaimRequest& request);
   [[nodiscard]] bool lock_intake(bool waits);
-  /// Unregistered rows from anywhere, or those `behind` a key; how many.
-  std::size_t register_rows(Duration lease, std::size_t most, std::optional<std::int64_t> behind = std::nullopt);
+  /// The key up to which a chunk of pending rows lies behind the registered ones. nullopt: there are not so many.
+  [[nodiscard]] std::optional<std::int64_t> end_of_next_part();
+  Statement& add_key(Statement& statement, std::int64_t key) const;
+  /// Adds the place that {up_to} has, if it has one.
+  Statement& add_last_key(Statement& statement, const KeyRange& range) const;
+  /// The first unregistered rows in the range; how many.
+  std::size_t register_rows(Duration lease, std::size_t most, KeyRange range);
   void tidy();
-  void forget_replaced();
+  /// Returns those that it has forgotten.
+  std::vector<std::int64_t> forget_found(const std::function<std::vector<std::int64_t>()>& search);
+  void forget_replaced(const KeyRange& range);
   /// What registering or refreshing has marked as unfit, in the same transaction.
   std::vector<Event> give_up_flawed();
 
@@ -145,6 +157,7 @@ class AdoptedStore : public Table {
   bool complete_{false};         ///< everything up to newest_ was registered once
   std::int64_t newest_{0};       ///< only where the key is the events' id: others do not rise
   bool may_have_missed_{false};  ///< there was a commit since the last look at all rows
+  bool has_enough_{false};       ///< the last claim got all that it asked for
   bool was_locked_out_{false};   ///< another connection was registering rows when this one wanted to
   std::size_t chunk_{0};
   std::uint64_t full_scan_{0};  ///< of the last claim

@@ -87,6 +87,9 @@ WHERE d.publish_status = 1 AND d.deleted = 0 AND d.locked_by = {other_sender} AN
 -- ? id.
 SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {delivery} WHERE id = ? AND publish_status = 3
 
+-- name: adopted_highest_id
+SELECT MAX(id) FROM {delivery}
+
 -- name: adopted_is_served
 -- ? table. A row when it has a delivery table.
 SELECT 1 FROM waybill_note WHERE name LIKE 'table of %' AND value = ? LIMIT 1
@@ -114,6 +117,11 @@ WHERE d.{key_column} <= ? ORDER BY d.{key_column} DESC LIMIT 1
 -- Where rows have no id yet, only their times say which is the oldest.
 SELECT MIN(create_time) FROM biz_outbox_event WHERE publish_status = 0 AND next_retry_time IS NULL
 
+-- name: adopted_pending_key
+-- ? behind this key, ? how many pending rows are passed.
+SELECT {key} FROM {source} AS t{by_status} WHERE {pending} AND {visible} AND {has_key} AND {key} > ?
+ORDER BY {key} LIMIT 1 OFFSET ?
+
 -- name: adopted_pending_sign
 -- What changes when there may be new rows, where keys do not rise. Counted up to 200 only.
 SELECT COUNT(*) FROM (SELECT 1 FROM {source} AS t{by_status} WHERE {pending} LIMIT 200) AS waiting
@@ -134,13 +142,13 @@ SET publish_status = CASE WHEN publish_status = 4 THEN 4 ELSE 3 END, next_retry_
 WHERE id = ?
 
 -- name: adopted_register
--- ? lease in microseconds, ? limit. Unfinished rows that were not seen yet. Another relay may see them, too. One that
--- another sender has left in progress is given a lease, and is taken over when that runs out.
+-- ? lease in microseconds, the place of {up_to}, ? limit. Unfinished rows that were not seen yet. Another relay may see
+-- them, too. One that another sender has left in progress is given a lease, and is taken over when that runs out.
 -- IGNORE: to try whether bytes are text gives a warning, which must not end the statement; {flaw} judges.
 INSERT IGNORE INTO {delivery} ({key_column}, lock_until, {registered_columns})
 SELECT {kept_key}, CASE WHEN {left} THEN UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND END, {registered_values}
 FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}{generations}
-WHERE {live} AND {visible} AND d.id IS NULL
+WHERE {live} AND {visible} AND d.id IS NULL{up_to}
 ORDER BY {order} LIMIT ?
 ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version
 
@@ -155,9 +163,10 @@ ORDER BY {order} LIMIT ?
 ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version
 
 -- name: adopted_replaced
--- ? limit. Events whose key belongs to another row by now, or whose row was set to pending after their success.
+-- The place of {up_to}, ? limit. Events whose key belongs to another row by now, or whose row was set to pending after
+-- their success.
 SELECT d.id FROM {source} AS t{by_status} STRAIGHT_JOIN {delivery} AS d ON {link}
-WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}) LIMIT ?
+WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}){up_to} LIMIT ?
 
 -- name: adopted_row_of_both
 SELECT 1 FROM {source} AS t WHERE ({filter}) AND ({other_filter}) LIMIT 1

@@ -91,6 +91,9 @@ WHERE d.publish_status = 1 AND d.deleted = 0 AND d.locked_by = {other_sender} AN
 -- ? id.
 SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {delivery} WHERE id = ? AND publish_status = 3
 
+-- name: adopted_highest_id
+SELECT MAX(id) FROM {delivery}
+
 -- name: adopted_is_served
 -- ? table. A row when it has a delivery table.
 SELECT 1 FROM waybill_note WHERE name LIKE 'table of %' AND value = ? LIMIT 1
@@ -115,6 +118,11 @@ WHERE d.{key_column} <= ? ORDER BY d.{key_column} DESC LIMIT 1
 -- Where rows have no id yet, only their times say which is the oldest.
 SELECT MIN(create_time) FROM biz_outbox_event WHERE publish_status = 0 AND next_retry_time IS NULL
 
+-- name: adopted_pending_key
+-- ? behind this key, ? how many pending rows are passed.
+SELECT {key} FROM {source} AS t{by_status} WHERE {pending} AND {visible} AND {has_key} AND {key} > ?
+ORDER BY {key} LIMIT 1 OFFSET ?
+
 -- name: adopted_refresh
 -- ?1 ids as JSON. Failed events say what their rows say now.
 UPDATE {delivery} AS d
@@ -131,13 +139,13 @@ SET publish_status = CASE WHEN publish_status = 4 THEN 4 ELSE 3 END, next_retry_
 WHERE id = ?3
 
 -- name: adopted_register
--- ?1 now, ?2 lease, ?3 limit. Unfinished rows that were not seen yet. One that another sender has left in progress is
--- given a lease, and is taken over when that runs out.
+-- ?1 now, ?2 lease, the place of {up_to}, ? limit. Unfinished rows that were not seen yet. One that another sender has
+-- left in progress is given a lease, and is taken over when that runs out.
 INSERT INTO {delivery} ({key_column}, lock_until, {registered_columns})
 SELECT {kept_key}, CASE WHEN {left} THEN ?1 + ?2 END, {registered_values}
 FROM {source} AS t{by_status} LEFT JOIN {delivery} AS d ON {link}{generations}
-WHERE {live} AND {visible} AND d.id IS NULL AND {has_key}
-ORDER BY {order} LIMIT ?3
+WHERE {live} AND {visible} AND d.id IS NULL AND {has_key}{up_to}
+ORDER BY {order} LIMIT ?
 
 -- name: adopted_register_behind
 -- ?1 now, ?2 lease, ?3 behind this key, ?4 limit.
@@ -148,9 +156,10 @@ WHERE {key} > ?3 AND {live_by_key} AND {visible} AND d.id IS NULL AND {has_key}
 ORDER BY {order} LIMIT ?4
 
 -- name: adopted_replaced
--- ? limit. Events whose key belongs to another row by now, or whose row was set to pending after their success.
+-- The place of {up_to}, ? limit. Events whose key belongs to another row by now, or whose row was set to pending after
+-- their success.
 SELECT d.id FROM {source} AS t{by_status} CROSS JOIN {delivery} AS d ON {link}
-WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}) LIMIT ?
+WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}){up_to} LIMIT ?
 
 -- name: adopted_row_of_both
 SELECT 1 FROM {source} AS t WHERE ({filter}) AND ({other_filter}) LIMIT 1

@@ -29,8 +29,8 @@ it again changes nothing. With [[store]]s in --config it does so for each, or fo
   --indexes full   also indexes for searching big tables; costs every write (default on MySQL)
 
 --print-sql gives single statements, an empty line behind each, for the plain client or a migration tool. MySQL and
-MariaDB name their collations differently, so the server is asked which it is, unless --server says so. Without an
-answer, or with --server any, the text names both in comments, which Liquibase strips.
+MariaDB name their collations differently, so the server is asked which it is, unless --dialect says so. Without an
+answer, or with --dialect any, the text names both in comments, which Liquibase strips.
 
 Examples:
   waybill init --store sqlite:events.db
@@ -77,7 +77,7 @@ std::string server_schema(const MysqlOptions& options, const std::string& server
     const std::string text = mysql_schema_sql(options);
     options.log(LogLevel::info, std::string(error.what()) +
                                     ". So the text names the collations of both servers in comments; for a " +
-                                    "tool that strips comments, say --server mysql or --server mariadb");
+                                    "tool that strips comments, say --dialect mysql or --dialect mariadb");
     return text;
   }
   return mysql_schema_sql(options, kind);
@@ -165,7 +165,7 @@ Action define_init(CLI::App& app, Session& session) {
                  "the name by which another waybill knows this store; default: a random one")
       ->type_name("NAME");
   app.add_flag("--print-sql", options->print_sql, "only print the statements for a new store; nothing is changed");
-  app.add_option("--server", options->server, "with --print-sql: mysql, mariadb or any; default: as the server says")
+  app.add_option("--dialect", options->server, "with --print-sql: mysql, mariadb or any; default: as the server says")
       ->type_name("KIND")
       ->check(CLI::IsMember({"mysql", "mariadb", "any"}));
   app.add_flag("--dry-run", options->dry_run, "only say what would be changed");
