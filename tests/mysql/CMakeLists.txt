@@ -7,6 +7,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   clock_step_test.cpp
   collision_test.cpp
   command_test.cpp
+  daylight_saving_test.cpp
   doctor_test.cpp
   failover_test.cpp
   ids_test.cpp

@@ -10,9 +10,3 @@ foreach(dialect IN ITEMS sqlite mysql)
       ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600 COST 30)
   endif()
 endforeach()
-if(WAYBILL_WITH_MYSQL)
-  waybill_test(times LIBS waybill::backends SOURCES
-    daylight_saving_test.cpp
-    ../support/mysql_server.cpp
-    ../support/plain_client.cpp)
-endif()

@@ -36,7 +36,8 @@ struct TimeForm {
   char date_mark{'-'};
   char separator{' '};
   std::size_t decimals{3};
-  std::optional<Duration> offset{};
+  bool has_offset{false};
+  Duration offset{};
   std::string_view zone_words{};  ///< all that stands behind the time of day and says its zone
 };
 
@@ -104,14 +105,15 @@ std::optional<Day> read_date(TextCursor& text, TimeForm& form) {
 
 /// `15:04`, `15:04:05` or `15:04:05.999999999`.
 std::optional<Duration> read_time_of_day(TextCursor& text, TimeForm& form) {
-  const std::optional<int> hour = text.number(1, 2);
-  const std::optional<int> minute = text.skip(":") ? text.number(2, 2) : std::nullopt;
-  const std::optional<int> second = text.skip(":") ? text.number(2, 2) : 0;
-  if (!hour || !minute || !second || *hour > 24 || *minute > 59 || *second > 60) return std::nullopt;
+  constexpr int kMissing = 99;
+  const int hour = text.number(1, 2).value_or(kMissing);
+  const int minute = text.skip(":") ? text.number(2, 2).value_or(kMissing) : kMissing;
+  const int second = text.skip(":") ? text.number(2, 2).value_or(kMissing) : 0;
+  if (hour > 24 || minute > 59 || second > 60) return std::nullopt;
   std::string fraction(text.skip(".") || text.skip(",") ? text.digits() : "");
   form.decimals = std::min<std::size_t>(fraction.size(), 9);
   fraction.resize(6, '0');
-  return std::chrono::seconds{3600 * *hour + 60 * *minute + *second} + Duration{*TextCursor(fraction).number(6, 6)};
+  return std::chrono::seconds{3600 * hour + 60 * minute + second} + Duration{*TextCursor(fraction).number(6, 6)};
 }
 
 /// `Z`, ` UTC`, `+08:00`, Go's ` +0800 CST m=+0.1`, Java's `+08:00[Asia/Shanghai]`, JavaScript's ` GMT+0800 (CST)`, or
@@ -120,9 +122,10 @@ bool read_zone_words(TextCursor& text, TimeForm& form) {
   form.zone_words = text.rest().substr(0, text.rest().find(" m="));
   while (text.skip(" ")) continue;
   const bool utc = text.skip("Z") || text.skip("z") || text.skip("UTC") || text.skip("GMT");
-  form.offset = text.offset();
-  if (utc && !form.offset) form.offset = Duration{0};
-  return text.done() || (form.offset && (text.skip(" ") || text.skip("[")));
+  const std::optional<Duration> offset = text.offset();
+  form.has_offset = utc || offset;
+  form.offset = offset.value_or(Duration{0});
+  return text.done() || (form.has_offset && (text.skip(" ") || text.skip("[")));
 }
 
 std::optional<ReadTime> time_of_text(std::string_view whole, const TimeZone& zone) {
@@ -140,7 +143,7 @@ std::optional<ReadTime> time_of_text(std::string_view whole, const TimeZone& zon
     if (!of_day || !read_zone_words(text, read.form)) return std::nullopt;
     read.time += *of_day;
   }
-  read.time = read.form.offset ? read.time - *read.form.offset : zone.to_utc(read.time);
+  read.time = read.form.has_offset ? read.time - read.form.offset : zone.to_utc(read.time);
   return read;
 }
 
@@ -167,7 +170,7 @@ std::optional<ReadTime> time_of_value(sqlite3_value* value, const TimeZone& zone
 }
 
 std::string time_as_text(Timestamp time, const TimeForm& form, const TimeZone& zone) {
-  std::string text = format_time(form.offset ? time + *form.offset : zone.to_local(time));
+  std::string text = format_time(form.has_offset ? time + form.offset : zone.to_local(time));
   text[4] = text[7] = form.date_mark;
   text[10] = form.separator;
   text.pop_back();
