@@ -71,7 +71,8 @@ class Mysql:
 
     def disconnect_all(self):
         """Ends the sessions on this database, and no others."""
-        for (session,) in self.administer(f"SELECT id FROM information_schema.processlist WHERE db = '{self.name}'"):
+        # MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
+        for session in [row[0] for row in self.administer("SHOW PROCESSLIST") if row[3] == self.name]:
             try:
                 self.administer(f"KILL {session}")
             except pymysql.MySQLError as error:
