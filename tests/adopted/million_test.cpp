@@ -127,5 +127,21 @@ TEST_CASE_METHOD(InShops,
   CHECK(store->cancel(late, "not wanted", 10) == 1);
 }
 
+TEST_CASE_METHOD(InShops, "adopted: without a status, not even the start of a relay reads the delivered rows") {
+  create_local_message_table(*shop);
+  fill(*shop);
+  TableModel model;
+  model.table = "outbox";
+  model.columns = {{"event_payload", "payload"}};
+  model.skip_existing = true;
+  (void)shop->open(model, OpenMode::create);
+  place_orders(*shop);
+  const WorkMeter meter;
+  const std::int64_t before = shop->is_sqlite() ? meter.read(*shop) : 0;
+  const auto store = shop->open(model);
+  CHECK(store->claim(claim_request(kPending)).events.size() == kPending);
+  CHECK(meter.read(*shop) - before < (shop->is_sqlite() ? 3 : 1) * kDelivered);
+}
+
 }  // namespace
 }  // namespace waybill::test

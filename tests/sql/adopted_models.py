@@ -69,7 +69,7 @@ STATUS = {"shows": "id, publish_status", "columns": 2}
 case("adopted_refresh", refreshed, sqlite=[SOME_JSON], names={"refreshed": "remark = 'new'"}, **STATUS)
 case("adopted_refresh", refreshed, mysql=[], names={"refreshed": "d.remark = 'new'"}, **STATUS)
 case("adopted_bad_rows", bad_rows, [99], columns=2,
-     names={"status": "t.next_retry_time", "filter": "t.retry_count = 0"})
+     names={"or_unset": " OR t.next_retry_time IS NULL", "filter": "t.retry_count = 0"})
 case("adopted_show", shown, sqlite=[SOME_JSON], names={"assignments": "remark = 'shown'"})
 case("adopted_show", shown, mysql=[], names={"assignments": "t.remark = 'shown'"}, table="{source}")
 for name in ("adopted_lockable_rows", "adopted_present_rows"):

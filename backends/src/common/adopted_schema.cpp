@@ -92,7 +92,10 @@ struct Plan {
 /// A text in a script, whatever the tool that runs the script takes for a quote or for the end of a statement.
 std::string in_hexadecimal(Dialect dialect, std::string_view text) {
   std::string digits;
-  for (const unsigned char c : text) digits += {"0123456789abcdef"[c >> 4U], "0123456789abcdef"[c & 15U]};
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    digits += {"0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 15U]};
+  }
   return dialect == Dialect::sqlite ? "CAST(X'" + digits + "' AS TEXT)" : "CONVERT(X'" + digits + "' USING utf8mb4)";
 }
 

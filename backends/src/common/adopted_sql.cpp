@@ -307,6 +307,8 @@ void AdoptedTable::name_statuses() {
   const StatusValues& status = model_.status;
   const std::string without_index = dialect_ == Dialect::mysql ? "" : "+";
   parts_["status"] = time_is_status_ ? "0" : own("publish_status");
+  // Only where it can be: beside a NOT NULL, SQLite would read the whole table for it.
+  parts_["or_unset"] = !time_is_status_ && mapped("publish_status").nullable ? render(" OR {status} IS NULL") : "";
   parts_["pending"] = status_list({&status.pending});
   parts_["open"] = status_list({&status.pending, &status.retrying, &status.failed});
   parts_["live"] = status_list({&status.pending, &status.in_progress, &status.retrying, &status.failed});
