@@ -61,12 +61,11 @@ std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_byte
   return found;
 }
 
-void forget_replaced(Tables& tables, std::vector<const Event*>& events,
-                     const std::function<bool(std::size_t)>& is_in_doubt) {
+void forget_replaced(Tables& tables, std::vector<const Event*>& events) {
   std::vector<std::size_t> places;
   Ids ids;
   for (std::size_t at = 0; at < events.size(); ++at) {
-    if (events[at] == nullptr || (is_in_doubt && !is_in_doubt(at))) continue;
+    if (events[at] == nullptr) continue;
     places.push_back(at);
     ids.push_back(events[at]->id);
   }
@@ -163,18 +162,12 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::ui
 
 /// The events of the first candidates: as many as fit the claim's bytes, and none from the first that has changed.
 std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const ClaimRequest& request,
-                                      const Interest& wants, EventCache& cache) {
+                                      EventCache& cache) {
   Ids ids;
   ids.reserve(candidates.size());
   for (const Candidate& one : candidates) ids.push_back(one.row.event);
   std::vector<const Event*> events = cache.read(ids, request.max_bytes);
-  // Reading every mark would add half to the time of a claim. It is left out where the event is one that the
-  // subscription wants and nothing suggests that it is new: at worst it is sent once more when take_in() finds it.
-  forget_replaced(tables_, events, [&](std::size_t at) {
-    const Event& event = *events[at];
-    const bool looks_new = event.version == 0 && event.create_time > candidates[at].row.queued;
-    return looks_new || candidates[at].held || !wants.members.empty() || !wants.wants_kind(event);
-  });
+  forget_replaced(tables_, events);
   Ids changed;
   Ids withdrawn;
   std::size_t unchanged = events.size();
@@ -199,7 +192,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   const bool ordered = request.ordering == Ordering::aggregate;
   Claim claim{.time = ledger_.now};
   std::vector<Candidate> candidates = choose(request, turn, claim);
-  const std::vector<const Event*> events = read(candidates, request, subscription.wants, cache);
+  const std::vector<const Event*> events = read(candidates, request, cache);
   if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
 
   std::vector<Held> fresh;

@@ -29,10 +29,8 @@ class EventCache {
   std::unordered_map<Id, std::optional<Event>> events_;
 };
 
-/// Puts nullptr in place of the events that are not those that were offered under their ids. Only the marks of the
-/// places for which `is_in_doubt` holds are read; by default, of all.
-void forget_replaced(Tables& tables, std::vector<const Event*>& events,
-                     const std::function<bool(std::size_t)>& is_in_doubt = {});
+/// Puts nullptr in place of the events that are not those that were offered under their ids.
+void forget_replaced(Tables& tables, std::vector<const Event*>& events);
 
 /// Whether the delivery may not be attempted as it is, because of what has become of its event as EventCache read it.
 [[nodiscard]] inline bool has_changed(const Event* event, const Held& delivery) noexcept {
@@ -79,7 +77,7 @@ class Queue {
 
   [[nodiscard]] std::vector<Candidate> choose(const ClaimRequest& request, std::uint64_t turn, Claim& claim);
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
-                                               const Interest& wants, EventCache& cache);
+                                               EventCache& cache);
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim);
   Ids take_out(const Ids& queued, const std::vector<Held>& held);
   [[nodiscard]] DeadHead dead_head();
