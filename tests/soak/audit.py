@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from ledger import OLDER, OPTIONAL, OWED
 
+QUEUED_WITHIN = 3  # On a busy machine, a relay may take so many seconds to find an event with a low id.
 CLOCK_TOLERANCE = 0.05  # Due times are wall-clock times, and the ledger's are monotonic.
 
 
@@ -168,6 +169,9 @@ def check_tells(ledger):
     for event, destination in ledger.owed():
         if destination.acknowledges and event.deleted is None:
             since, until = max(event.committed, event.due), ledger.first_arrival(event, destination)
+            if not destination.is_route:  # Its age starts anew when a relay queues it, for all subscriptions at once.
+                queued = min(ledger.first_arrival(event, other) for other in ledger.destinations if not other.is_route)
+                since = max(since, min(queued, since + QUEUED_WITHIN))
             for index in range(bisect_left(starts, since), bisect_left(starts, until)):
                 probe = probes[index]
                 if event.begun < ledger.stepped_back < probe.end:

@@ -2,7 +2,7 @@
 
 import unittest
 
-from audit import audit, story
+from audit import audit, check_tells, story
 from gauges import MIB, Gauges
 from ledger import Arrival, Cause, Deadline, Destination, Event, Ledger, Pause, Probe, Replay
 
@@ -171,6 +171,13 @@ class Views(History):
         self.expect()
         self.ledger.probes.append(Probe("a", 15, 16, 1, True))
         self.expect("check")
+
+    def test_the_age_of_a_delivery_to_a_subscription_counts_from_when_it_may_have_been_queued(self):
+        self.ledger.destinations.remove(ROUTE)
+        self.ledger.probes.append(Probe("a", 12, 12.1, 1, True))
+        self.assertEqual(list(check_tells(self.ledger)), [])
+        self.ledger.probes.append(Probe("a", 15, 15.1, 1, True))
+        self.assertEqual(len(list(check_tells(self.ledger))), 1)
 
     def test_a_step_back_excuses_check_only_for_what_was_created_before(self):
         self.ledger.probes.append(Probe("a", 15, 16, 1, True))
