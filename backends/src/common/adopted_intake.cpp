@@ -50,7 +50,7 @@ bool AdoptedStore::discover(bool waits) {
   if (waits) compare_again_ = {};
   chunk_ = kMost;
   const bool more = lock_intake(waits) && look_at_all({});
-  // No claim may follow on this connection.
+  // Claims report dead events, but a connection that serves subscriptions or `retry` makes none.
   for (const Event& event : std::exchange(dead_, {}))
     if (log_) log_(LogLevel::warning, event.event_no + " is dead: " + event.fail_reason.value_or(""));
   return more;
@@ -95,10 +95,6 @@ std::optional<std::int64_t> AdoptedStore::end_of_next_part() {
   return first_integer(add_key(named("adopted_pending_key"), registered).add(chunk_ - 1));
 }
 
-Statement& AdoptedStore::add_key(Statement& statement, std::int64_t key) const {
-  return traits().signed_ids ? statement.add(key) : statement.add_id(key);
-}
-
 Statement& AdoptedStore::add_last_key(Statement& statement, const KeyRange& range) const {
   if (!table_.key_is_id()) return statement;
   // Without a sign, -1 is the highest.
@@ -124,8 +120,8 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRan
   return found;
 }
 
-// It reads every unfinished row, so it rests longer than the other searches have to. An event that is in progress
-// stays until it is settled, or its holder's token could fit the new one.
+// This search reads every unfinished row, so it has a rest of its own, which claims in order do not cut short. An event
+// in progress is not forgotten until it is settled, because its holder's token could fit the event that replaces it.
 void AdoptedStore::forget_replaced(const KeyRange& range) {
   const auto begun = steady_clock::now();
   const std::vector<std::int64_t> ids =
@@ -143,7 +139,7 @@ std::vector<Event> AdoptedStore::give_up_flawed() {
            [&](auto part) { rows_.get_list(text("adopted_give_up"), part.size()).add_now().add_list(part).run(); });
   const std::size_t told = dead_.size();
   show(ids);
-  dead_.resize(told);  // A row may be refused, too, but it dies once.
+  dead_.resize(told);  // If the table also refuses the row, the event is still reported once.
   return dead;
 }
 
@@ -161,7 +157,7 @@ void AdoptedStore::tidy() {
     return ids;
   };
   if (!table_.model().status.in_progress.empty()) forget_found([&] { return integers(named("adopted_given_back")); });
-  // While its note is locked, no replay can queue one of them.
+  // While the subscriptions' note is locked, no replay can queue an event that is about to be forgotten.
   if (!is_needed || (!search().empty() && lock_note(note_name(*this, kSubscriptionsNote), false))) forget_found(search);
 }
 

@@ -48,7 +48,7 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
   for (auto& [name, note] : rows_of(statements.named("adopted_key_notes"), read)) {
     if (!note || read_facts(statements, note->table).column(note->key) == nullptr) continue;
     const auto look =
-        statements.driver().prepare("SELECT MAX(" + in_backticks(note->key) + ") FROM " + in_backticks(note->table));
+        statements.driver().prepare("SELECT MAX(" + quoted_name(note->key) + ") FROM " + quoted_name(note->table));
     const std::int64_t highest = first_integer(*look).value_or(0);
     note->used = kHighestKey;
     if (highest < kHighestKey) add_range(statements, *note, highest + 1, now);

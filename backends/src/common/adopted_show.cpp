@@ -35,12 +35,13 @@ std::vector<std::int64_t> AdoptedStore::show_or_give_up(std::span<const std::int
     if (shows_singly_) throw;
     singly = true;
   }
-  for (const std::int64_t id : singly ? ids : ids.first(0))
-    if (const std::optional<std::string> why = refusal_of(id)) {
-      give_up_refused(id, *why);
-      refused.push_back(id);
-    }
-  // The cause may be mended before one of them comes again.
+  if (singly)
+    for (const std::int64_t id : ids)
+      if (const std::optional<std::string> why = refusal_of(id)) {
+        give_up_refused(id, *why);
+        refused.push_back(id);
+      }
+  // The user may remove the cause of a refusal before the event is retried, so it is not remembered beyond this call.
   std::erase_if(refusals_, [&](const auto& one) { return std::count(ids.begin(), ids.end(), one.first.first) != 0; });
   if (!are_settled) return refused;
   // A conflict clause or a trigger may drop a change without a word. Such a row would be delivered again and again.

@@ -365,8 +365,7 @@ TableTexts AdoptedTable::delivery_texts() const {
   // The statements on the delivery table give it no alias.
   std::string same = parts_.at("same");
   for (const std::string_view name : {"d.event_no", "d.remark", "d.fail_reason"})
-    for (std::size_t at = same.find(name); at != std::string::npos; at = same.find(name, at + name.size()))
-      same.replace(at, 1, parts_.at("delivery"));
+    same = replaced_everywhere(std::move(same), name, parts_.at("delivery") + std::string(name.substr(1)));
   const auto looked_up = [&](const std::string& name) {
     return render("(SELECT " + content(name) + " FROM {source} AS t WHERE {lookup} AND {open} AND {visible}" +
                   (name == "event_payload" ? " AND " + same : "") + ")");

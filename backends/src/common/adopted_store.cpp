@@ -217,7 +217,7 @@ std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
 }
 
 std::optional<Event> AdoptedStore::find(std::string_view event_no) {
-  // A key alone finds the newest event that had it.
+  // Where no event has exactly this number, TABLE:KEY without a suffix finds the newest event with that key.
   const bool names_generation = table_.is_numbered_by_key() &&
                                 contains(event_no.substr(std::min(event_no.size(), table_.model().table.size())), "@");
   for (const auto& [which, parameter] : table_.places_of(event_no)) {

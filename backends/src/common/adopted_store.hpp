@@ -123,7 +123,6 @@ class AdoptedStore : public Table {
   [[nodiscard]] bool lock_intake(bool waits);
   /// The key up to which a chunk of pending rows lies behind the registered ones. nullopt: there are not so many.
   [[nodiscard]] std::optional<std::int64_t> end_of_next_part();
-  Statement& add_key(Statement& statement, std::int64_t key) const;
   /// Adds the place that {up_to} has, if it has one.
   Statement& add_last_key(Statement& statement, const KeyRange& range) const;
   /// The first unregistered rows in the range; how many.

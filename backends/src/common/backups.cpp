@@ -69,12 +69,6 @@ void DraftFile::publish() {
   ::close(folder);
 }
 
-std::string in_backticks(std::string_view name) {
-  std::string text = "`";
-  for (const char c : name) text.append(c == '`' ? 2 : 1, c);
-  return text + "`";
-}
-
 std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen) {
   std::int64_t count = 0;
   std::set<std::string_view> tables(kTablesOfEvents.begin(), kTablesOfEvents.end());
@@ -82,7 +76,7 @@ std::uint64_t count_stored_events(Statements& statements, const std::optional<Ta
   if (!own.empty()) tables.insert(own);
   for (const std::string_view table : tables)
     if (has_table(statements, table))
-      count += first_integer(*statements.driver().prepare("SELECT COUNT(*) FROM " + in_backticks(table))).value_or(0);
+      count += first_integer(*statements.driver().prepare("SELECT COUNT(*) FROM " + quoted_name(table))).value_or(0);
   return static_cast<std::uint64_t>(count);
 }
 

@@ -34,8 +34,6 @@ class DraftFile {
 
 /// Throws StorageError for errno.
 [[noreturn]] void throw_file_error(const std::string& doing, const std::string& path);
-/// A name, for either dialect.
-[[nodiscard]] std::string in_backticks(std::string_view name);
 /// For a table of the user's: the names of its delivery table, of the user's table, and of the table of its copies if
 /// it has one.
 [[nodiscard]] std::vector<std::string> tables_of(Statements& statements, const TableModel& model);

@@ -45,7 +45,7 @@ std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t
   if (!id) return std::nullopt;
   if (*id == 0 && table.traits().late_ids) return first_time(table.view(View::unfinished).named("adopted_oldest"));
   Statement& look = table.view(View::unfinished).named("create_time_of");
-  return first_time(table.traits().signed_ids ? look.add(*id) : look.add_id(*id));
+  return first_time(table.add_key(look, *id));
 }
 
 Stats stats_of(Table& table, Statement& counts) {

@@ -64,6 +64,14 @@ std::string without_hints(std::string text) {
 
 }  // namespace
 
+std::string replaced_everywhere(std::string text, std::string_view from, std::string_view to) {
+  for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at + to.size()))
+    text.replace(at, from.size(), to);
+  return text;
+}
+
+std::string quoted_name(std::string_view name) { return "`" + replaced_everywhere(std::string(name), "`", "``") + "`"; }
+
 std::string TableTexts::name_of(std::string_view in_texts) const {
   for (const auto& [from, to] : names)
     if (from == in_texts) return to;

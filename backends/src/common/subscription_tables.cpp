@@ -48,8 +48,7 @@ std::string unowed_in(Statements& statements, const std::string& table, std::str
   const std::string_view deleted = event_id == kOwnId ? "biz_outbox_event.deleted" : "0";
   for (const auto& [from, to] : {Substitution{"{event_id}", event_id}, Substitution{"{event_table}", name},
                                  Substitution{"{changed_queue}", changed}, Substitution{"{event_deleted}", deleted}})
-    for (std::size_t at = condition.find(from); at != std::string::npos; at = condition.find(from, at + to.size()))
-      condition.replace(at, from.size(), to);
+    condition = replaced_everywhere(std::move(condition), from, to);
   return condition;
 }
 
@@ -87,7 +86,7 @@ std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> i
     for (std::size_t at = 1; at < part.size(); ++at) places += ", ?";
     const auto look = table.upkeep().prepare(table.upkeep().text("still_unowed"),
                                              {{"list", places}, {"unowed", " AND " + condition}});
-    for (const std::int64_t id : part) table.traits().signed_ids ? look->add(id) : look->add_id(id);
+    for (const std::int64_t id : part) table.add_key(*look, id);
     for (const std::int64_t id : integers(*look)) free.push_back(id);
   });
   return free;
@@ -141,7 +140,7 @@ SubscriptionRows::Ids SqlSubscriptionTables::event_ids(const Walk& walk) {
 
 SubscriptionRows::Ids SqlSubscriptionTables::unmarked(Id first, Id last, std::size_t limit) {
   Statement& look = open_.table().view(View::listed).named("unmarked_ids");
-  open_.table().traits().signed_ids ? look.add(first, last) : look.add_id(first).add_id(last);
+  for (const Id end : {first, last}) open_.table().add_key(look, end);
   return integers(look.add(event_table(), limit));
 }
 

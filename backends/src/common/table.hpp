@@ -44,6 +44,10 @@ class Table {
   Table& operator=(const Table&) = delete;
 
   [[nodiscard]] const Traits& traits() const noexcept { return traits_; }
+  /// Adds an event's id to a statement of view() or upkeep(), with or without a sign as the table's key has it.
+  Statement& add_key(Statement& statement, std::int64_t id) const {
+    return traits_.signed_ids ? statement.add(id) : statement.add_id(id);
+  }
   /// Statements on the rows that hold the state of delivery: claims, settlements, leases.
   [[nodiscard]] virtual Statements& rows() = 0;
   /// Statements that read whole events.

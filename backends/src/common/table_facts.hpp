@@ -38,7 +38,4 @@ struct TableFacts {
 /// table only seems to be missing.
 [[nodiscard]] TableFacts read_facts(Statements& statements, const std::string& table);
 
-/// The name of a table or a column as both dialects take it in a statement.
-[[nodiscard]] inline std::string quoted_name(std::string_view name) { return "`" + std::string(name) + "`"; }
-
 }  // namespace waybill::backends

@@ -11,7 +11,7 @@
 namespace waybill::mysql {
 namespace {
 
-using backends::in_backticks;
+using backends::quoted_name;
 
 constexpr std::string_view kDumpTitle = "-- waybill backup of ";
 constexpr std::string_view kDumpEnd = "-- end, checksum ";
@@ -69,7 +69,7 @@ std::string dumped_columns(Statements& statements, const std::string& table) {
       "SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ? "
       "AND COALESCE(generation_expression, '') = '' ORDER BY ordinal_position");
   for (const Query rows(columns.add(table)); rows->next();)
-    list += (list.empty() ? "" : ",") + in_backticks(rows->text(0));
+    list += (list.empty() ? "" : ",") + quoted_name(rows->text(0));
   return list;
 }
 
@@ -88,11 +88,11 @@ std::string dumped_value(MYSQL* mysql, const MYSQL_FIELD& field, const char* val
 void dump_table(Connection& connection, const std::string& table, const std::function<void(std::string)>& write) {
   const std::string columns = dumped_columns(connection.statements(), table);
   MYSQL* mysql = connection.handle();
-  connection.execute("SELECT " + (columns.empty() ? "*" : columns) + " FROM " + in_backticks(table));  // * to hear why
+  connection.execute("SELECT " + (columns.empty() ? "*" : columns) + " FROM " + quoted_name(table));  // * to hear why
   const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> rows(mysql_use_result(mysql), &mysql_free_result);
   if (!rows) throw_last_error(mysql, "read " + table);
-  write(std::string(kDumpDelete) + in_backticks(table) + ";");
-  const std::string insert = std::string(kDumpInsert) + in_backticks(table) + " (" + columns + ") VALUES ";
+  write(std::string(kDumpDelete) + quoted_name(table) + ";");
+  const std::string insert = std::string(kDumpInsert) + quoted_name(table) + " (" + columns + ") VALUES ";
   const std::span fields(mysql_fetch_fields(rows.get()), mysql_num_fields(rows.get()));
   std::string line;
   while (char** const row = mysql_fetch_row(rows.get())) {
@@ -177,8 +177,8 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   for (const std::string& table : tables) mysql::dump_table(connection, table, write);
   write("COMMIT;");
   for (const std::string& table : tables)
-    if (const std::uint64_t next = mysql::next_id_of(connection, backends::in_backticks(table)); next > 1)
-      write(std::string(mysql::kDumpAlter) + backends::in_backticks(table) + std::string(mysql::kDumpNextId) +
+    if (const std::uint64_t next = mysql::next_id_of(connection, backends::quoted_name(table)); next > 1)
+      write(std::string(mysql::kDumpAlter) + backends::quoted_name(table) + std::string(mysql::kDumpNextId) +
             std::to_string(next) + ";");
   write(sum.last_line());
   draft.publish();

@@ -9,6 +9,7 @@ namespace waybill::mysql {
 namespace {
 
 using backends::ColumnShape;
+using backends::replaced_everywhere;
 
 /// One collation by its names, and as comments that only the one or the other server reads.
 struct Collation {
@@ -113,12 +114,6 @@ std::string server_definition(const ColumnShape& column) {
   if (!column.fallback.empty()) text += " DEFAULT " + column.fallback;
   return text + (column.on_update.empty() ? "" : " " + column.on_update) + (column.counts ? " AUTO_INCREMENT" : "") +
          column.rest;
-}
-
-std::string replaced_everywhere(std::string text, const std::string& from, std::string_view to) {
-  for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at + to.size()))
-    text.replace(at, from.size(), to);
-  return text;
 }
 
 }  // namespace

@@ -53,8 +53,7 @@ Phrases phrases_in(const TimeZone& zone, Timestamp now) {
 
 std::string with_phrases(std::string sql, const Phrases& phrases) {
   for (const auto& [phrase, replacement] : phrases)
-    for (std::size_t at = sql.find(phrase); at != std::string::npos; at = sql.find(phrase, at + replacement.size()))
-      sql.replace(at, phrase.size(), replacement);
+    sql = backends::replaced_everywhere(std::move(sql), phrase, replacement);
   return sql;
 }
 
