@@ -9,7 +9,7 @@ foreach(broker Kafka Amqp Nats Mqtt Rocketmq)
     continue()
   endif()
   list(APPEND kinds ${kind})
-  add_test(NAME brokers.${kind} COMMAND ${broker_server} python ${CMAKE_CURRENT_SOURCE_DIR}/brokers_test.py ${broker})
+  add_test(NAME brokers.${kind} COMMAND ${broker_server} python ${CMAKE_CURRENT_SOURCE_DIR}/${kind}_test.py)
   set_tests_properties(brokers.${kind} PROPERTIES
     ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 200)
 endforeach()

@@ -10,10 +10,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from peers import Message
+from peer import Message
 from stage import FAILED, WAYBILL, Stage, event, stop
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/brokers.md"
+DOCS = Path(__file__).resolve().parents[2] / "docs"
 # Where a test is not about them, no time limit shall run out on a busy machine.
 PATIENT = {"timeout": "20s", "connect_timeout": "20s"}
 
@@ -246,7 +246,8 @@ class Contract:
         self.assertEqual(self.stage.rows("event_no"), [(f"C{number}",) for number in range(30)])
 
     def test_the_manual(self):
-        blocks = dict(re.findall(r"```(?:ba)?sh\n# (\w+)\n(.*?)```", PAGE.read_text(), re.DOTALL))
+        pages = "".join(page.read_text() for page in DOCS.glob("*.md"))
+        blocks = dict(re.findall(r"```(?:ba)?sh\n# (\w+)\n(.*?)```", pages, re.DOTALL))
         self.peer.create("orders")
         environment = {**os.environ, "BROKER": self.peer.address,
                        "PATH": f"{Path(WAYBILL).parent}:{os.environ['PATH']}"}

@@ -1,12 +1,12 @@
-"""tools/broker-server python brokers_test.py [Kafka[.test_...]]: the contract, and what only one broker has."""
+"""tools/broker-server python kafka_test.py [Kafka.test_...]: the contracts, and what only Kafka has."""
 
 import contextlib
 import ctypes
 import sqlite3
 import unittest
 
-import peers
-from contract import Bounded, Contract, Partitioned
+import kafka_peer
+from contract import Contract, Partitioned
 
 # A payload column, and the values that Debezium 3.7.1 sent for it with the StringConverter and the JsonConverter.
 DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a\":2}"'),
@@ -14,7 +14,7 @@ DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a
 
 
 class Kafka(Contract, Partitioned, unittest.TestCase):
-    peer_class = peers.Kafka
+    peer_class = kafka_peer.Kafka
     says_missing, says_wrong_password, says_forbidden = "Unknown topic", "Invalid username or password", "authorization"
 
     def check_native(self, message):
@@ -82,73 +82,6 @@ class Kafka(Contract, Partitioned, unittest.TestCase):
         self.put(range(40), aggregates=20)
         self.finish(self.relay())
         self.audit()
-
-
-class Amqp(Contract, Bounded, unittest.TestCase):
-    peer_class = peers.Amqp
-    says_missing, says_wrong_password, says_forbidden = "no exchange", "Login was refused", "access to exchange"
-    says_full = "full"
-
-    def check_native(self, message):
-        self.assertEqual([message.native[name] for name in ("routing_key", "message_id", "type", "delivery_mode")],
-                         ["eu", "E1", "ORDER_PAID", 2])
-
-    def test_what_no_queue_takes_is_not_delivered(self):
-        with self.peer.channel() as channel:
-            channel.queue_delete(self.topic)
-        self.is_refused("no queue")
-
-    def test_an_alarm_is_waited_for(self):
-        self.put(range(16), aggregates=8, event_payload="x" * 500_000)
-        self.peer.limit_memory(0.0)
-        try:
-            self.stage.wait(lambda: "memory resource limit alarm set" in (self.peer.folder / "log").read_text())
-            relay = self.relay(timeout="2s")
-            self.says("low on memory")
-        finally:
-            self.peer.limit_memory(0.4)
-        self.finish(relay)
-        self.audit(may_repeat=True)
-
-
-class Nats(Contract, Bounded, unittest.TestCase):
-    peer_class = peers.Nats
-    says_missing, says_wrong_password, says_forbidden = "no .*stream", "Auth", "Permissions Violation"
-    says_full = "maximum messages"
-    repeats = False
-
-    def tearDown(self):
-        self.peer.demand_tls(False)
-
-    def check_native(self, message):
-        self.assertRegex(message.headers["Nats-Msg-Id"], "^E1~.")
-
-
-class Mqtt(Contract, unittest.TestCase):
-    peer_class = peers.Mqtt
-    says_missing, says_wrong_password, says_forbidden = " subscribe", "login is refused", "Not authorized"
-
-    def check_native(self, message):
-        self.assertEqual(message.native["qos"], 1)
-
-    def subscribe(self):
-        self.consume(self.stage)
-
-
-class Rocketmq(Contract, Partitioned, unittest.TestCase):
-    peer_class = peers.Rocketmq
-    says_missing, says_wrong_password, says_forbidden = "no such topic", "signature", "has no permission"
-
-    def check_native(self, message):
-        self.assertEqual([message.headers[name] for name in ("TAGS", "KEYS")], ["eu", "E1"])
-
-    def test_headers_do_not_steer_the_broker(self):
-        self.put([1], routing_key="eu", event_headers={"DELAY": "18", "TAGS": "other"})
-        self.put([2], routing_key="eu\x02DELAY\x0118")
-        relay = self.relay()
-        self.stage.wait(lambda: self.stage.count("fail_reason LIKE '%U+0001%'"))
-        self.finish(relay, but=1)
-        self.check_native(*self.audit())
 
 
 if __name__ == "__main__":
