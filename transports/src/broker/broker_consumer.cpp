@@ -1,5 +1,7 @@
 // A consumer that outlives its connections.
 
+#include <limits>
+
 #include "broker/connector.hpp"
 
 namespace waybill::brokers {
@@ -7,39 +9,84 @@ namespace {
 
 class ReconnectingConsumer final : public IConsumer {
  public:
-  ReconnectingConsumer(const Broker& broker, const Url& url) : connector_(broker, broker.consumer, url) {}
+  ReconnectingConsumer(const Broker& broker, const Url& url, std::string reader, std::string checkpoint)
+      : connector_(broker, broker.consumer, url) {
+    connector_.set_reader(std::move(reader));
+    connector_.set_checkpoint(std::move(checkpoint));
+  }
 
   std::vector<Message> receive(Duration wait) override {
     try {
-      return connector_.connect().receive(wait);
+      connector_.connect();
     } catch (const TransportError& error) {
-      fail(error);
+      throw TransportError(connector_.told(error.what()));
     }
+    std::vector<Message> messages;
+    with_client([&](IConsumer& client) { messages = client.receive(wait); });
+    return messages;
   }
 
   void acknowledge() override {
+    with_client([](IConsumer& client) { client.acknowledge(); });
+  }
+
+  void acknowledge_first(std::size_t count) override {
+    with_client([&](IConsumer& client) { client.acknowledge_first(count); });
+    connector_.disconnect();
+  }
+
+  void keep_alive() override {
+    with_client([](IConsumer& client) { client.keep_alive(); });
+  }
+
+  void set_room(std::size_t count) override { room_ = count; }
+  [[nodiscard]] bool ready() const override { return connector_.client() != nullptr && connector_.client()->ready(); }
+
+  [[nodiscard]] std::string trouble() const override {
+    const std::string reason = connector_.client() == nullptr ? "" : connector_.client()->trouble();
+    return reason.empty() ? reason : connector_.told(reason);
+  }
+
+  [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
+  [[nodiscard]] std::string checkpoint() const override { return connector_.settings().checkpoint; }
+
+ private:
+  template <class Call>
+  void with_client(const Call& call) {
+    IConsumer* client = connector_.client();
+    if (client == nullptr) return;
     try {
-      if (IConsumer* client = connector_.client()) client->acknowledge();
+      client->set_room(room_);
+      call(*client);
+      collect_from(*client);
     } catch (const TransportError& error) {
-      fail(error);
+      collect_from(*client);
+      connector_.disconnect();
+      throw TransportError(connector_.told(error.what()));
     }
   }
 
-  [[nodiscard]] bool ready() const override { return connector_.client() != nullptr && connector_.client()->ready(); }
-
- private:
-  [[noreturn]] void fail(const TransportError& error) {
-    connector_.disconnect();
-    throw TransportError(connector_.told(error.what()));
+  /// What a client has found out must outlast it.
+  void collect_from(IConsumer& client) {
+    for (const Loss& loss : client.take_losses()) losses_.push_back({loss.count, connector_.told(loss.reason)});
+    if (std::string checkpoint = client.checkpoint(); !checkpoint.empty())
+      connector_.set_checkpoint(std::move(checkpoint));
   }
 
   Connector<IConsumer> connector_;
+  std::size_t room_{std::numeric_limits<std::size_t>::max()};
+  std::vector<Loss> losses_;
 };
 
 }  // namespace
 
 std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url) {
-  return std::make_unique<ReconnectingConsumer>(broker, url);
+  return make_consumer(broker, url, {}, {});
+}
+
+std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url, std::string reader,
+                                         std::string checkpoint) {
+  return std::make_unique<ReconnectingConsumer>(broker, url, std::move(reader), std::move(checkpoint));
 }
 
 }  // namespace waybill::brokers

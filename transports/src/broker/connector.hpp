@@ -29,6 +29,9 @@ class Connector {
   Connector& operator=(const Connector&) = delete;
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
+  /// For the connections to come.
+  void set_reader(std::string name) { settings_.reader = std::move(name); }
+  void set_checkpoint(std::string text) { settings_.checkpoint = std::move(text); }
   /// nullptr: not connected.
   [[nodiscard]] Client* client() const { return attempt_ && !thread_.joinable() ? attempt_->client.get() : nullptr; }
 
@@ -84,6 +87,8 @@ class Connector {
     } catch (const ConfigError& error) {
       throw TransportError(error.what());
     }
+    attempt_->settings.reader = settings_.reader;
+    attempt_->settings.checkpoint = settings_.checkpoint;
     std::vector<Host>& hosts = attempt_->settings.hosts;  // one that hangs must not always be the first
     std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempts_++ % hosts.size()), hosts.end());
     patience_ = Countdown{5 * settings_.connect_timeout};

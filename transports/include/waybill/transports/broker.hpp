@@ -31,6 +31,9 @@ enum class Role { producer, consumer };
 
 /// A consumer that connects at its first receive(), and again at the one after a TransportError. Throws ConfigError.
 [[nodiscard]] std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url);
+/// The same with Settings::reader and Settings::checkpoint.
+[[nodiscard]] std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url, std::string reader,
+                                                       std::string checkpoint);
 
 /// The messages that a relay would send for these events. Throws ConfigError and InvalidEvent.
 [[nodiscard]] std::vector<Message> messages_of(const Broker& broker, const Url& url, std::span<const Event> events);

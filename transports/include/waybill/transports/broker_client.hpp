@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -27,6 +28,15 @@ struct Message {
   std::string content_type{};  ///< only where Binding::content_type is empty
   std::vector<std::pair<std::string, std::string>> headers{};  ///< any bytes
   std::string body{};
+  /// In: where the broker keeps it. It is the same at each redelivery, and no other message of `topic` has it, also
+  /// after the topic was made anew. Empty: the broker has no positions.
+  std::string position{};
+};
+
+/// Messages that a consumer has not had and can no longer get, as when retention removed them.
+struct Loss {
+  std::optional<std::uint64_t> count{};  ///< nullopt: the broker does not tell how many; there may be none
+  std::string reason{};                  ///< a sentence that names the topic
 };
 
 /// The broker's word on one message.
@@ -71,6 +81,24 @@ class IConsumer {
   virtual void acknowledge() = 0;
   /// False while an empty receive() doesn't yet mean that there is nothing, as when a group is being joined.
   [[nodiscard]] virtual bool ready() const { return true; }
+
+  /// Called instead of acknowledge() when only the first `count` messages of the last receive() are stored. The
+  /// consumer is destroyed next. Without it, those messages come again.
+  virtual void acknowledge_first(std::size_t /*count*/) {}
+  /// The caller has room for `count` further messages, beside those that it was given. Called before each receive()
+  /// and each acknowledgement. A broker that counts deliveries against a limit is asked for no more than that.
+  virtual void set_room(std::size_t /*count*/) {}
+  /// Called about once a second while the caller waits for its store, so that the connection and the messages that
+  /// are not acknowledged stay with this consumer.
+  virtual void keep_alive() {}
+  /// Why it gets nothing from the source or from a part of it, such as one missing topic. Empty: nothing is wrong.
+  /// A part that is in trouble does not keep it from being ready().
+  [[nodiscard]] virtual std::string trouble() const { return {}; }
+  /// Those that were found since the last call.
+  [[nodiscard]] virtual std::vector<Loss> take_losses() { return {}; }
+  /// What the broker does not remember of how far it has acknowledged, as UTF-8 text. The caller stores it whenever it
+  /// has changed, and the next consumer finds it in Settings::checkpoint. Empty: the stored one stays.
+  [[nodiscard]] virtual std::string checkpoint() const { return {}; }
 };
 
 inline constexpr std::size_t kMostReceived = std::size_t{8} << 20U;
@@ -104,6 +132,8 @@ struct Settings {
   Duration connect_timeout{};
   Duration timeout{};  ///< for any answer
   std::size_t in_flight{1};
+  std::string reader{};      ///< consumers: the lasting name of the store that takes the messages; may be empty
+  std::string checkpoint{};  ///< consumers: the last IConsumer::checkpoint() of this source and reader; may be empty
 };
 
 /// How a protocol carries CloudEvents in binary mode.
