@@ -8,20 +8,27 @@
 namespace waybill::brokers {
 namespace {
 
-using PlaceholderTexts = std::array<std::string_view, 7>;
+using PlaceholderTexts = std::array<std::string_view, 8>;
 
 constexpr PlaceholderTexts kPlaceholders{"{topic}",        "{routing_key}", "{event_type}", "{aggregate_type}",
-                                         "{aggregate_id}", "{event_no}",    "{origin}"};
+                                         "{aggregate_id}", "{event_no}",    "{origin}",     "{delivery}"};
 
-PlaceholderTexts placeholder_values(const Event& event, std::string_view origin) {
+/// The same for all attempts at one delivery, and another when the event is sent again on purpose: by a subscription,
+/// which names itself and the time of its queueing as the holder; or by a route, after it was delivered once.
+std::string delivery_name(const Event& event) {
+  constexpr std::string_view kOfSubscription = "subscription ";
+  std::string name = std::to_string(event.id);
+  if (event.locked_by && event.locked_by->starts_with(kOfSubscription))
+    name.append("-").append(*event.locked_by, kOfSubscription.size());
+  else if (event.published_time)
+    name.append("-").append(std::to_string(event.published_time->time_since_epoch().count()));
+  return name;
+}
+
+PlaceholderTexts placeholder_values(const Event& event, std::string_view origin, std::string_view delivery) {
   const auto view = [](const std::optional<std::string>& text) { return text ? *text : std::string_view{}; };
-  return {view(event.topic),
-          view(event.routing_key),
-          event.event_type,
-          event.aggregate_type,
-          event.aggregate_id,
-          event.event_no,
-          origin};
+  return {view(event.topic),  view(event.routing_key), event.event_type, event.aggregate_type,
+          event.aggregate_id, event.event_no,          origin,           delivery};
 }
 
 }  // namespace
@@ -42,7 +49,8 @@ NameTemplate::NameTemplate(std::string_view text) {
 }
 
 std::string NameTemplate::fill(const Event& event, std::string_view origin, bool whole) const {
-  const PlaceholderTexts values = placeholder_values(event, origin);
+  const std::string delivery = names("{delivery}") ? delivery_name(event) : "";
+  const PlaceholderTexts values = placeholder_values(event, origin, delivery);
   std::string name;
   for (const Part& part : parts_) {
     if (whole && values[part.placeholder].empty())

@@ -1,6 +1,8 @@
 #include "nats/nats_connection.hpp"
 
+#include "broker/checkpoint_text.hpp"
 #include "broker/client_support.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill::brokers {
 namespace {
@@ -61,6 +63,21 @@ NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& hos
 std::string nats_complaint(natsConnection* connection) {
   const char* text = nullptr;
   return libnats().natsConnection_GetLastError(connection, &text) == NATS_OK || text == nullptr ? "" : text;
+}
+
+std::string_view nats_body(natsMsg* message) {
+  return {libnats().natsMsg_GetData(message), static_cast<std::size_t>(libnats().natsMsg_GetDataLength(message))};
+}
+
+std::size_t nats_request_number(natsMsg* message) {
+  const std::string_view subject = libnats().natsMsg_GetSubject(message);
+  return number_in(subject.substr(subject.rfind('.') + 1));
+}
+
+std::string_view nats_member(std::string_view object, std::string_view key) {
+  for (const auto& [name, value] : json_fields(object, 128))
+    if (name == key) return value;
+  return {};
 }
 
 }  // namespace waybill::brokers

@@ -16,14 +16,13 @@ struct NatsApi {
   // Its structures change with each minor version, and so does its name.
   static std::string version() { return std::to_string(NATS_VERSION_MAJOR) + "." + std::to_string(NATS_VERSION_MINOR); }
   SharedLibrary library{"libnats.so." + version(), "libnats" + version()};
+  WAYBILL_IMPORT(jsConsumerConfig_Init);
   WAYBILL_IMPORT(jsConsumerInfo_Destroy);
   WAYBILL_IMPORT(jsCtx_Destroy);
-  WAYBILL_IMPORT(jsFetchRequest_Init);
   WAYBILL_IMPORT(jsMsgMetaData_Destroy);
   WAYBILL_IMPORT(jsOptions_Init);
-  WAYBILL_IMPORT(jsSubOptions_Init);
+  WAYBILL_IMPORT(js_AddConsumer);
   WAYBILL_IMPORT(js_GetConsumerInfo);
-  WAYBILL_IMPORT(js_PullSubscribe);
   WAYBILL_IMPORT(natsConnection_Close);
   WAYBILL_IMPORT(natsConnection_Connect);
   WAYBILL_IMPORT(natsConnection_Destroy);
@@ -33,20 +32,19 @@ struct NatsApi {
   WAYBILL_IMPORT(natsConnection_IsClosed);
   WAYBILL_IMPORT(natsConnection_JetStream);
   WAYBILL_IMPORT(natsConnection_PublishMsg);
-  WAYBILL_IMPORT(natsConnection_RequestString);
+  WAYBILL_IMPORT(natsConnection_PublishRequestString);
+  WAYBILL_IMPORT(natsConnection_PublishString);
   WAYBILL_IMPORT(natsConnection_Subscribe);
   WAYBILL_IMPORT(natsInbox_Create);
   WAYBILL_IMPORT(natsInbox_Destroy);
   WAYBILL_IMPORT(natsMsgHeader_Add);
   WAYBILL_IMPORT(natsMsgHeader_Get);
-  WAYBILL_IMPORT(natsMsgHeader_Keys);
-  WAYBILL_IMPORT(natsMsgList_Destroy);
-  WAYBILL_IMPORT(natsMsg_Ack);
   WAYBILL_IMPORT(natsMsg_Create);
   WAYBILL_IMPORT(natsMsg_Destroy);
   WAYBILL_IMPORT(natsMsg_GetData);
   WAYBILL_IMPORT(natsMsg_GetDataLength);
   WAYBILL_IMPORT(natsMsg_GetMetaData);
+  WAYBILL_IMPORT(natsMsg_GetReply);
   WAYBILL_IMPORT(natsMsg_GetSubject);
   WAYBILL_IMPORT(natsOptions_Create);
   WAYBILL_IMPORT(natsOptions_Destroy);
@@ -66,7 +64,6 @@ struct NatsApi {
   WAYBILL_IMPORT(natsOptions_SkipServerVerification);
   WAYBILL_IMPORT(natsStatus_GetText);
   WAYBILL_IMPORT(natsSubscription_Destroy);
-  WAYBILL_IMPORT(natsSubscription_FetchRequest);
   WAYBILL_IMPORT(natsSubscription_SetOnCompleteCB);
   WAYBILL_IMPORT(nats_GetLastError);
   WAYBILL_IMPORT(nats_Open);
@@ -94,5 +91,11 @@ template <class Thing, class Create, class... Arguments>
 [[nodiscard]] NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host);
 /// The last error that the server has sent, such as of permissions; empty: none.
 [[nodiscard]] std::string nats_complaint(natsConnection* connection);
+
+[[nodiscard]] std::string_view nats_body(natsMsg* message);
+/// Of the request that it answers: the last token of the subject that it came to.
+[[nodiscard]] std::size_t nats_request_number(natsMsg* message);
+/// The JSON text of a member of an answer; empty: it has none.
+[[nodiscard]] std::string_view nats_member(std::string_view object, std::string_view key);
 
 }  // namespace waybill::brokers

@@ -1,0 +1,266 @@
+#include "nats/nats_consumer.hpp"
+
+#include <algorithm>
+#include <thread>
+
+#include "broker/checkpoint_text.hpp"
+#include "broker/client_support.hpp"
+#include "nats/nats_place.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+/// What a request for messages brings: a message of the stream, or the status with which the server ends the request.
+struct NatsArrival {
+  Message message{};
+  std::string reply{};  ///< Acknowledgements go there. Empty: it is a status.
+  NatsNumbers numbers{};
+  std::size_t request{0};
+  std::uint64_t status{0};
+  std::string description{};
+};
+
+/// The library's parser takes the line after an empty value for that value, or drops all headers. It keeps their text
+/// between the reply subject and the body, each followed by a NUL.
+std::string_view nats_header_text(natsMsg* received, std::string_view reply) {
+  const char* begin = reply.data() + reply.size() + 1;
+  const char* body = nats_body(received).data();
+  return body > begin ? std::string_view{begin, body - 1} : std::string_view{};
+}
+
+/// By name, with the first value of each.
+std::vector<std::pair<std::string, std::string>> nats_headers(std::string_view text) {
+  std::vector<std::pair<std::string, std::string>> headers;
+  const auto trimmed = [](std::string_view part) {
+    part.remove_prefix(std::min(part.size(), part.find_first_not_of(" \t\r")));
+    return std::string{part.substr(0, part.find_last_not_of(" \t\r") + 1)};
+  };
+  for (cut_word(text, '\n'); !text.empty();) {
+    std::string_view line = cut_word(text, '\n');
+    if ((line.starts_with(' ') || line.starts_with('\t')) && !headers.empty()) {
+      headers.back().second += ' ' + trimmed(line);
+    } else if (line.find(':') != std::string_view::npos) {
+      const std::string_view name = cut_word(line, ':');
+      headers.emplace_back(name, trimmed(line));
+    }
+  }
+  std::stable_sort(headers.begin(), headers.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
+  const auto same_name = [](const auto& a, const auto& b) { return a.first == b.first; };
+  headers.erase(std::unique(headers.begin(), headers.end(), same_name), headers.end());
+  return headers;
+}
+
+NatsArrival nats_arrival(natsMsg* received) {
+  const NatsApi& api = libnats();
+  const char* reply = api.natsMsg_GetReply(received);
+  jsMsgMetaData* meta = nullptr;
+  if (reply == nullptr || api.natsMsg_GetMetaData(&meta, received) != NATS_OK) {
+    const auto header = [&](const char* name) {
+      const char* value = nullptr;
+      return api.natsMsgHeader_Get(received, name, &value) == NATS_OK && value != nullptr ? value : "";
+    };
+    return {.request = nats_request_number(received),
+            .status = number_in(header("Status")),
+            .description = header("Description")};
+  }
+  const NatsOwned<jsMsgMetaData> owned{meta, api.jsMsgMetaData_Destroy};
+  const std::string sequence = std::to_string(meta->Sequence.Stream);
+  // A stream that is made anew has the same sequence numbers, but at other times.
+  return {.message = {.topic = api.natsMsg_GetSubject(received),
+                      .id = sequence,
+                      .headers = nats_headers(nats_header_text(received, reply)),
+                      .body = std::string{nats_body(received)},
+                      .position = sequence + '-' + std::to_string(meta->Timestamp)},
+          .reply = reply,
+          .numbers = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending == 0}};
+}
+
+class NatsConsumer final : public IConsumer {
+ public:
+  NatsConsumer(const Settings& settings, const Host& host)
+      : settings_(settings), group_(settings, host), inbox_(group_.connection(), nats_arrival) {
+    // What a predecessor left unacknowledged comes again only after a while, and later messages would overtake it.
+    if (info_->NumAckPending > 0) held_ = Countdown{ack_wait() + std::chrono::milliseconds{500}};
+  }
+
+  std::vector<Message> receive(Duration wait) override {
+    given_.clear();
+    starved_ = room_ == 0 && info_->Config->MaxDeliver > 0;
+    if (starved_) {
+      std::this_thread::sleep_for(wait);
+      info_ = group_.ask();
+      return {};
+    }
+    if (holds_back(wait)) return {};
+    if (away_.over()) place_.fall_behind();
+    const bool answered = fetch(caught_up_ ? std::max(wait, kBrief) : kBrief);
+    if (!given_.empty())
+      note_batch();
+    else if (!answered || !caught_up_ || next_question_.over())  // A group that was deleted is just silent.
+      note_rest();
+    away_ = Countdown{std::chrono::seconds{1}};
+    std::vector<Message> messages;
+    messages.reserve(given_.size());
+    for (NatsArrival& one : given_) messages.push_back(std::move(one.message));
+    return messages;
+  }
+
+  void acknowledge() override { acknowledge_first(given_.size()); }
+
+  void acknowledge_first(std::size_t count) override {
+    count = std::min(count, given_.size());
+    answer(count, "+ACK");
+    place_.acknowledge(count < given_.size() ? std::optional{given_[count].numbers.in_stream} : std::nullopt);
+    given_.clear();
+  }
+
+  void keep_alive() override { answer(given_.size(), "+WPI"); }
+  void set_room(std::size_t count) override { room_ = count; }
+  [[nodiscard]] bool ready() const override { return caught_up_ || starved_ || (!held_ && stalled_); }
+  [[nodiscard]] std::vector<Loss> take_losses() override { return place_.take_losses(); }
+  [[nodiscard]] std::string checkpoint() const override { return place_.checkpoint(); }
+
+  [[nodiscard]] std::string trouble() const override {
+    if (starved_ && (info_->NumPending > 0 || info_->NumAckPending > 0))
+      return "the messages stay in group '" + group_.name() + "', whose max_deliver would give them up";
+    if (starved_ || !stalled_) return {};
+    const std::string state = "group '" + group_.name() + "' has " + std::to_string(info_->NumAckPending) +
+                              " unacknowledged messages of another reader or an earlier run";
+    if (held_) return state + "; to keep the order, its ack_wait of " + format_duration(ack_wait()) + " is waited out";
+    return state + ", and gives none of the " + std::to_string(info_->NumPending) +
+           " that wait; its max_ack_pending is " + std::to_string(info_->Config->MaxAckPending);
+  }
+
+ private:
+  static constexpr Duration kBrief = std::chrono::milliseconds{100};
+
+  [[nodiscard]] Duration ack_wait() const { return Duration{info_->Config->AckWait / 1000}; }
+  /// The group's limits are 0 or negative where it has none.
+  [[nodiscard]] static std::uint64_t within(std::uint64_t wish, std::int64_t limit) {
+    return limit > 0 ? std::min(wish, static_cast<std::uint64_t>(limit)) : wish;
+  }
+
+  bool holds_back(Duration wait) {
+    if (!held_) return false;
+    std::this_thread::sleep_for(std::min(wait, held_->left()));
+    const bool over = held_->over();
+    if (!over && !next_question_.over()) return true;
+    info_ = group_.ask();
+    next_question_ = Countdown{std::chrono::milliseconds{500}};
+    if (over || info_->NumAckPending == 0) {
+      held_.reset();
+      place_.inherit(*info_);
+      patience_ = Countdown{settings_.timeout};
+    }
+    stalled_ = patience_.over();
+    return true;
+  }
+
+  /// False: the server has not answered.
+  bool fetch(Duration wait) {
+    const jsConsumerConfig& limits = *info_->Config;
+    // Redeliveries come in the order in which they fell due, so all of them are needed to sort them.
+    std::uint64_t wanted = place_.owed() > 0 ? within(place_.owed(), kMostOwed) : settings_.in_flight;
+    if (limits.MaxDeliver > 0) wanted = std::min<std::uint64_t>(wanted, room_);
+    wanted = within(wanted, limits.MaxAckPending);
+    const auto largest = static_cast<std::uint64_t>(api_.natsConnection_GetMaxPayload(group_.connection()));
+    for (std::size_t bytes = 0, before = 0;; wait = kBrief) {
+      const std::uint64_t batch = within(wanted - before, limits.MaxRequestBatch);
+      auto status = pull(batch, within(kMostReceived + largest - bytes, limits.MaxRequestMaxBytes), wait);
+      // A message that is larger than the group's max_bytes comes only to a request that names no size.
+      if (status == kTooLarge && given_.size() == before) status = pull(1, 0, kBrief);
+      if (given_.size() == before) return status.has_value();
+      for (; before < given_.size(); ++before) bytes += given_[before].message.body.size();
+      if (place_.owed() == 0 || before >= wanted || bytes >= kMostReceived) return true;
+    }
+  }
+
+  /// Adds to `given_` what one request brings, and returns the status that ended it; nullopt: none came.
+  std::optional<std::uint64_t> pull(std::uint64_t batch, std::uint64_t bytes, Duration wait) {
+    const std::uint64_t nanoseconds =
+        within(static_cast<std::uint64_t>(wait.count()) * 1000, info_->Config->MaxRequestExpires);
+    // With both no_wait and expires, the server waits for the first message, but not for the batch to fill.
+    const std::string request = R"({"no_wait":true,"batch":)" + std::to_string(batch) + R"(,"max_bytes":)" +
+                                std::to_string(bytes) + R"(,"expires":)" + std::to_string(nanoseconds) + '}';
+    require_nats(api_.natsConnection_PublishRequestString(group_.connection(), pull_subject_.c_str(),
+                                                          inbox_.subject(++requests_).c_str(), request.c_str()));
+    const Duration grace = std::min<Duration>(settings_.timeout, std::chrono::seconds{1});
+    std::optional<std::uint64_t> status;
+    const std::size_t full = given_.size() + batch;
+    for (Countdown time{wait + grace}; !status && given_.size() < full && !time.over(); group_.require_health()) {
+      for (NatsArrival& one : inbox_.take(std::min(time.left(), kBrief * 5))) {
+        if (!one.reply.empty()) {
+          given_.push_back(std::move(one));
+          time = Countdown{grace};
+        } else if (one.request == requests_) {
+          status = ending(one);
+        }
+      }
+    }
+    return status;
+  }
+
+  /// Throws unless it is one of the ordinary ends of a request. The next connection reads the group's limits anew.
+  [[nodiscard]] std::uint64_t ending(const NatsArrival& end) const {
+    if (end.status == 404 || end.status == 408 || end.description == "Batch Completed") return 0;
+    if (end.description == "Message Size Exceeds MaxBytes") return kTooLarge;
+    static_cast<void>(group_.ask());  // It has the better reason for a group that is gone.
+    throw TransportError("group '" + group_.name() + "': " + std::to_string(end.status) + " " + end.description);
+  }
+
+  void note_batch() {
+    std::vector<NatsNumbers> numbers;
+    numbers.reserve(given_.size());
+    for (const NatsArrival& one : given_) numbers.push_back(one.numbers);
+    place_.pass(numbers);
+    caught_up_ = numbers.back().is_last && place_.owed() == 0;
+    stalled_ = false;
+    patience_ = Countdown{settings_.timeout};
+    const auto earlier = [](const auto& a, const auto& b) { return a.numbers.in_stream < b.numbers.in_stream; };
+    if (!std::is_sorted(given_.begin(), given_.end(), earlier)) std::sort(given_.begin(), given_.end(), earlier);
+  }
+
+  void note_rest() {
+    const std::uint64_t delivered = info_->Delivered.Consumer;
+    info_ = group_.ask();
+    place_.rest(*info_);
+    caught_up_ = info_->NumPending == 0;
+    next_question_ = Countdown{settings_.timeout};
+    if (caught_up_ || info_->Delivered.Consumer != delivered) patience_ = Countdown{settings_.timeout};
+    stalled_ = !caught_up_ && patience_.over();
+  }
+
+  void answer(std::size_t count, const char* word) {
+    for (const NatsArrival& one : std::span(given_).first(count))
+      require_nats(api_.natsConnection_PublishString(group_.connection(), one.reply.c_str(), word));
+  }
+
+  static constexpr std::uint64_t kTooLarge = 409;
+  static constexpr std::int64_t kMostOwed = 10'000;  ///< The largest in_flight.
+
+  const NatsApi& api_{libnats()};
+  const Settings& settings_;
+  NatsGroup group_;
+  NatsInbox<NatsArrival> inbox_;
+  NatsPlace place_{settings_, group_};
+  NatsGroup::Info info_{place_.open()};
+  std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
+  std::vector<NatsArrival> given_;  ///< Those of the last receive(), until they are acknowledged.
+  std::size_t requests_{0};
+  std::size_t room_{SIZE_MAX};
+  std::optional<Countdown> held_;
+  Countdown next_question_{Duration{0}};
+  Countdown away_{Duration{0}};
+  Countdown patience_{settings_.timeout};  ///< With a group that has messages and gives none.
+  bool caught_up_{false};
+  bool stalled_{false};
+  bool starved_{false};  ///< Nothing is asked for, because each delivery counts and there is no room.
+};
+
+}  // namespace
+
+std::unique_ptr<IConsumer> connect_nats_consumer(const Settings& settings) {
+  return connect_to_any<IConsumer, NatsConsumer>(settings);
+}
+
+}  // namespace waybill::brokers

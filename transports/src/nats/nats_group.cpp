@@ -1,0 +1,134 @@
+#include "nats/nats_group.hpp"
+
+#include <algorithm>
+
+#include "broker/checkpoint_text.hpp"
+#include "broker/client_support.hpp"
+#include "waybill/json.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::string_view kNatsStreamInfo = "$JS.API.STREAM.INFO.";
+
+std::vector<std::string> nats_texts(std::string_view array) {
+  std::vector<std::string> texts;
+  for (const std::string_view one : split_array(array.starts_with('[') ? array : "[]", SIZE_MAX))
+    if (one.starts_with('"')) texts.push_back(json_unquote(one));
+  return texts;
+}
+
+/// Whether every subject that `narrow` matches is matched by `wide`.
+bool nats_covers(std::string_view wide, std::string_view narrow) {
+  while (!wide.empty() && !narrow.empty()) {
+    const std::string_view ours = cut_word(wide, '.');
+    const std::string_view theirs = cut_word(narrow, '.');
+    if (ours == ">") return true;
+    if (ours != theirs && (ours != "*" || theirs == ">")) return false;
+  }
+  return wide.empty() && narrow.empty();
+}
+
+}  // namespace
+
+NatsGroup::NatsGroup(const Settings& settings, const Host& host)
+    : settings_(settings), connection_(connect_nats(settings, host)), answers_(connection(), [](natsMsg* message) {
+        return Answer{nats_request_number(message), std::string{nats_body(message)}};
+      }) {
+  jsOptions options;
+  api_.jsOptions_Init(&options);
+  options.Wait = whole_milliseconds(settings.timeout);
+  context_ = make_nats("no JetStream", api_.jsCtx_Destroy, api_.natsConnection_JetStream, connection(), &options);
+  stream_ = find_stream();
+}
+
+/// nullopt: the subject is forbidden. The server does not answer then, but complains.
+std::optional<std::string> NatsGroup::request(const std::string& subject, const std::string& body) {
+  require_nats(api_.natsConnection_PublishRequestString(connection(), subject.c_str(),
+                                                        answers_.subject(++requests_).c_str(), body.c_str()));
+  for (const Countdown time{settings_.timeout}; !time.over(); require_health()) {
+    for (Answer& answer : answers_.take(std::chrono::milliseconds{20}))
+      if (answer.number == requests_) return std::move(answer.body);
+    if (nats_complaint(connection()).ends_with('"' + subject + '"')) return std::nullopt;
+  }
+  throw TransportError(silence());
+}
+
+std::string NatsGroup::silence() const { return "no answer within " + format_duration(settings_.timeout); }
+
+void NatsGroup::require_health() const {
+  const std::string why = nats_complaint(connection());
+  if (!why.empty() && why.find(kNatsStreamInfo) == std::string::npos) throw TransportError(why);
+  if (api_.natsConnection_IsClosed(connection())) throw TransportError("the connection is lost");
+}
+
+std::string NatsGroup::find_stream() {
+  std::string question = R"({"subject":")";
+  for (const char c : settings_.path) question.append(c == '"' || c == '\\' ? "\\" : "") += c;
+  const std::string answer = request("$JS.API.STREAM.NAMES", question + R"("})").value_or("");
+  require_health();
+  if (answer.empty()) throw TransportError("no JetStream: the server does not run it for this account");
+  const std::vector<std::string> names = nats_texts(nats_member(answer, "streams"));
+  if (names.size() == 1) return names[0];
+  throw TransportError("subject '" + settings_.path +
+                       "': " + (names.empty() ? "no stream has it" : "several streams have it"));
+}
+
+std::optional<NatsStream> NatsGroup::stream() {
+  const auto answer = may_ask_stream_ ? request(std::string{kNatsStreamInfo} + stream_, "") : std::nullopt;
+  may_ask_stream_ = answer.has_value();
+  if (!answer) return std::nullopt;
+  const std::string_view created = nats_member(*answer, "created");
+  if (!created.starts_with('"')) throw TransportError("stream '" + stream_ + "' is missing or not available");
+  const std::string_view config = nats_member(*answer, "config");
+  const std::string_view state = nats_member(*answer, "state");
+  const std::vector<std::string> subjects = nats_texts(nats_member(config, "subjects"));
+  const bool has_only_those =
+      !subjects.empty() && nats_member(config, "sources").empty() && nats_member(config, "subject_transform").empty();
+  const auto is_wanted = [&](const std::string& subject) { return nats_covers(settings_.path, subject); };
+  return NatsStream{json_unquote(created), number_in(nats_member(state, "first_seq")),
+                    number_in(nats_member(state, "num_deleted")), nats_member(config, "retention") == R"("limits")",
+                    has_only_those && std::all_of(subjects.begin(), subjects.end(), is_wanted)};
+}
+
+NatsGroup::Info NatsGroup::checked(natsStatus status, jsConsumerInfo* info) const {
+  Info owned{info, api_.jsConsumerInfo_Destroy};
+  if (status != NATS_OK) require_health();
+  if (status == NATS_TIMEOUT) throw TransportError(silence());
+  require_nats(status, "group '" + name_ + "'");
+  if (owned->Config == nullptr) throw TransportError("group '" + name_ + "' has no configuration");
+  if (const char* filter = owned->Config->FilterSubject; filter != nullptr && *filter != 0 && filter != settings_.path)
+    throw TransportError("group '" + name_ + "' reads the subject '" + filter + "'; name another group");
+  return owned;
+}
+
+NatsGroup::Info NatsGroup::find() const {
+  jsConsumerInfo* info = nullptr;
+  const natsStatus status =
+      api_.js_GetConsumerInfo(&info, context_.get(), stream_.c_str(), name_.c_str(), nullptr, nullptr);
+  return status == NATS_NOT_FOUND ? Info{nullptr, api_.jsConsumerInfo_Destroy} : checked(status, info);
+}
+
+NatsGroup::Info NatsGroup::ask() const {
+  Info info = find();
+  if (!info) throw TransportError("group '" + name_ + "' or its stream '" + stream_ + "' was deleted");
+  return info;
+}
+
+NatsGroup::Info NatsGroup::create(std::uint64_t start) const {
+  jsConsumerConfig config;
+  api_.jsConsumerConfig_Init(&config);
+  config.Durable = name_.c_str();
+  config.FilterSubject = settings_.path.c_str();
+  config.DeliverPolicy = start == 0 ? js_DeliverAll : js_DeliverByStartSequence;
+  config.OptStartSeq = start;
+  config.AckPolicy = js_AckExplicit;
+  config.AckWait = std::chrono::nanoseconds{std::chrono::seconds{3}}.count();
+  jsConsumerInfo* info = nullptr;
+  jsErrCode code{};
+  const natsStatus status = api_.js_AddConsumer(&info, context_.get(), stream_.c_str(), &config, nullptr, &code);
+  if (code == JSConsumerExistingActiveErr || code == JSConsumerNameExistErr) return ask();  // Another was quicker.
+  return checked(status, info);
+}
+
+}  // namespace waybill::brokers

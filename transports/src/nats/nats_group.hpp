@@ -1,0 +1,68 @@
+#pragma once
+// What JetStream's API says about a durable consumer and its stream.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "nats/nats_inbox.hpp"
+
+namespace waybill::brokers {
+
+struct NatsStream {
+  std::string created{};   ///< Tells it from an earlier stream of the same name.
+  std::uint64_t first{0};  ///< The lowest sequence number that it still has.
+  std::uint64_t holes{0};  ///< How many messages after that one are deleted.
+  bool by_limits{false};   ///< Only its limits remove messages; acknowledgements don't.
+  bool all_wanted{false};  ///< The URL's subject covers all of its subjects.
+};
+
+/// The durable consumer that a URL names, with the connection to it. Thread-compatible. Errors: TransportError.
+class NatsGroup {
+ public:
+  using Info = NatsOwned<jsConsumerInfo>;
+
+  /// Connects, and finds the stream.
+  NatsGroup(const Settings& settings, const Host& host);
+  ~NatsGroup() { api_.natsConnection_Close(connection_.get()); }
+  NatsGroup(const NatsGroup&) = delete;
+  NatsGroup& operator=(const NatsGroup&) = delete;
+
+  [[nodiscard]] natsConnection* connection() const noexcept { return connection_.get(); }
+  [[nodiscard]] const std::string& stream_name() const noexcept { return stream_; }
+  [[nodiscard]] const std::string& name() const noexcept { return name_; }
+
+  /// Null: it does not exist.
+  [[nodiscard]] Info find() const;
+  /// Throws when it does not exist.
+  [[nodiscard]] Info ask() const;
+  /// It begins at this sequence number; 0: with the first message.
+  [[nodiscard]] Info create(std::uint64_t start) const;
+  /// nullopt: the user may not ask for it, which consuming does not need.
+  [[nodiscard]] std::optional<NatsStream> stream();
+  /// Throws when the connection is lost or the server has complained.
+  void require_health() const;
+
+ private:
+  struct Answer {
+    std::size_t number{0};
+    std::string body{};
+  };
+
+  [[nodiscard]] std::optional<std::string> request(const std::string& subject, const std::string& body);
+  [[nodiscard]] std::string find_stream();
+  [[nodiscard]] Info checked(natsStatus status, jsConsumerInfo* info) const;
+  [[nodiscard]] std::string silence() const;
+
+  const NatsApi& api_{libnats()};
+  const Settings& settings_;
+  std::string name_{settings_.options.text("group")};
+  NatsOwned<natsConnection> connection_;
+  NatsInbox<Answer> answers_;
+  NatsOwned<jsCtx> context_{nullptr, nullptr};
+  std::size_t requests_{0};
+  std::string stream_;
+  bool may_ask_stream_{true};
+};
+
+}  // namespace waybill::brokers

@@ -1,0 +1,131 @@
+#include "nats/nats_place.hpp"
+
+#include <algorithm>
+
+#include "broker/checkpoint_text.hpp"
+
+namespace waybill::brokers {
+
+NatsPlace::NatsPlace(const Settings& settings, NatsGroup& group) : settings_(settings), group_(group) {
+  std::string_view text = settings.checkpoint;
+  for (std::uint64_t* number : {&delivered_, &seen_, &acknowledged_}) *number = number_in(cut_word(text));
+  created_ = text;
+}
+
+NatsGroup::Info NatsPlace::open() {
+  stream_ = group_.stream();
+  NatsGroup::Info info = group_.find();
+  // A group goes with its stream. So one that has lasted vouches for the stream, whose time a restart can change.
+  const bool lasted = info && info->Delivered.Consumer >= std::max<std::uint64_t>(delivered_, 1);
+  const bool comparable = stream_ && !created_.empty();
+  const bool same_stream = !settings_.checkpoint.empty() && (lasted || (comparable && stream_->created == created_));
+  const bool keeps_all = same_stream && stream_ && stream_->by_limits;
+  if (comparable && !same_stream)
+    lose({}, "stream '" + group_.stream_name() + "' was made anew; what was unread in the old one is gone");
+  else if (!info && !settings_.checkpoint.empty() && !keeps_all && !(stream_ && stream_->all_wanted))
+    lose({}, "group '" + group_.name() + "' was deleted, and its stream may not have kept what it had not read");
+  if (!info) {
+    info = group_.create(keeps_all ? acknowledged_ + 1 : 0);
+    if (stream_ && !same_stream) old_holes_ = stream_->holes;
+  }
+
+  const std::uint64_t delivered = info->Delivered.Consumer;
+  // The server counts a delivered message as acknowledged when its limits remove it.
+  if (keeps_all && lasted && (delivered > delivered_ || acknowledged_ < seen_) && stream_->first > acknowledged_ + 1)
+    lose_to_limits({});
+  if (!same_stream) acknowledged_ = 0;
+  if (!same_stream || (delivered != 0 && delivered != delivered_))
+    seen_ = info->Delivered.Stream;
+  else if (delivered == 0)
+    seen_ = acknowledged_;
+  acknowledged_ = info->NumAckPending == 0 ? seen_ : std::max(acknowledged_, info->AckFloor.Stream);
+  delivered_ = delivered;
+  selective_ = info->Config->DeliverPolicy == js_DeliverLastPerSubject;
+  if (stream_) created_ = stream_->created;
+  save();
+  return info;
+}
+
+// If anything was delivered meanwhile, they belong to a reader that is alive.
+void NatsPlace::inherit(const jsConsumerInfo& info) {
+  if (info.Delivered.Consumer == delivered_) owed_ = static_cast<std::uint64_t>(info.NumAckPending);
+}
+
+void NatsPlace::pass(std::span<const NatsNumbers> batch) {
+  NatsNumbers last;
+  std::uint64_t fresh = 0;
+  for (const NatsNumbers& one : batch) {
+    if (one.in_group > last.in_group) last = one;
+    if (one.in_stream > seen_) ++fresh;
+    if (one.again && owed_ > 0) --owed_;
+  }
+  const bool alone = last.in_group == delivered_ + batch.size();
+  delivered_ = last.in_group;
+  if (owed_ > 0 && !last.again) close_debt(*group_.ask(), batch.size());
+  move_on(last.in_stream, fresh, alone);
+  behind_ = !last.is_last;
+  if (losses_.empty()) return;
+  // So that the loss is told once, also if these messages can't be stored.
+  const auto earlier = [](const NatsNumbers& a, const NatsNumbers& b) { return a.in_stream < b.in_stream; };
+  acknowledge(std::min_element(batch.begin(), batch.end(), earlier)->in_stream);
+}
+
+void NatsPlace::rest(const jsConsumerInfo& info) {
+  if (owed_ > 0) close_debt(info, 0);
+  const bool alone = std::exchange(delivered_, info.Delivered.Consumer) == info.Delivered.Consumer;
+  move_on(info.Delivered.Stream, 0, alone);
+  behind_ = info.NumPending != 0;
+  if (info.NumAckPending == 0) acknowledged_ = seen_;
+  save();
+}
+
+void NatsPlace::acknowledge(std::optional<std::uint64_t> before) {
+  if (before)
+    acknowledged_ = *before - 1;
+  else if (owed_ == 0)
+    acknowledged_ = seen_;
+  save();
+}
+
+/// The server has gone on to other messages. `held` of those that it waits for are this reader's.
+void NatsPlace::close_debt(const jsConsumerInfo& info, std::uint64_t held) {
+  const std::uint64_t missing = std::exchange(owed_, 0) + held;
+  const std::uint64_t pending = std::max(held, static_cast<std::uint64_t>(info.NumAckPending));
+  if (info.Config->MaxDeliver <= 0 || info.Delivered.Consumer != delivered_ || missing <= pending) return;
+  lose(missing - pending, "group '" + group_.name() + "' gave messages up after its max_deliver of " +
+                              std::to_string(info.Config->MaxDeliver) + "; a new group would get them");
+}
+
+/// The group has come to the sequence number `to`, and has given this reader `fresh` messages on the way.
+void NatsPlace::move_on(std::uint64_t to, std::uint64_t fresh, bool alone) {
+  const std::uint64_t gap = to > seen_ + fresh ? to - seen_ - fresh : 0;
+  const std::uint64_t excused = std::min(gap, old_holes_);
+  old_holes_ -= excused;
+  if (gap > excused && alone && !selective_ && stream_ && (stream_->all_wanted || (behind_ && stream_->by_limits))) {
+    stream_ = group_.stream();
+    // Other subjects leave gaps, too. Then only the stream's first message tells, and not whose the removed ones were.
+    if (stream_ && stream_->all_wanted)
+      lose_to_limits(gap - excused);
+    else if (stream_ && stream_->first > seen_ + 1)
+      lose_to_limits({});
+  }
+  seen_ = std::max(seen_, to);
+}
+
+void NatsPlace::lose_to_limits(std::optional<std::uint64_t> count) {
+  lose(count,
+       "stream '" + group_.stream_name() + "' removed messages, by its limits or a purge, before they were read");
+}
+
+void NatsPlace::lose(std::optional<std::uint64_t> count, const std::string& why) {
+  std::string reason = "subject '" + settings_.path + "': " + why;
+  if (count || losses_.empty() || losses_.back().reason != reason) losses_.push_back({count, std::move(reason)});
+}
+
+void NatsPlace::save() {
+  checkpoint_.clear();
+  for (const std::uint64_t number : {delivered_, seen_, acknowledged_}) checkpoint_ += std::to_string(number) + ' ';
+  checkpoint_ += created_;
+}
+
+}  // namespace waybill::brokers
