@@ -6,20 +6,38 @@
 #include <map>
 
 #include "amqp/amqp_connection.hpp"
+#include "amqp/amqp_consumer.hpp"
 #include "amqp/watchdog.hpp"
 #include "broker/client_support.hpp"
 
 namespace waybill::brokers {
 namespace {
 
-constexpr std::array<OptionSpec, 2> kAmqpProducerOptions{{
+constexpr OptionSpec kAmqpSasl{"sasl", OptionType::choice, "plain",
+                               "log in with the URL's user, or with the client's certificate", "plain|external"};
+constexpr std::array<OptionSpec, 4> kAmqpProducerOptions{{
     {"exchange", OptionType::text, "{topic}", "empty: the default exchange, whose routing key names a queue"},
     {"routing_key", OptionType::text, "{routing_key}", "the message's routing key"},
+    {"no_subscriber", OptionType::choice, "wait", "when no queue takes a message: count it as delivered, or wait",
+     "deliver|wait"},
+    kAmqpSasl,
 }};
-constexpr std::array<OptionSpec, 1> kAmqpConsumerOptions{{
+constexpr std::array<OptionSpec, 3> kAmqpConsumerOptions{{
     {"queue", OptionType::text, "", "the queue to consume; it must exist"},
+    {"from", OptionType::choice, "earliest", "where a store begins in a stream that it has not read",
+     "earliest|latest"},
+    kAmqpSasl,
 }};
 constexpr std::size_t kAmqpShortString = 255;
+
+/// RabbitMQ writes these into a message, and its clients and plugins act on them. Those that a publisher is meant to
+/// set, such as `x-delay`, are not among them.
+bool is_rabbits_header(std::string_view name) {
+  constexpr std::array<std::string_view, 6> kNames{"x-death",         "x-delivery-count", "x-acquired-count",
+                                                   "x-stream-offset", "x-received-from",  "x-shovelled"};
+  return std::find(kNames.begin(), kNames.end(), name) != kNames.end() || name.starts_with("x-first-death-") ||
+         name.starts_with("x-last-death-");
+}
 
 /// Why the protocol can't carry it; empty: it can. The library would write half of it.
 std::string amqp_misfit(const Message& message, std::size_t frame_bytes) {
@@ -38,7 +56,9 @@ std::string amqp_misfit(const Message& message, std::size_t frame_bytes) {
 class AmqpProducer final : public IProducer {
  public:
   AmqpProducer(const Settings& settings, const Host& host)
-      : connection_(settings, host, 0), watchdog_(api_.amqp_get_sockfd(connection_.state()), settings.timeout) {}
+      : connection_(settings, host, 0),
+        watchdog_(api_.amqp_get_sockfd(connection_.state()), settings.timeout),
+        mandatory_(settings.options.text("no_subscriber") == "wait") {}
 
   ~AmqpProducer() override {
     const linger discard{1, 0};  // what the kernel still holds must not arrive behind its repetition
@@ -106,7 +126,8 @@ class AmqpProducer final : public IProducer {
   void publish(amqp_channel_t channel, const Message& message) {
     headers_.clear();
     for (const auto& [name, value] : message.headers)
-      headers_.push_back({amqp_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(value)}}});
+      if (!is_rabbits_header(name))
+        headers_.push_back({amqp_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(value)}}});
     amqp_basic_properties_t properties{};
     properties._flags = AMQP_BASIC_CONTENT_TYPE_FLAG | AMQP_BASIC_HEADERS_FLAG | AMQP_BASIC_DELIVERY_MODE_FLAG |
                         AMQP_BASIC_MESSAGE_ID_FLAG | AMQP_BASIC_TYPE_FLAG;
@@ -117,8 +138,8 @@ class AmqpProducer final : public IProducer {
     properties.type = amqp_view(message.type);
     connection_.require(watchdog_.watch([&] {
       return api_.amqp_basic_publish(connection_.state(), channel, amqp_view(message.topic),
-                                     amqp_view(message.routing_key),
-                                     /*mandatory=*/1, /*immediate=*/0, &properties, amqp_view(message.body));
+                                     amqp_view(message.routing_key), mandatory_ ? 1 : 0, /*immediate=*/0, &properties,
+                                     amqp_view(message.body));
     }));
   }
 
@@ -150,7 +171,8 @@ class AmqpProducer final : public IProducer {
         (properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? amqp_text(properties.message_id) : "";
     const auto returned = std::erase_if(channel.pending, [&](const auto& one) {
       if (one.second.message->id != id) return false;
-      ready_.push_back(not_taken(one.second, "no queue is bound to take it (NO_ROUTE)"));
+      ready_.push_back(not_taken(
+          one.second, "no queue is bound to take it (NO_ROUTE); no_subscriber=deliver would count it as delivered"));
       return true;
     });
     if (returned == 0) throw TransportError("it returned a message without saying which");
@@ -188,6 +210,7 @@ class AmqpProducer final : public IProducer {
   const RabbitApi& api_{librabbitmq()};
   AmqpConnection connection_;
   SocketWatchdog watchdog_;
+  bool mandatory_;
   std::deque<Channel> channels_;
   std::vector<amqp_table_entry_t> headers_;
   std::vector<Receipt> ready_;
@@ -195,116 +218,16 @@ class AmqpProducer final : public IProducer {
   std::string failure_;
 };
 
-/// nullopt: of a kind that no attribute has.
-std::optional<std::string> amqp_value_text(const amqp_field_value_t& field) {
-  constexpr std::uint64_t kLastSecond = 253'402'300'799;  // of the year 9999
-  switch (field.kind) {
-    case AMQP_FIELD_KIND_UTF8:
-    case AMQP_FIELD_KIND_BYTES:
-      return amqp_text(field.value.bytes);
-    case AMQP_FIELD_KIND_BOOLEAN:
-      return field.value.boolean != 0 ? "true" : "false";
-    case AMQP_FIELD_KIND_I8:
-      return std::to_string(field.value.i8);
-    case AMQP_FIELD_KIND_I16:
-      return std::to_string(field.value.i16);
-    case AMQP_FIELD_KIND_I32:
-      return std::to_string(field.value.i32);
-    case AMQP_FIELD_KIND_I64:
-      return std::to_string(field.value.i64);
-    case AMQP_FIELD_KIND_TIMESTAMP:
-      if (field.value.u64 > kLastSecond) return std::nullopt;
-      return format_time(Timestamp{std::chrono::seconds{static_cast<std::int64_t>(field.value.u64)}});
-    default:
-      return std::nullopt;
-  }
-}
-
-class AmqpConsumer final : public IConsumer {
- public:
-  AmqpConsumer(const Settings& settings, const Host& host)
-      : settings_(settings), connection_(settings, host, kHeartbeat) {
-    connection_.require_answer(api_.amqp_channel_open(connection_.state(), 1));
-    // The next ones travel while these are stored.
-    const auto prefetch = static_cast<std::uint16_t>(2 * settings.in_flight);
-    connection_.require_answer(api_.amqp_basic_qos(connection_.state(), 1, 0, prefetch, 0));
-    connection_.require_answer(
-        api_.amqp_basic_consume(connection_.state(), 1, amqp_view(queue_), amqp_view(""), 0, 0, 0, {}));
-  }
-  ~AmqpConsumer() override { connection_.leave(); }
-
-  std::vector<Message> receive(Duration wait) override {
-    std::vector<Message> messages;
-    const Countdown time{wait};
-    for (std::size_t bytes = 0; messages.size() < settings_.in_flight && bytes < kMostReceived;) {
-      const auto frame = connection_.next_frame(messages.empty() ? time.left() : Duration{0});
-      if (!frame) break;
-      if (!completes(*frame)) continue;
-      bytes += coming_.body.size();
-      messages.push_back(std::exchange(coming_, {}));
-      received_tag_ = coming_tag_;
-    }
-    return messages;
-  }
-
-  void acknowledge() override { connection_.require(api_.amqp_basic_ack(connection_.state(), 1, received_tag_, 1)); }
-  [[nodiscard]] bool ready() const override { return received_tag_ == coming_tag_; }
-
- private:
-  static constexpr int kHeartbeat = 30;
-
-  /// True when it is the last frame of a message.
-  bool completes(const amqp_frame_t& frame) {
-    if (frame.frame_type == AMQP_FRAME_METHOD) {
-      hear(frame.payload.method);
-      return false;
-    }
-    if (frame.frame_type == AMQP_FRAME_BODY) {
-      coming_.body += amqp_text(frame.payload.body_fragment);
-    } else if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS) {
-      coming_bytes_ = frame.payload.properties.body_size;
-      hear(*static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded));
-    }
-    return coming_.body.size() >= coming_bytes_;
-  }
-
-  void hear(const amqp_method_t& method) {
-    if (method.id == AMQP_BASIC_CANCEL_METHOD) throw TransportError("queue '" + queue_ + "' is gone");
-    if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
-      throw TransportError(amqp_text(amqp_fields<amqp_channel_close_t>(method).reply_text));
-    if (method.id != AMQP_BASIC_DELIVER_METHOD) return;
-    const auto& delivery = amqp_fields<amqp_basic_deliver_t>(method);
-    coming_ = {.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)};
-    coming_tag_ = delivery.delivery_tag;
-  }
-
-  void hear(const amqp_basic_properties_t& properties) {
-    if ((properties._flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0)
-      coming_.content_type = amqp_text(properties.content_type);
-    if ((properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0) coming_.id = amqp_text(properties.message_id);
-    if ((properties._flags & AMQP_BASIC_HEADERS_FLAG) == 0) return;
-    for (const auto& entry :
-         std::span(properties.headers.entries, static_cast<std::size_t>(properties.headers.num_entries))) {
-      std::string name = amqp_text(entry.key);
-      if (auto text = amqp_value_text(entry.value); text && name != "x-delivery-count")  // differs at each delivery
-        coming_.headers.emplace_back(std::move(name), std::move(*text));
-    }
-  }
-
-  const RabbitApi& api_{librabbitmq()};
-  const Settings& settings_;
-  std::string queue_{settings_.options.text("queue")};
-  AmqpConnection connection_;
-  Message coming_;
-  std::uint64_t coming_bytes_{0};
-  std::uint64_t coming_tag_{0};
-  std::uint64_t received_tag_{0};
-};
-
 void check_amqp(const Settings& settings) {
   static_cast<void>(librabbitmq());
   if (settings.path.find('{') != std::string::npos || settings.path.size() > kAmqpShortString)
     throw ConfigError("amqp: the path names the virtual host; write amqp://HOST/VHOST?exchange={topic}");
+  if (settings.options.text("sasl") != "external") return;
+  if (settings.tls.cert_file.empty())
+    throw ConfigError(
+        "amqp: sasl=external logs in by certificate; use amqps: with client_cert_file and client_key_file");
+  if (!settings.user.empty() || !settings.password.empty())
+    throw ConfigError("amqp: with sasl=external the certificate names the user; leave out user and password");
 }
 
 void check_amqp_consumer(const Settings& settings) {
@@ -326,7 +249,7 @@ const Broker& amqp_broker() {
       .topic_option = "exchange",
       .routing_key_option = "routing_key",
       .producer = {"[USER@]HOST:PORT/VHOST", kAmqpProducerOptions, connect_to_any<IProducer, AmqpProducer>, check_amqp},
-      .consumer = {"[USER@]HOST:PORT/VHOST?queue=NAME", kAmqpConsumerOptions, connect_to_any<IConsumer, AmqpConsumer>,
+      .consumer = {"[USER@]HOST:PORT/VHOST?queue=NAME", kAmqpConsumerOptions, connect_amqp_consumer,
                    check_amqp_consumer},
   };
   return broker;

@@ -69,11 +69,19 @@ void AmqpConnection::log_in(const Settings& settings, int heartbeat) {
   }};
   const amqp_table_t properties{static_cast<int>(entries.size()), entries.data()};
   const bool as_guest = settings.user.empty() && settings.password.empty();
-  require(api_.amqp_login_with_properties(state(), settings.path.empty() ? "/" : settings.path.c_str(),
-                                          AMQP_DEFAULT_MAX_CHANNELS, AMQP_DEFAULT_FRAME_SIZE, heartbeat, &properties,
-                                          AMQP_SASL_METHOD_PLAIN, as_guest ? "guest" : settings.user.c_str(),
-                                          as_guest ? "guest" : settings.password.c_str()),
-          "can't log in");
+  const bool by_certificate = settings.options.text("sasl") == "external";
+  const char* user = as_guest ? "guest" : settings.user.c_str();
+  // EXTERNAL reads only the first text, and RabbitMQ takes no notice of it.
+  const amqp_rpc_reply_t reply = api_.amqp_login_with_properties(
+      state(), settings.path.empty() ? "/" : settings.path.c_str(), AMQP_DEFAULT_MAX_CHANNELS, AMQP_DEFAULT_FRAME_SIZE,
+      heartbeat, &properties, by_certificate ? AMQP_SASL_METHOD_EXTERNAL : AMQP_SASL_METHOD_PLAIN,
+      by_certificate ? "" : user, as_guest ? "guest" : settings.password.c_str());
+  if (reply.library_error == AMQP_STATUS_BROKER_UNSUPPORTED_SASL_METHOD)
+    throw TransportError(by_certificate
+                             ? "it takes no login by certificate: it needs EXTERNAL among its auth_mechanisms, "
+                               "the plugin rabbitmq_auth_mechanism_ssl, and verify_peer"
+                             : "it takes no login by password; sasl=external logs in by certificate");
+  require(reply, "can't log in");
 }
 
 std::optional<amqp_frame_t> AmqpConnection::next_frame(Duration wait) {
@@ -86,6 +94,10 @@ std::optional<amqp_frame_t> AmqpConnection::next_frame(Duration wait) {
   if (frame.frame_type == AMQP_FRAME_METHOD && frame.payload.method.id == AMQP_CONNECTION_CLOSE_METHOD)
     throw TransportError(amqp_text(amqp_fields<amqp_connection_close_t>(frame.payload.method).reply_text));
   return frame;
+}
+
+void AmqpConnection::close_channel(amqp_channel_t channel) {
+  require(api_.amqp_channel_close(state(), channel, AMQP_REPLY_SUCCESS), "no answer");
 }
 
 void AmqpConnection::leave() noexcept {

@@ -24,9 +24,11 @@ namespace waybill::brokers {
 struct RabbitApi {
   SharedLibrary library{"librabbitmq.so.4", "librabbitmq4"};
   WAYBILL_IMPORT(amqp_basic_ack);
+  WAYBILL_IMPORT(amqp_basic_cancel);
   WAYBILL_IMPORT(amqp_basic_consume);
   WAYBILL_IMPORT(amqp_basic_publish);
   WAYBILL_IMPORT(amqp_basic_qos);
+  WAYBILL_IMPORT(amqp_channel_close);
   WAYBILL_IMPORT(amqp_channel_open);
   WAYBILL_IMPORT(amqp_confirm_select);
   WAYBILL_IMPORT(amqp_connection_close);
@@ -39,6 +41,8 @@ struct RabbitApi {
   WAYBILL_IMPORT(amqp_login_with_properties);
   WAYBILL_IMPORT(amqp_maybe_release_buffers);
   WAYBILL_IMPORT(amqp_new_connection);
+  WAYBILL_IMPORT(amqp_queue_declare);
+  WAYBILL_IMPORT(amqp_send_frame);
   WAYBILL_IMPORT(amqp_send_method);
   WAYBILL_IMPORT(amqp_set_handshake_timeout);
   WAYBILL_IMPORT(amqp_set_rpc_timeout);
@@ -77,6 +81,7 @@ class AmqpConnection {
   [[nodiscard]] amqp_connection_state_t state() const noexcept { return state_.get(); }
   /// Valid until the next one; nullopt: none has come in time. Throws when the broker closes the connection.
   [[nodiscard]] std::optional<amqp_frame_t> next_frame(Duration wait);
+  void close_channel(amqp_channel_t channel);
   /// Says goodbye, and waits a moment for the answer.
   void leave() noexcept;
 

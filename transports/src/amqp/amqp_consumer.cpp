@@ -1,0 +1,295 @@
+#include "amqp/amqp_consumer.hpp"
+
+#include <algorithm>
+#include <deque>
+
+#include "amqp/amqp_connection.hpp"
+#include "amqp/amqp_place.hpp"
+#include "broker/checkpoint_text.hpp"
+#include "broker/client_support.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+/// nullopt: of a kind that no attribute has.
+std::optional<std::string> amqp_value_text(const amqp_field_value_t& field) {
+  constexpr std::uint64_t kLastSecond = 253'402'300'799;  // of the year 9999
+  switch (field.kind) {
+    case AMQP_FIELD_KIND_UTF8:
+    case AMQP_FIELD_KIND_BYTES:
+      return amqp_text(field.value.bytes);
+    case AMQP_FIELD_KIND_BOOLEAN:
+      return field.value.boolean != 0 ? "true" : "false";
+    case AMQP_FIELD_KIND_I8:
+      return std::to_string(field.value.i8);
+    case AMQP_FIELD_KIND_I16:
+      return std::to_string(field.value.i16);
+    case AMQP_FIELD_KIND_I32:
+      return std::to_string(field.value.i32);
+    case AMQP_FIELD_KIND_I64:
+      return std::to_string(field.value.i64);
+    case AMQP_FIELD_KIND_TIMESTAMP:
+      if (field.value.u64 > kLastSecond) return std::nullopt;
+      return format_time(Timestamp{std::chrono::seconds{static_cast<std::int64_t>(field.value.u64)}});
+    default:
+      return std::nullopt;
+  }
+}
+
+amqp_field_value_t amqp_stream_offset(AmqpPlace::Start start) {
+  using Kind = AmqpPlace::Start::Kind;
+  if (start.kind == Kind::time) return {AMQP_FIELD_KIND_TIMESTAMP, {.u64 = start.number}};
+  if (start.kind == Kind::offset) return {AMQP_FIELD_KIND_I64, {.i64 = static_cast<std::int64_t>(start.number)}};
+  return {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(start.kind == Kind::first ? "first" : "last")}};
+}
+
+// It subscribes in receive(), where it knows the caller's room and can hand on what it finds out.
+class AmqpConsumer final : public IConsumer {
+ public:
+  AmqpConsumer(const Settings& settings, const Host& host)
+      : settings_(settings), connection_(settings, host, kHeartbeat), place_(settings) {}
+  ~AmqpConsumer() override { connection_.leave(); }
+
+  std::vector<Message> receive(Duration wait) override {
+    given_.clear();
+    if (away_.over()) place_.fall_behind();
+    keep_within_room();
+    if (prefetch_ == 0 && channel_ != 0) read(Duration{0}, settings_.in_flight);  // What came before it was cancelled.
+    if (arrived_.empty() && (prefetch_ == 0 || place_.moves())) subscribe();
+    read(wait, settings_.in_flight);
+    if (arrived_.empty()) ask_if_due();
+    std::vector<Message> messages;
+    for (; !arrived_.empty() && messages.size() < settings_.in_flight; arrived_.pop_front()) {
+      arrived_bytes_ -= arrived_.front().message.body.size();
+      messages.push_back(std::move(arrived_.front().message));
+      given_.push_back(std::move(arrived_.front().ticket));
+    }
+    if (messages.size() == settings_.in_flight) place_.fall_behind();
+    if (!messages.empty()) next_question_ = Countdown{Duration{0}};
+    away_ = Countdown{kMoment};
+    return messages;
+  }
+
+  void acknowledge() override { acknowledge_first(given_.size()); }
+
+  void acknowledge_first(std::size_t count) override {
+    if (count == 0 || count > given_.size()) return;
+    place_.acknowledge(given_[count - 1].mark);
+    // Each acknowledgement makes the broker send another message.
+    count < given_.size() ? cancel() : keep_within_room();
+    connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, given_[count - 1].tag, 1));
+    given_.clear();
+  }
+
+  // It also reads: RabbitMQ closes a connection to which it can't write for half a minute.
+  void keep_alive() override {
+    amqp_frame_t heartbeat{};
+    heartbeat.frame_type = AMQP_FRAME_HEARTBEAT;
+    connection_.require(api_.amqp_send_frame(connection_.state(), &heartbeat));
+    if (!place_.doubts()) read(Duration{0}, SIZE_MAX);
+  }
+
+  void set_room(std::size_t count) override { room_ = count; }
+  [[nodiscard]] bool ready() const override {
+    return (prefetch_ > 0 || room_ == 0) && !coming_ && arrived_.empty() && !place_.doubts() && !place_.moves();
+  }
+  [[nodiscard]] std::string trouble() const override {
+    return waiting_ == 0 ? "" : "the messages stay in queue '" + queue_ + "', whose delivery limit would drop them";
+  }
+  [[nodiscard]] std::vector<Loss> take_losses() override { return place_.take_losses(); }
+  [[nodiscard]] std::string checkpoint() const override { return place_.checkpoint(); }
+
+ private:
+  static constexpr int kHeartbeat = 30;
+  static constexpr Duration kMoment = std::chrono::seconds{1};
+  static constexpr std::string_view kTag = "waybill";
+
+  /// What acknowledges a message.
+  struct Ticket {
+    std::uint64_t tag{0};
+    AmqpPlace::Mark mark{};
+  };
+  struct Arrival {
+    Message message{};
+    Ticket ticket{};
+    std::uint64_t bytes{0};
+    std::optional<std::uint64_t> offset{};
+  };
+
+  /// The next ones travel while these are stored. Half the room, so that it need not change with each batch.
+  [[nodiscard]] std::uint16_t wanted_prefetch() const {
+    const std::size_t most = 2 * settings_.in_flight;
+    return static_cast<std::uint16_t>(counts_deliveries_ ? std::clamp<std::size_t>(room_ / 2, 1, most) : most);
+  }
+
+  /// A quorum queue drops a message that was delivered too often, and a consumer's prefetch can't be changed.
+  void keep_within_room() {
+    if (counts_deliveries_ && (prefetch_ > room_ || 2 * prefetch_ <= wanted_prefetch())) cancel();
+  }
+
+  /// Only of a queue that counts deliveries: a classic one may be deleted with its last consumer.
+  void cancel() {
+    if (!counts_deliveries_ || std::exchange(prefetch_, 0) == 0) return;
+    connection_.require_answer(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_view(kTag)));
+  }
+
+  // Nothing tells a queue's type but its refusal of an offset. Without one, a stream would begin at its end.
+  void subscribe() {
+    if (channel_ == 0 || place_.is_stream()) {
+      if (channel_ != 0) connection_.close_channel(channel_);
+      open_channel();
+      amqp_table_entry_t offset{amqp_view("x-stream-offset"), amqp_stream_offset(place_.start())};
+      const std::string refusal = consume({1, &offset});
+      place_.subscribe(refusal.empty());
+      doubt_.reset();
+      if (refusal.empty()) return;
+      counts_deliveries_ = refusal.find("rabbit_classic_queue") == std::string::npos;
+      open_channel();
+    }
+    waiting_ = 0;
+    if (counts_deliveries_ && room_ == 0) return count_waiting();
+    if (const std::string refusal = consume({}); !refusal.empty()) throw TransportError(refusal);
+  }
+
+  void count_waiting() {
+    const amqp_queue_declare_ok_t* queue =
+        api_.amqp_queue_declare(connection_.state(), channel_, amqp_view(queue_), /*passive=*/1, 0, 0, 0, {});
+    connection_.require_answer(queue);
+    waiting_ = queue->message_count;
+  }
+
+  /// With another number, by which the frames of the last one are told from its own.
+  void open_channel() {
+    channel_ = channel_ == 1 ? 2 : 1;
+    coming_.reset();
+    connection_.require_answer(api_.amqp_channel_open(connection_.state(), channel_));
+  }
+
+  /// Returns why the arguments are refused, which closes the channel, or nothing. Throws for other refusals.
+  std::string consume(amqp_table_t arguments) {
+    const std::uint16_t prefetch = wanted_prefetch();
+    connection_.require_answer(api_.amqp_basic_qos(connection_.state(), channel_, 0, prefetch, 0));
+    const void* answer =
+        api_.amqp_basic_consume(connection_.state(), channel_, amqp_view(queue_), amqp_view(kTag), 0, 0, 0, arguments);
+    const amqp_rpc_reply_t reply = api_.amqp_get_rpc_reply(connection_.state());
+    if (answer != nullptr || reply.reply.id != AMQP_CHANNEL_CLOSE_METHOD) {
+      connection_.require_answer(answer);
+      prefetch_ = prefetch;
+      return {};
+    }
+    const auto& close = amqp_fields<amqp_channel_close_t>(reply.reply);
+    std::string why = amqp_text(close.reply_text);
+    if (close.reply_code == AMQP_NOT_FOUND && why.find("- no queue ") != std::string::npos)
+      place_.vanish("was deleted");
+    if (close.reply_code != AMQP_PRECONDITION_FAILED || why.find("invalid arg") == std::string::npos)
+      throw TransportError(why);
+    amqp_channel_close_ok_t closed{};
+    connection_.require(api_.amqp_send_method(connection_.state(), channel_, AMQP_CHANNEL_CLOSE_OK_METHOD, &closed));
+    return why;
+  }
+
+  /// Silence means that there is nothing only if the broker answers a request. Heartbeats would take a minute to tell.
+  void ask_if_due() {
+    if (!place_.doubts())
+      doubt_.reset();
+    else if (!doubt_)
+      doubt_ = Countdown{kMoment};  // A stream sends after it has answered, and its replica may lag.
+    if (!doubt_.value_or(next_question_).over()) return;
+    connection_.require_answer(api_.amqp_basic_qos(connection_.state(), channel_, 0, wanted_prefetch(), 0));
+    next_question_ = Countdown{settings_.timeout};
+    if (read(Duration{0}, settings_.in_flight) || coming_) return;
+    place_.rest();
+    doubt_.reset();
+  }
+
+  /// Waits for one message, and takes in up to `most` that have come. False: nothing had.
+  bool read(Duration wait, std::size_t most) {
+    bool heard = false;
+    const Countdown time{wait};
+    for (const Countdown turn{wait + kMoment}; arrived_.size() < most && arrived_bytes_ < kMostReceived;) {
+      if (place_.moves() || turn.over()) break;
+      const auto frame = connection_.next_frame(arrived_.empty() ? time.left() : Duration{0});
+      if (!frame) break;
+      heard = true;
+      if (frame->channel == channel_) hear(*frame);
+    }
+    return heard;
+  }
+
+  void hear(const amqp_frame_t& frame) {
+    if (frame.frame_type == AMQP_FRAME_METHOD) return hear(frame.payload.method);
+    if (!coming_) return;
+    if (frame.frame_type == AMQP_FRAME_BODY) {
+      coming_->message.body += amqp_text(frame.payload.body_fragment);
+    } else if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS) {
+      coming_->bytes = frame.payload.properties.body_size;
+      hear(*static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded), *coming_);
+    }
+    if (coming_->message.body.size() < coming_->bytes) return;
+    Arrival whole = std::move(*coming_);
+    coming_.reset();
+    if (whole.offset && !place_.take(whole.message, *whole.offset)) {
+      if (!place_.moves()) connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, whole.ticket.tag, 0));
+      return;
+    }
+    whole.ticket.mark = place_.mark();
+    arrived_bytes_ += whole.message.body.size();
+    arrived_.push_back(std::move(whole));
+  }
+
+  void hear(const amqp_method_t& method) {
+    if (method.id == AMQP_BASIC_CANCEL_METHOD) {
+      // The next subscription to a stream finds out whether it is the same one.
+      if (!place_.is_stream()) place_.vanish("was deleted, or its node is down");
+      throw TransportError("queue '" + queue_ + "' is gone");
+    }
+    if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
+      throw TransportError(amqp_text(amqp_fields<amqp_channel_close_t>(method).reply_text));
+    if (method.id != AMQP_BASIC_DELIVER_METHOD) return;
+    const auto& delivery = amqp_fields<amqp_basic_deliver_t>(method);
+    coming_ = Arrival{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
+                      {delivery.delivery_tag}};
+  }
+
+  void hear(const amqp_basic_properties_t& properties, Arrival& arrival) const {
+    Message& message = arrival.message;
+    if ((properties._flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0)
+      message.content_type = amqp_text(properties.content_type);
+    if ((properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0) message.id = amqp_text(properties.message_id);
+    if ((properties._flags & AMQP_BASIC_HEADERS_FLAG) == 0) return;
+    for (const auto& entry :
+         std::span(properties.headers.entries, static_cast<std::size_t>(properties.headers.num_entries))) {
+      std::string name = amqp_text(entry.key);
+      std::optional<std::string> text = amqp_value_text(entry.value);
+      if (!text || name == "x-delivery-count" || name == "x-acquired-count") continue;  // They differ at each delivery.
+      if (name == "x-stream-offset" && place_.is_stream()) arrival.offset = number_in(*text);
+      message.headers.emplace_back(std::move(name), std::move(*text));
+    }
+  }
+
+  const RabbitApi& api_{librabbitmq()};
+  const Settings& settings_;
+  std::string queue_{settings_.options.text("queue")};
+  AmqpConnection connection_;
+  AmqpPlace place_;
+  amqp_channel_t channel_{0};
+  std::size_t prefetch_{0};  ///< Of the subscription; 0: there is none.
+  std::size_t room_{SIZE_MAX};
+  bool counts_deliveries_{false};
+  std::uint32_t waiting_{0};  ///< Messages that are left in the queue for lack of room.
+  std::optional<Arrival> coming_;
+  std::deque<Arrival> arrived_;
+  std::size_t arrived_bytes_{0};
+  std::vector<Ticket> given_;
+  Countdown next_question_{Duration{0}};
+  Countdown away_{kMoment};
+  std::optional<Countdown> doubt_;
+};
+
+}  // namespace
+
+std::unique_ptr<IConsumer> connect_amqp_consumer(const Settings& settings) {
+  return connect_to_any<IConsumer, AmqpConsumer>(settings);
+}
+
+}  // namespace waybill::brokers

@@ -1,0 +1,114 @@
+#include "amqp/amqp_place.hpp"
+
+#include <ctime>
+
+#include "broker/checkpoint_text.hpp"
+
+namespace waybill::brokers {
+
+AmqpPlace::AmqpPlace(const Settings& settings) : queue_(settings.options.text("queue")) {
+  std::string_view text = settings.checkpoint;
+  kind_ = cut_word(text);
+  epoch_ = number_in(cut_word(text));
+  since_ = number_in(cut_word(text));
+  seen_empty_ = cut_word(text) == "1";
+  read_.next = number_in(cut_word(text));
+  read_.fingerprint = text;
+  acknowledged_ = read_;
+  if (read_.next > 0) phase_ = Phase::at_end;
+  if (kind_.empty() && settings.options.text("from") == "latest")
+    since_ = static_cast<std::uint64_t>(std::time(nullptr));
+}
+
+std::string AmqpPlace::checkpoint() const {
+  if (kind_.empty()) return {};
+  return kind_ + ' ' + std::to_string(epoch_) + ' ' + std::to_string(since_) + (seen_empty_ ? " 1 " : " 0 ") +
+         std::to_string(acknowledged_.next) + ' ' + acknowledged_.fingerprint;
+}
+
+AmqpPlace::Start AmqpPlace::start() const {
+  if (phase_ == Phase::further_back) return {Start::Kind::offset, read_.next - 1};
+  if (read_.next > 0) return {Start::Kind::last};
+  return since_ > 0 ? Start{Start::Kind::time, since_} : Start{};
+}
+
+void AmqpPlace::subscribe(bool is_stream) {
+  if (kind_ == (is_stream ? "queue" : "stream")) begin_anew("was made anew with another type");
+  moves_ = behind_ = ends_early_ = false;
+  kind_ = is_stream ? "stream" : "queue";
+  doubts_ = is_stream;
+}
+
+void AmqpPlace::vanish(const std::string& how) {
+  if (kind_.empty() || kind_ == "gone") return;
+  begin_anew(how);
+  kind_ = "gone";
+}
+
+void AmqpPlace::move(Phase phase) {
+  phase_ = phase;
+  moves_ = true;
+}
+
+void AmqpPlace::begin_anew(const std::string& how) {
+  losses_.push_back({std::nullopt, "queue '" + queue_ + "' " + how + "; what was unread in it may be gone"});
+  ++epoch_;
+  since_ = 0;
+  seen_empty_ = false;
+  read_ = acknowledged_ = {};
+  move(Phase::beginning);
+}
+
+bool AmqpPlace::take(Message& message, std::uint64_t offset) {
+  std::string fingerprint = fingerprint_of({message.routing_key, message.id, message.body});
+  if (moves_ || !finds_place(offset, fingerprint)) return false;
+  phase_ = Phase::reading;
+  doubts_ = false;
+  if (offset < read_.next) return false;
+  // Several queues may hold the messages of one exchange.
+  message.position = std::to_string(offset) + '-' + fingerprint_of({queue_, std::to_string(epoch_), fingerprint});
+  read_ = {offset + 1, std::move(fingerprint)};
+  return true;
+}
+
+/// Whether the message is the last one that was read, or the next that can be had.
+bool AmqpPlace::finds_place(std::uint64_t offset, const std::string& fingerprint) {
+  const bool follows = offset >= read_.next;
+  const std::uint64_t gap = follows ? offset - read_.next : 0;
+  if (phase_ == Phase::reading) {
+    // The stream's own records have offsets, too. Whether the last message is still there tells the two apart.
+    if (behind_ && gap > 1) move(Phase::further_back);
+    return !moves_;
+  }
+  if (offset + 1 < read_.next) {
+    ends_early_ = doubts_ = true;
+    return false;
+  }
+  if (follows ? ends_early_ : fingerprint != read_.fingerprint)
+    begin_anew("was made anew");
+  else if (follows && phase_ == Phase::at_end)
+    move(Phase::further_back);
+  else if (gap > 0 && (phase_ == Phase::further_back || seen_empty_))
+    skip_to(offset);
+  return !moves_;
+}
+
+/// The checkpoint moves, too, so that the loss is counted once.
+void AmqpPlace::skip_to(std::uint64_t offset) {
+  losses_.push_back(
+      {offset - read_.next, "queue '" + queue_ + "': the stream's retention removed messages before they were read"});
+  read_ = acknowledged_ = {offset};
+}
+
+void AmqpPlace::rest() {
+  doubts_ = false;
+  if (!is_stream() || moves_) return;
+  if (phase_ == Phase::beginning)
+    seen_empty_ = since_ == 0;
+  else if (phase_ == Phase::at_end && ends_early_)
+    begin_anew("was made anew");
+  else if (phase_ == Phase::further_back || (phase_ == Phase::reading && behind_))
+    move(Phase::at_end);  // RabbitMQ 3.10 falls silent where the next segment was removed.
+}
+
+}  // namespace waybill::brokers
