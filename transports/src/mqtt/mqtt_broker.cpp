@@ -1,23 +1,31 @@
-// MQTT 5 at QoS 1.
+// MQTT 5 and 3.1.1 at QoS 1.
 
+#include <algorithm>
 #include <array>
 #include <unordered_map>
 #include <utility>
 
 #include "broker/client_support.hpp"
+#include "mqtt/mqtt_consumer.hpp"
 #include "mqtt/mqtt_session.hpp"
 
 namespace waybill::brokers {
 namespace {
 
-constexpr std::array<OptionSpec, 3> kMqttProducerOptions{{
+constexpr OptionSpec kMqttVersion{"version", OptionType::choice, "5",
+                                  "of the protocol; 3.1.1 has no headers and no reason codes", "5|3.1.1"};
+constexpr std::array<OptionSpec, 5> kMqttProducerOptions{{
     {"client_id", OptionType::text, "", "empty: the broker gives one. A named client can have one worker only"},
     {"retain", OptionType::boolean, "no", "the broker keeps a topic's last message for later subscribers"},
     {"no_subscriber", OptionType::choice, "deliver", "when nobody subscribes: count it as delivered, or wait",
      "deliver|wait"},
+    {"max_packet", OptionType::bytes, "0", "a larger message is dead at once; 0: as the broker says in MQTT 5"},
+    kMqttVersion,
 }};
-constexpr std::array<OptionSpec, 1> kMqttConsumerOptions{{
-    {"client_id", OptionType::text, "waybill", "names the session that the broker keeps; each consumer needs its own"},
+constexpr std::array<OptionSpec, 2> kMqttConsumerOptions{{
+    {"client_id", OptionType::text, "",
+     "names the session that the broker keeps; by default it is made of store and filter"},
+    kMqttVersion,
 }};
 
 bool blames_the_packet(int code) {
@@ -26,8 +34,10 @@ bool blames_the_packet(int code) {
 }
 
 /// With all lengths at their longest. The library's own check is a few bytes short, and then drops it without a word.
-std::size_t mqtt_packet_bytes(const Message& message) {
-  std::size_t bytes = 16 + message.topic.size() + message.content_type.size() + message.body.size();
+std::size_t mqtt_packet_bytes(const Message& message, bool with_properties) {
+  std::size_t bytes = 16 + message.topic.size() + message.body.size();
+  if (!with_properties) return bytes;
+  bytes += message.content_type.size();
   for (const auto& [name, value] : message.headers) bytes += 5 + name.size() + value.size();
   return bytes;
 }
@@ -35,21 +45,26 @@ std::size_t mqtt_packet_bytes(const Message& message) {
 class MqttProducer final : public IProducer {
  public:
   MqttProducer(const Settings& settings, const Host& host)
-      : session_(settings, host, Role::producer),
+      : session_(settings, host, Role::producer, settings.options.text("client_id")),
+        version_3_(speaks_mqtt_3(settings)),
         retain_(settings.options.boolean("retain")),
         needs_subscriber_(settings.options.text("no_subscriber") == "wait"),
-        system_topics_(settings.path.starts_with('$')) {}
+        system_topics_(settings.path.starts_with('$')),
+        largest_(session_.heard().largest_packet) {
+    if (const std::uint64_t given = settings.options.bytes("max_packet"); given != 0)
+      largest_ = std::min(largest_, given);
+  }
   ~MqttProducer() override {
     if (pending_.empty()) session_.leave();
   }
 
   void send(std::size_t tag, const Message& message) override {
     const auto refuse = [&](std::string why) { refused_.push_back({tag, Receipt::Kind::rejected, std::move(why)}); };
-    if (const std::size_t most = session_.heard().largest_packet; mqtt_packet_bytes(message) > most)
-      return refuse("the message is too large: it takes " + std::to_string(most) + " bytes at most");
+    if (mqtt_packet_bytes(message, !version_3_) > largest_)
+      return refuse("the message is too large: it takes " + std::to_string(largest_) + " bytes at most");
     if (message.topic.starts_with('$') && !system_topics_) return refuse("topics that begin with $ are the broker's");
     MqttProperties properties;
-    if (!put_properties(message, properties))
+    if (!version_3_ && !put_properties(message, properties))
       return refuse("an attribute has a control character or 64 KiB; mode=structured can carry it");
     int id = 0;
     const int status =
@@ -72,7 +87,10 @@ class MqttProducer final : public IProducer {
       take_pubacks(receipts);
       if (blames_the_packet(session_.heard().disconnect))
         for (const auto& [id, sent] : pending_) receipts.push_back({sent.tag, Receipt::Kind::suspect, error.what()});
-      throw;
+      if (!version_3_ || pending_.empty()) throw;
+      throw TransportError(std::string{error.what()} +
+                           "; MQTT 3.1.1 gives no reason, but brokers hang up at a forbidden topic and at a message "
+                           "that is too large, which max_packet would set aside");
     }
     take_pubacks(receipts);
   }
@@ -105,60 +123,32 @@ class MqttProducer final : public IProducer {
 
   const MosquittoApi& api_{libmosquitto()};
   MqttSession session_;
+  bool version_3_;
   bool retain_;
   bool needs_subscriber_;
   bool system_topics_;
+  std::uint64_t largest_;                         ///< of a packet
   std::unordered_map<int, Unconfirmed> pending_;  ///< by packet identifier
   std::vector<Receipt> refused_;
-};
-
-class MqttConsumer final : public IConsumer {
- public:
-  // It does not wait for the SUBACK: what the session has kept comes first.
-  MqttConsumer(const Settings& settings, const Host& host)
-      : settings_(settings), session_(settings, host, Role::consumer) {
-    session_.require(libmosquitto().mosquitto_subscribe_v5(session_.handle(), nullptr, settings.path.c_str(), 1,
-                                                           MQTT_SUB_OPT_SEND_RETAIN_NEW, nullptr));
-    session_.flush();
-  }
-  ~MqttConsumer() override { session_.leave(); }
-
-  std::vector<Message> receive(Duration wait) override {
-    MqttSession::Heard& heard = session_.heard();
-    const Countdown time{wait};
-    while (heard.messages.size() < settings_.in_flight && heard.bytes < kMostReceived)
-      if (!session_.turn(heard.messages.empty() ? time.left() : Duration{0})) break;
-    if (const int code = heard.suback.value_or(0); code >= MQTT_RC_UNSPECIFIED)
-      throw TransportError("the subscription to '" + settings_.path +
-                           "' is refused: " + libmosquitto().mosquitto_reason_string(code));
-    heard.bytes = 0;
-    subscribed_ = heard.suback.has_value();
-    return std::exchange(heard.messages, {});
-  }
-
-  void acknowledge() override {
-    session_.heard().unacknowledged = false;
-    session_.flush();
-  }
-
-  [[nodiscard]] bool ready() const override { return subscribed_; }
-
- private:
-  const Settings& settings_;
-  MqttSession session_;
-  bool subscribed_{false};
 };
 
 void check_mqtt_producer(const Settings& settings) {
   static_cast<void>(libmosquitto());
   if (settings.path.find_first_of("+#") != std::string::npos)
     throw ConfigError("mqtt: + and # are for subscribers; a topic can't have them");
+  if (!speaks_mqtt_3(settings)) return;
+  if (settings.options.text("no_subscriber") == "wait")
+    throw ConfigError("mqtt: no_subscriber=wait needs MQTT 5; in 3.1.1 a broker does not say that nobody subscribes");
+  if (settings.options.given("mode") && settings.options.text("mode") == "binary")
+    throw ConfigError(
+        "mqtt: mode=binary needs MQTT 5; with 3.1.1 leave it out, or write mode=debezium to send only the payload");
 }
 
 void check_mqtt_consumer(const Settings& settings) {
   if (libmosquitto().mosquitto_sub_topic_check(settings.path.c_str()) != MOSQ_ERR_SUCCESS)
     throw ConfigError("mqtt: '" + settings.path + "' is no topic filter; write orders/+/paid or orders/%23");
-  if (settings.options.text("client_id").empty()) throw ConfigError("mqtt: a consumer needs a client_id");
+  if (settings.options.given("client_id") && settings.options.text("client_id").empty())
+    throw ConfigError("mqtt: a consumer's client_id can't be empty; name one, or leave the option out");
 }
 
 }  // namespace
@@ -172,8 +162,8 @@ const Broker& mqtt_broker() {
       .tls_port = 8883,
       .producer = {"[USER@]HOST:PORT/TOPIC", kMqttProducerOptions, connect_to_any<IProducer, MqttProducer>,
                    check_mqtt_producer},
-      .consumer = {"[USER@]HOST:PORT/FILTER", kMqttConsumerOptions, connect_to_any<IConsumer, MqttConsumer>,
-                   check_mqtt_consumer},
+      .consumer = {"[USER@]HOST:PORT/FILTER", kMqttConsumerOptions, connect_mqtt_consumer, check_mqtt_consumer},
+      .lacks_headers = speaks_mqtt_3,
   };
   return broker;
 }

@@ -2,7 +2,9 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/socket.h>
 
+#include <array>
 #include <cerrno>
 #include <cstdlib>
 
@@ -12,8 +14,9 @@ namespace waybill::brokers {
 namespace {
 
 // Seconds. An idle producer sends no pings: the broker hangs up in the end, and the next event connects again.
-constexpr int kProducerKeepAlive = 1200;
-constexpr int kConsumerKeepAlive = 30;
+constexpr std::uint16_t kProducerKeepAlive = 1200;
+constexpr std::uint16_t kConsumerKeepAlive = 30;
+constexpr Duration kMqttFarewell = std::chrono::milliseconds{300};
 
 MqttSession::Heard& heard_at(void* data) { return *static_cast<MqttSession::Heard*>(data); }
 
@@ -37,6 +40,7 @@ void hear_message(mosquitto* /*handle*/, void* data, const mosquitto_message* pa
   while ((list = api.mosquitto_property_read_string_pair(list, MQTT_PROP_USER_PROPERTY, &name, &value,
                                                          !message.headers.empty())) != nullptr)
     message.headers.emplace_back(adopt_text(name), adopt_text(value));
+  heard.ids.push_back(packet->qos == 1 ? packet->mid : 0);
   heard.bytes += message.body.size();
   heard.unacknowledged = true;
 }
@@ -50,27 +54,31 @@ const MosquittoApi& libmosquitto() {
   return api;
 }
 
-MqttSession::MqttSession(const Settings& settings, const Host& host, Role role) {
-  const bool sends = role == Role::producer;
-  handle_.reset(api_.mosquitto_new(null_if_empty(settings.options.text("client_id")), sends, &heard_));
+MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id)
+    : sends_(role == Role::producer), version_3_(speaks_mqtt_3(settings)) {
+  handle_.reset(api_.mosquitto_new(null_if_empty(client_id), sends_, &heard_));
   if (!handle_) throw TransportError("client_id is no name that MQTT takes");
   listen();
-  require(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION, MQTT_PROTOCOL_V5));
+  require(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION,
+                                    version_3_ ? MQTT_PROTOCOL_V311 : MQTT_PROTOCOL_V5));
   require(api_.mosquitto_int_option(handle(), MOSQ_OPT_TCP_NODELAY, 1));
-  require(api_.mosquitto_int_option(handle(), sends ? MOSQ_OPT_SEND_MAXIMUM : MOSQ_OPT_RECEIVE_MAXIMUM,
+  require(api_.mosquitto_int_option(handle(), sends_ ? MOSQ_OPT_SEND_MAXIMUM : MOSQ_OPT_RECEIVE_MAXIMUM,
                                     static_cast<int>(settings.in_flight)));
   require(api_.mosquitto_username_pw_set(handle(), null_if_empty(settings.user), null_if_empty(settings.password)));
   if (settings.tls.on) secure(settings.tls);
   // The library acknowledges a message before it hands it over. "Threaded", it only queues what it would write.
   require(api_.mosquitto_threaded_set(handle(), true));
   MqttProperties properties;
-  if (!sends)
+  if (!sends_ && !version_3_)
     require(api_.mosquitto_property_add_int32(&properties.list, MQTT_PROP_SESSION_EXPIRY_INTERVAL, UINT32_MAX));
-  require(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port,
-                                         sends ? kProducerKeepAlive : kConsumerKeepAlive, nullptr, properties.list));
+  heard_.keep_alive = sends_ ? kProducerKeepAlive : kConsumerKeepAlive;
+  require(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, heard_.keep_alive, nullptr,
+                                         properties.list));
   ::fcntl(api_.mosquitto_socket(handle()), F_SETFD, FD_CLOEXEC);
   for (const Countdown time{settings.connect_timeout}; !heard_.connack; turn(time.left()))
-    if (time.over()) throw TransportError("no answer in MQTT 5 within " + format_duration(settings.connect_timeout));
+    if (time.over())
+      throw TransportError("no answer in MQTT " + settings.options.text("version") + " within " +
+                           format_duration(settings.connect_timeout));
   api_.mosquitto_log_callback_set(handle(), nullptr);  // or it formats a line for each packet
 }
 
@@ -78,12 +86,14 @@ void MqttSession::listen() {
   api_.mosquitto_log_callback_set(handle(), [](mosquitto*, void* data, int level, const char* line) {
     if (level == MOSQ_LOG_ERR && heard_at(data).complaint.empty()) heard_at(data).complaint = line;
   });
-  api_.mosquitto_connect_v5_callback_set(
-      handle(), [](mosquitto*, void* data, int code, int, const mosquitto_property* list) {
-        heard_at(data).connack = code;
-        libmosquitto().mosquitto_property_read_int32(list, MQTT_PROP_MAXIMUM_PACKET_SIZE,
-                                                     &heard_at(data).largest_packet, false);
-      });
+  api_.mosquitto_connect_v5_callback_set(handle(), [](mosquitto*, void* data, int code, int flags,
+                                                      const mosquitto_property* list) {
+    heard_at(data).connack = code;
+    heard_at(data).session_present = (static_cast<unsigned>(flags) & 1U) != 0;
+    libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_SERVER_KEEP_ALIVE, &heard_at(data).keep_alive, false);
+    libmosquitto().mosquitto_property_read_int32(list, MQTT_PROP_MAXIMUM_PACKET_SIZE, &heard_at(data).largest_packet,
+                                                 false);
+  });
   api_.mosquitto_disconnect_callback_set(handle(), [](mosquitto*, void* data, int code) {
     if (code >= MQTT_RC_UNSPECIFIED) heard_at(data).disconnect = code;  // smaller ones are the library's own
   });
@@ -125,20 +135,68 @@ void MqttSession::flush() {
   if (!heard_.unacknowledged && api_.mosquitto_want_write(handle())) require(api_.mosquitto_loop_write(handle(), 1));
 }
 
-void MqttSession::leave() noexcept {
-  if (!heard_.unacknowledged && api_.mosquitto_disconnect(handle()) == MOSQ_ERR_SUCCESS)
-    api_.mosquitto_loop_write(handle(), 1);
+/// The library writes its queue whole or not at all, and the PUBACKs in it may not go yet.
+bool MqttSession::write_past_queue(std::string_view packets) const {
+  const int socket = api_.mosquitto_socket(handle());
+  void* tls = api_.mosquitto_ssl_get(handle());
+  for (const Countdown time{kMqttFarewell}; !packets.empty();) {
+    pollfd watched{socket, POLLOUT, 0};
+    if (socket < 0 || ::poll(&watched, 1, whole_milliseconds(time.left())) <= 0) return false;
+    const ssize_t written = tls == nullptr ? ::send(socket, packets.data(), packets.size(), MSG_NOSIGNAL)
+                                           : api_.ssl_write(tls, packets.data(), static_cast<int>(packets.size()));
+    if (written <= 0) return false;
+    packets.remove_prefix(static_cast<std::size_t>(written));
+  }
+  return true;
+}
+
+void MqttSession::ping() {
+  if (!write_past_queue({"\xC0\x00", 2})) require(MOSQ_ERR_CONN_LOST);
+}
+
+void MqttSession::acknowledge_only(std::span<const int> ids) {
+  std::string packets;
+  for (const int id : ids)
+    if (id != 0)
+      packets += {static_cast<char>(CMD_PUBACK), 2, static_cast<char>(id / 256), static_cast<char>(id % 256)};
+  if (!write_past_queue(packets)) require(MOSQ_ERR_CONN_LOST);
+}
+
+void MqttSession::leave(bool forget) noexcept {
+  constexpr std::string_view kDisconnect{"\xE0\x00", 2};
+  constexpr std::string_view kWithExpiryOfZero{"\xE0\x07\x00\x05\x11\x00\x00\x00\x00", 9};
+  if (write_past_queue(forget ? kWithExpiryOfZero : kDisconnect) && !sends_) await_close();
+}
+
+/// A socket that is closed with unread messages is reset, and the broker may then miss the last acknowledgements.
+void MqttSession::await_close() const {
+  std::array<char, 16384> unread{};
+  pollfd watched{api_.mosquitto_socket(handle()), POLLIN, 0};
+  for (const Countdown time{kMqttFarewell}; !time.over();)
+    if (::poll(&watched, 1, whole_milliseconds(time.left())) <= 0 ||
+        ::recv(watched.fd, unread.data(), unread.size(), 0) <= 0)
+      return;
 }
 
 void MqttSession::require(int status) const {
   if (status == MOSQ_ERR_SUCCESS) return;
   std::string why = status == MOSQ_ERR_EAI ? "the host name is not found" : api_.mosquitto_strerror(status);
   if (why.ends_with('.')) why.pop_back();
-  if (const int code = heard_.connack.value_or(0); code != 0)
-    throw TransportError(std::string{"the login is refused: "} + api_.mosquitto_reason_string(code));
+  const int code = heard_.connack.value_or(0);
+  const std::string other_version = version_3_ ? "version=5" : "version=3.1.1";
+  if (code == MQTT_RC_UNSUPPORTED_PROTOCOL_VERSION || code == CONNACK_REFUSED_PROTOCOL_VERSION)
+    throw TransportError("it refuses this version of MQTT; write " + other_version);
+  if (code != 0) {
+    why = "the login is refused: ";
+    why += code < MQTT_RC_UNSPECIFIED ? api_.mosquitto_connack_string(code) : api_.mosquitto_reason_string(code);
+    if (code == MQTT_RC_CLIENTID_NOT_VALID || code == MQTT_RC_NOT_AUTHORIZED) throw MqttRefusal(why);
+    throw TransportError(why);
+  }
   if (heard_.disconnect != 0)
     throw TransportError(std::string{"it closed the connection: "} + api_.mosquitto_reason_string(heard_.disconnect));
   if (!heard_.complaint.empty()) why += ": " + heard_.complaint;
+  if (!heard_.connack && !version_3_ && (status == MOSQ_ERR_CONN_LOST || status == MOSQ_ERR_PROTOCOL))
+    why += "; a broker that does not speak MQTT 5 needs " + other_version;
   throw TransportError(heard_.connack ? why : "can't connect: " + why);
 }
 

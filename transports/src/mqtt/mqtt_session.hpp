@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -18,10 +20,10 @@ namespace waybill::brokers {
 
 struct MosquittoApi {
   SharedLibrary library{"libmosquitto.so.1", "libmosquitto1"};
+  WAYBILL_IMPORT(mosquitto_connack_string);
   WAYBILL_IMPORT(mosquitto_connect_bind_v5);
   WAYBILL_IMPORT(mosquitto_connect_v5_callback_set);
   WAYBILL_IMPORT(mosquitto_destroy);
-  WAYBILL_IMPORT(mosquitto_disconnect);
   WAYBILL_IMPORT(mosquitto_disconnect_callback_set);
   WAYBILL_IMPORT(mosquitto_int_option);
   WAYBILL_IMPORT(mosquitto_lib_init);
@@ -35,6 +37,7 @@ struct MosquittoApi {
   WAYBILL_IMPORT(mosquitto_property_add_string);
   WAYBILL_IMPORT(mosquitto_property_add_string_pair);
   WAYBILL_IMPORT(mosquitto_property_free_all);
+  WAYBILL_IMPORT(mosquitto_property_read_int16);
   WAYBILL_IMPORT(mosquitto_property_read_int32);
   WAYBILL_IMPORT(mosquitto_property_read_string);
   WAYBILL_IMPORT(mosquitto_property_read_string_pair);
@@ -42,6 +45,7 @@ struct MosquittoApi {
   WAYBILL_IMPORT(mosquitto_publish_v5_callback_set);
   WAYBILL_IMPORT(mosquitto_reason_string);
   WAYBILL_IMPORT(mosquitto_socket);
+  WAYBILL_IMPORT(mosquitto_ssl_get);
   WAYBILL_IMPORT(mosquitto_strerror);
   WAYBILL_IMPORT(mosquitto_sub_topic_check);
   WAYBILL_IMPORT(mosquitto_subscribe_callback_set);
@@ -50,13 +54,24 @@ struct MosquittoApi {
   WAYBILL_IMPORT(mosquitto_tls_insecure_set);
   WAYBILL_IMPORT(mosquitto_tls_opts_set);
   WAYBILL_IMPORT(mosquitto_tls_set);
+  WAYBILL_IMPORT(mosquitto_topic_matches_sub);
   WAYBILL_IMPORT(mosquitto_username_pw_set);
   WAYBILL_IMPORT(mosquitto_want_write);
+  /// Of the OpenSSL behind it.
+  int (*ssl_write)(void*, const void*, int) = library.function<decltype(ssl_write)>("SSL_write");
   int initialised = mosquitto_lib_init();
 };
 
 /// Throws ConfigError.
 [[nodiscard]] const MosquittoApi& libmosquitto();
+
+[[nodiscard]] inline bool speaks_mqtt_3(const Settings& settings) { return settings.options.text("version") != "5"; }
+
+/// The broker answered, but does not let this client in.
+class MqttRefusal : public TransportError {
+ public:
+  using TransportError::TransportError;
+};
 
 /// Owns a list of properties.
 struct MqttProperties {
@@ -76,15 +91,18 @@ class MqttSession {
     std::optional<int> connack{};
     std::optional<int> suback{};
     int disconnect{0};
+    bool session_present{false};
+    std::uint16_t keep_alive{0};  ///< in seconds, as the broker may have changed it
     std::uint32_t largest_packet{MQTT_MAX_PAYLOAD};
     std::vector<std::pair<int, int>> pubacks{};  ///< behind the packet's identifier
     std::vector<Message> messages{};
+    std::vector<int> ids{};      ///< of the messages' packets; 0 for QoS 0
     std::size_t bytes{0};        ///< of their bodies
     bool unacknowledged{false};  ///< while it is set nothing is written, and so no PUBACK
     std::string complaint{};     ///< the library's first, while connecting
   };
 
-  MqttSession(const Settings& settings, const Host& host, Role role);
+  MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id);
 
   [[nodiscard]] mosquitto* handle() const noexcept { return handle_.get(); }
   [[nodiscard]] Heard& heard() noexcept { return heard_; }
@@ -92,16 +110,24 @@ class MqttSession {
   bool turn(Duration wait);
   /// Writes what is queued, as far as that goes without waiting.
   void flush();
-  /// Says goodbye, unless that would acknowledge something.
-  void leave() noexcept;
+  /// Makes the broker send something, and acknowledges nothing.
+  void ping();
+  /// Acknowledges these packets, and none of the others that have come. Nothing but leave() may follow.
+  void acknowledge_only(std::span<const int> ids);
+  /// Says goodbye without acknowledging anything. With `forget`, the broker deletes the session; that needs MQTT 5.
+  void leave(bool forget = false) noexcept;
   /// Throws unless the library's status is success.
   void require(int status) const;
 
  private:
   void listen();
   void secure(const Tls& tls);
+  [[nodiscard]] bool write_past_queue(std::string_view packets) const;
+  void await_close() const;
 
   const MosquittoApi& api_{libmosquitto()};
+  bool sends_;
+  bool version_3_;
   Heard heard_;
   std::unique_ptr<mosquitto, void (*)(mosquitto*)> handle_{nullptr, api_.mosquitto_destroy};
 };

@@ -168,6 +168,8 @@ struct Broker {
   std::string_view key_option{};
   Side<IProducer> producer{};
   Side<IConsumer> consumer{};
+  /// Whether messages have no headers with these settings, so that binary mode gives way to structured. May be null.
+  bool (*lacks_headers)(const Settings&){nullptr};
 };
 
 /// Each is defined if its switch is on.

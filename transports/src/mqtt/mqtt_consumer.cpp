@@ -1,0 +1,226 @@
+#include "mqtt/mqtt_consumer.hpp"
+
+#include <algorithm>
+
+#include "broker/checkpoint_text.hpp"
+#include "broker/client_support.hpp"
+#include "mqtt/mqtt_session.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+/// Earlier releases gave it to every consumer that named none.
+constexpr const char* kCommonClientId = "waybill";
+
+bool mqtt_matches(std::string_view filter, const std::string& topic) {
+  // These name a shared subscription, and are no part of the topic.
+  for (int names = filter.starts_with("$share/") ? 2 : filter.starts_with("$queue/") ? 1 : 0; names > 0; --names)
+    cut_word(filter, '/');
+  bool matches = false;
+  libmosquitto().mosquitto_topic_matches_sub(std::string{filter}.c_str(), topic.c_str(), &matches);
+  return matches;
+}
+
+/// Its checkpoint is the client id under which it has subscribed.
+class MqttConsumer final : public IConsumer {
+ public:
+  MqttConsumer(const Settings& settings, const Host& host) : settings_(settings), host_(host) {
+    if (settings.options.given("client_id"))
+      open(settings.options.text("client_id"));
+    else if (!settings.checkpoint.empty())
+      open(settings.checkpoint);
+    else if (settings.reader.empty())
+      open(kCommonClientId);
+    else
+      meet();
+    if (id_ == kCommonClientId && !settings.options.given("client_id") && !settings.reader.empty()) {
+      guards_ = true;
+      warning_ =
+          "this store goes on with the session 'waybill', which consumers without a client_id once shared; "
+          "write client_id=waybill here, and give each other consumer a client_id of its own";
+    }
+  }
+  ~MqttConsumer() override { session_->leave(); }
+
+  std::vector<Message> receive(Duration wait) override {
+    if (std::exchange(warned_, true)) warning_.clear();
+    MqttSession::Heard& heard = session_->heard();
+    const Countdown time{wait};
+    while (heard.messages.size() < settings_.in_flight && heard.bytes < kMostReceived)
+      if (!turn(heard.messages.empty() ? time.left() : Duration{0})) break;
+    require_subscription();
+    if (guards_) require_own(heard.messages);
+    if (heard.messages.empty()) ask_if_due();
+    heard.bytes = 0;
+    given_ = std::exchange(heard.ids, {});
+    return std::exchange(heard.messages, {});
+  }
+
+  void acknowledge() override {
+    session_->heard().unacknowledged = false;
+    session_->flush();
+  }
+
+  void acknowledge_first(std::size_t count) override {
+    session_->acknowledge_only(std::span(given_).first(std::min(count, given_.size())));
+  }
+
+  void keep_alive() override {
+    if (!next_ping_.over()) return;
+    session_->ping();
+    next_ping_ = Countdown{std::min<Duration>(settings_.timeout, keep_alive_time() / 3)};
+  }
+
+  [[nodiscard]] bool ready() const override { return subscribed_; }
+  [[nodiscard]] std::string trouble() const override { return warning_; }
+  [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
+  [[nodiscard]] std::string checkpoint() const override { return subscribed_ ? id_ : ""; }
+
+ private:
+  [[nodiscard]] Duration keep_alive_time() const { return std::chrono::seconds{session_->heard().keep_alive}; }
+
+  // It does not wait for the SUBACK: what the session has kept comes first.
+  void open(std::string id) {
+    id_ = std::move(id);
+    session_ = std::make_unique<MqttSession>(settings_, host_, Role::consumer, id_);
+    const bool is_known = settings_.checkpoint == id_;
+    if (is_known && !session_->heard().session_present)
+      losses_.push_back({std::nullopt, "filter '" + settings_.path + "': the broker has forgotten the session '" + id_ +
+                                           "', and with it what was published since"});
+    // In 3.1.1, each subscription brings the retained messages again.
+    subscribed_ = speaks_mqtt_3(settings_) && is_known && session_->heard().session_present;
+    if (!subscribed_) subscribe();
+  }
+
+  void subscribe() {
+    session_->require(libmosquitto().mosquitto_subscribe_v5(session_->handle(), nullptr, settings_.path.c_str(), 1,
+                                                            MQTT_SUB_OPT_SEND_RETAIN_NEW, nullptr));
+    session_->flush();
+  }
+
+  /// The first contact of a store. It gets a session of its own, unless the common one holds messages for it.
+  void meet() {
+    // 23 letters and digits are what every broker must take.
+    const std::string own = kCommonClientId + fingerprint_of({settings_.reader, settings_.path});
+    const std::unique_ptr<MqttSession> common = find_common_session();
+    if (!common) return open(own);
+    if (!holds_our_messages(*common) && subscribes_as(own)) {
+      // What was published before that subscription has reached only the common session.
+      if (!holds_our_messages(*common)) {
+        common->leave();
+        warning_ = "the session 'waybill' had no messages for this filter, so this store has the client_id " + own +
+                   "; if no consumer uses the old session, remove it, or the broker keeps messages for it";
+        return;
+      }
+      session_->leave(/*forget=*/true);
+    }
+    common->leave();
+    open(kCommonClientId);
+  }
+
+  /// Only connecting tells whether there is one, and creates it. Earlier releases spoke only MQTT 5.
+  [[nodiscard]] std::unique_ptr<MqttSession> find_common_session() const {
+    if (speaks_mqtt_3(settings_)) return nullptr;
+    try {
+      auto common = std::make_unique<MqttSession>(settings_, host_, Role::consumer, kCommonClientId);
+      if (common->heard().session_present) return common;
+      common->leave(/*forget=*/true);
+      return nullptr;
+    } catch (const MqttRefusal&) {
+      return nullptr;
+    }
+  }
+
+  /// Among those that come before the answer to a ping, or just after it. None is acknowledged.
+  bool holds_our_messages(MqttSession& session) const {
+    MqttSession::Heard& heard = session.heard();
+    session.ping();
+    if (!session.turn(settings_.timeout)) throw TransportError(silence());
+    for (const Countdown time{settings_.connect_timeout / 4}; !time.over();) {
+      for (const Message& message : std::exchange(heard.messages, {}))
+        if (mqtt_matches(settings_.path, message.topic)) return true;
+      if (!session.turn(std::chrono::milliseconds{100})) break;
+    }
+    return false;
+  }
+
+  /// False: the broker does not let this id in, as where a login is tied to one.
+  bool subscribes_as(const std::string& id) {
+    try {
+      open(id);
+    } catch (const MqttRefusal&) {
+      return false;
+    }
+    // A session that is there already has its subscription, and its messages come before the SUBACK.
+    for (const MqttSession::Heard& heard = session_->heard(); !heard.suback && !heard.session_present;)
+      if (!turn(settings_.timeout)) throw TransportError(silence());
+    return true;
+  }
+
+  bool turn(Duration wait) {
+    try {
+      if (!session_->turn(wait)) return false;
+    } catch (const TransportError& error) {
+      // Many brokers just hang up, and none can say more in 3.1.1.
+      const int code = session_->heard().disconnect;
+      if (code != 0 && code != MQTT_RC_SESSION_TAKEN_OVER) throw;
+      throw TransportError(error.what() + std::string{code == 0 ? "; if the broker is up, another" : "; another"} +
+                           " consumer has taken the session '" + id_ + "': give each a client_id of its own");
+    }
+    answer_.reset();
+    next_question_ = Countdown{question_interval()};
+    return true;
+  }
+
+  void require_subscription() {
+    const std::optional<int> code = session_->heard().suback;
+    if (code.value_or(0) >= MQTT_RC_UNSPECIFIED)
+      throw TransportError("the subscription to '" + settings_.path +
+                           "' is refused: " + libmosquitto().mosquitto_reason_string(code.value_or(0)));
+    subscribed_ = subscribed_ || code.has_value();
+  }
+
+  /// Acknowledged here, another store's message would never reach that store.
+  void require_own(const std::vector<Message>& messages) const {
+    for (const Message& message : messages)
+      if (!mqtt_matches(settings_.path, message.topic))
+        throw TransportError("the session 'waybill' also has messages of the topic '" + message.topic +
+                             "', for another filter; write client_id=waybill for the one store that is to take them "
+                             "all, and another client_id for the others");
+  }
+
+  /// On a link that is paid by the byte, the library's pings are enough unless a timeout is asked for.
+  [[nodiscard]] Duration question_interval() const {
+    return settings_.options.given("timeout") ? settings_.timeout : std::chrono::hours{24};
+  }
+  [[nodiscard]] std::string silence() const { return "no answer within " + format_duration(settings_.timeout); }
+
+  void ask_if_due() {
+    if (answer_ && answer_->over()) throw TransportError(silence());
+    if (answer_ || (subscribed_ && !next_question_.over())) return;
+    if (subscribed_) session_->ping();
+    answer_ = Countdown{settings_.timeout};
+  }
+
+  const Settings& settings_;
+  const Host& host_;
+  std::string id_;
+  std::unique_ptr<MqttSession> session_;
+  std::vector<int> given_;  ///< The packet identifiers of the last receive().
+  std::vector<Loss> losses_;
+  std::string warning_;  ///< It is the trouble() of the first receive() only.
+  bool warned_{false};
+  bool guards_{false};
+  bool subscribed_{false};
+  std::optional<Countdown> answer_;  ///< Runs while the broker owes one.
+  Countdown next_question_{question_interval()};
+  Countdown next_ping_{Duration{0}};
+};
+
+}  // namespace
+
+std::unique_ptr<IConsumer> connect_mqtt_consumer(const Settings& settings) {
+  return connect_to_any<IConsumer, MqttConsumer>(settings);
+}
+
+}  // namespace waybill::brokers
