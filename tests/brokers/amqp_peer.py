@@ -8,6 +8,7 @@ from peer import PATIENCE, Message, Peer
 
 class Amqp(Peer):
     kind, prefix, login = "amqp", "cloudEvents_", "waybill:waybill"
+    has_positions = False  # only in streams
 
     def url(self, topic, **options):
         return super().url("", exchange=topic, **options)
@@ -21,11 +22,14 @@ class Amqp(Peer):
         with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", self.port)) as connection:
             yield connection.channel()
 
-    def create(self, topic, capacity=None):
+    def create(self, topic, capacity=None, **arguments):
+        """An argument `max_age` is declared as `x-max-age`."""
         with self.channel() as channel:
             channel.exchange_declare(topic, "topic", durable=True)
-            limit = {"x-max-length": capacity, "x-overflow": "reject-publish"} if capacity else None
-            channel.queue_declare(topic, durable=True, arguments=limit)
+            if capacity:
+                arguments.update(max_length=capacity, overflow="reject-publish")
+            channel.queue_declare(topic, durable=True,
+                                  arguments={"x-" + name.replace("_", "-"): value for name, value in arguments.items()})
             channel.queue_bind(topic, topic, "#")
 
     def remove(self, topic):
@@ -54,6 +58,12 @@ class Amqp(Peer):
             if count:
                 channel.basic_ack(delivery.delivery_tag, multiple=True)
         return messages
+
+    def first_offset(self, stream):
+        with self.channel() as channel:
+            channel.basic_qos(prefetch_count=1)
+            _, properties, _ = next(channel.consume(stream, arguments={"x-stream-offset": "first"}))
+            return properties.headers["x-stream-offset"]
 
     def limit_memory(self, share):
         """What `rabbitmqctl set_vm_memory_high_watermark` does, without the seconds that it takes to start."""

@@ -1,15 +1,19 @@
 """tools/broker-server python amqp_test.py [Amqp.test_...]: the contracts, and what only RabbitMQ has."""
 
+import time
 import unittest
 
 import amqp_peer
 from contract import Bounded, Contract
+from peer import Message, until
+from source_contract import SourceContract
+from stage import stop
 
 
-class Amqp(Contract, Bounded, unittest.TestCase):
+class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
     peer_class = amqp_peer.Amqp
     says_missing, says_wrong_password, says_forbidden = "no exchange", "Login was refused", "access to exchange"
-    says_full = "full"
+    says_full, says_source_missing = "full", "no queue"
 
     def check_native(self, message):
         self.assertEqual([message.native[name] for name in ("routing_key", "message_id", "type", "delivery_mode")],
@@ -18,7 +22,92 @@ class Amqp(Contract, Bounded, unittest.TestCase):
     def test_what_no_queue_takes_is_not_delivered(self):
         with self.peer.channel() as channel:
             channel.queue_delete(self.topic)
-        self.is_refused("no queue")
+        self.is_refused("no queue.*no_subscriber=deliver")
+        self.finish(self.relay(no_subscriber="deliver"))
+
+    def test_no_header_looks_like_the_brokers_own(self):
+        self.put([1], event_headers={"x-death": "none", "x-delivery-count": "9", "x-delay": "5"})
+        self.finish(self.relay())
+        (message,) = self.audit()
+        self.assertEqual([name for name in message.headers if name.startswith("x-")], ["x-delay"])
+
+    def test_login_by_certificate(self):
+        login = {**self.peer.secure(""), "sasl": "external", "client_cert_file": self.peer.folder / "client.pem",
+                 "client_key_file": self.peer.folder / "client-key.pem"}
+        self.put([1])
+        self.finish(self.relay(**login))
+        self.consume(self.new_stage(), "--count", "1", **login)
+        # The server's own certificate names a user that does not exist, so nobody has got in as guest.
+        stranger = {**login, "client_cert_file": self.peer.folder / "cert.pem",
+                    "client_key_file": self.peer.folder / "key.pem"}
+        self.assertIn("EXTERNAL", self.consume(self.stage, status=1, **stranger).stderr)
+        self.assertIn("client_cert_file", self.consume(self.stage, status=2, sasl="external").stderr)
+
+    def take(self, count, **options):
+        """Ends as soon as it has so many new events, and returns what it has said."""
+        url = self.peer.source(self.topic, accept="any", timeout="20s", connect_timeout="20s", **options)
+        return self.stage.waybill("consume", url, "--count", str(count)).stderr
+
+    def remake(self, numbers=(), **arguments):
+        self.peer.remove(self.topic)
+        self.peer.create(self.topic, **arguments)
+        self.write_numbers(numbers)
+
+    def test_a_stream_goes_on_where_it_stopped_also_when_it_is_made_anew(self):
+        self.remake(range(3), queue_type="stream")
+        self.take(3)
+        for number in 3, 4:  # Each is a chunk, so the place is not in the last one.
+            self.write_numbers([number])
+        self.assertRegex(self.take(2), "seen before 0, kept as dead 0$")
+        for numbers in range(5, 7), range(7, 12):  # One is shorter than its predecessor, and one is longer.
+            self.remake(numbers, queue_type="stream")
+            self.assertRegex(self.take(len(numbers)), "may be lost: .*made anew")
+        self.assertEqual(self.numbers(), list(range(12)))
+
+    def test_a_stream_is_read_from_the_first_contact_on_request(self):
+        self.remake([0], queue_type="stream")
+        second = int(time.time())
+        until(lambda: int(time.time()) > second)
+        self.consume(self.stage, accept="any", **{"from": "latest"})
+        self.write_numbers([1])
+        self.take(1, **{"from": "latest"})
+        self.assertEqual(self.numbers(), [1])
+
+    def write_segments(self, count):
+        """Of a stream that keeps two or three. Returns once its retention has removed the first of them."""
+        for _ in range(count):
+            self.peer.write(self.topic, [Message({}, b"1" + b" " * 20_000)])
+        until(lambda: self.peer.first_offset(self.topic) > 4)
+
+    def test_what_retention_removes_is_counted(self):
+        self.remake([0], queue_type="stream", max_length_bytes=50_000, stream_max_segment_size_bytes=10_000)
+        self.take(1)
+        self.write_segments(10)
+        said = self.consume(self.stage, accept="any").stderr
+        self.assertRegex(said, f"{11 - self.stage.count()} messages lost: .*retention")
+
+    def test_retention_may_overtake_a_consumer_that_waits_for_its_store(self):
+        self.remake(range(4), queue_type="stream", max_length_bytes=50_000, stream_max_segment_size_bytes=10_000)
+        consumer = self.start_consumer("sqlite:events.db?max_events=2", in_flight=1)
+        self.wait_for_log("max_events")
+        self.write_segments(10)
+        self.stage.wait(lambda: self.stage.make_room() or "retention" in self.stage.log())
+        self.assertEqual(stop(consumer), 0)
+
+    def test_a_full_store_uses_up_no_delivery_limit(self):
+        self.remake(range(12), queue_type="quorum", delivery_limit=0)
+        for _ in range(2):
+            done = self.stage.waybill("consume", self.peer.source(self.topic, accept="any", timeout="20s"), "--drain",
+                                      status=1, store="sqlite:events.db?max_events=7")
+        self.assertRegex(done.stderr, "store is full.*delivery limit")
+        self.consume(self.stage, accept="any")
+        self.assertEqual(self.numbers(), list(range(12)))
+
+    def test_a_deleted_queue_is_a_loss_once(self):
+        self.write_numbers([0])
+        self.take(1)
+        self.peer.remove(self.topic)
+        self.assertEqual(["may be lost" in self.consume(self.stage, status=1).stderr for _ in range(2)], [True, False])
 
     def test_an_alarm_is_waited_for(self):
         self.put(range(16), aggregates=8, event_payload="x" * 500_000)

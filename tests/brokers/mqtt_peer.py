@@ -8,14 +8,15 @@ from peer import Message, Peer, until
 
 class Mqtt(Peer):
     kind, prefix = "mqtt", ""
+    has_positions = False
     # Mosquitto acknowledges from memory, and writes to disk when it is stopped.
     crash_signal = signal.SIGTERM
 
     def url(self, topic, **options):
-        return super().url(topic, no_subscriber="wait", **options)
+        return super().url(topic, **options if "version" in options else {"no_subscriber": "wait", **options})
 
     def source(self, topic, **options):
-        return super().url(topic, client_id=f"waybill-{topic}", **options)
+        return super().url(topic, **options)
 
     @staticmethod
     def properties(packet, **values):
@@ -27,10 +28,10 @@ class Mqtt(Peer):
         return properties
 
     @contextlib.contextmanager
-    def session(self, name, keep=True):
+    def session(self, name, keep=True, prefix="peer-"):
         """The client, and a list of what comes: messages and answers to subscriptions."""
         from paho.mqtt import client as mqtt
-        client, came = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, f"peer-{name}", protocol=mqtt.MQTTv5), []
+        client, came = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, prefix + name, protocol=mqtt.MQTTv5), []
         client.on_message = client.on_subscribe = lambda _client, _data, what, *_: came.append(what)
         client.connect("127.0.0.1", self.port, keepalive=3600, clean_start=not keep,
                        properties=self.properties("CONNECT", SessionExpiryInterval=86400 * keep))
@@ -51,12 +52,12 @@ class Mqtt(Peer):
         with self.session(topic, keep=False):
             pass
 
-    def write(self, topic, messages):
+    def write(self, topic, messages, retain=False):
         with self.session("", keep=False) as (client, _):
             for message in messages:
                 properties = self.properties("PUBLISH", ContentType=message.content_type,
                                              UserProperty=list(message.headers.items()))
-                until(client.publish(topic, message.body, 1, properties=properties).is_published, client.loop)
+                until(client.publish(topic, message.body, 1, retain, properties).is_published, client.loop)
 
     def read(self, topic):
         """MQTT can't say how many are waiting: a mark is put behind them."""

@@ -1,12 +1,18 @@
 """tools/broker-server python mqtt_test.py [Mqtt.test_...]: the contracts, and what only Mosquitto has."""
 
+import json
+import socket
+import threading
 import unittest
 
 import mqtt_peer
 from contract import Contract
+from peer import Message, until
+from source_contract import SourceContract
+from stage import FAILED, stop
 
 
-class Mqtt(Contract, unittest.TestCase):
+class Mqtt(Contract, SourceContract, unittest.TestCase):
     peer_class = mqtt_peer.Mqtt
     says_missing, says_wrong_password, says_forbidden = " subscribe", "login is refused", "Not authorized"
 
@@ -15,6 +21,106 @@ class Mqtt(Contract, unittest.TestCase):
 
     def subscribe(self):
         self.consume(self.stage)
+
+    def forget(self, client_id):
+        with self.peer.session(client_id, keep=False, prefix=""):
+            pass
+
+    def leave_common_session(self, *topics):
+        """As a consumer without a client_id did in earlier releases."""
+        self.addCleanup(self.forget, "waybill")
+        with self.peer.session("waybill", prefix="") as (client, came):
+            client.subscribe([(topic, 1) for topic in topics])
+            until(lambda: came, client.loop)
+
+    def meet(self, stage, topic, **options):
+        """Subscribes, without the second that a drain waits."""
+        before = len(stage.log())
+        consumer = stage.run("consume", self.peer.source(topic, timeout="20s", connect_timeout="20s", **options))
+        stage.wait(lambda: "consuming" in stage.log()[before:])
+        self.assertEqual(stop(consumer), 0)
+        return stage.log()[before:]
+
+    def take(self, count, stage=None, **options):
+        url = self.peer.source(self.topic, accept="any", timeout="20s", connect_timeout="20s", **options)
+        return (stage or self.stage).waybill("consume", url, "--count", str(count)).stderr
+
+    def test_stores_and_filters_have_sessions_of_their_own(self):
+        copy = self.new_stage()
+        for stage, topic in (self.stage, self.topic), (copy, self.topic), (self.stage, "other"):
+            self.assertNotIn("session", self.meet(stage, topic))
+        self.peer.write("other", [Message({}, b"0")])
+        self.write_numbers([1])
+        for stage in self.stage, copy:
+            self.take(1, stage)
+            self.assertEqual(stage.rows("event_payload"), [("1",)])
+
+    def test_the_common_session_is_kept_for_the_store_whose_messages_it_has(self):
+        self.leave_common_session(self.topic)
+        self.write_numbers([0])
+        self.assertIn("had no messages for this filter", self.meet(self.new_stage(), "other"))
+        self.assertIn("client_id=waybill", self.take(1))
+        self.write_numbers([1])
+        self.take(1)
+        self.assertEqual(self.numbers(), [0, 1])
+
+    def test_another_filters_message_stays_in_the_common_session(self):
+        self.leave_common_session(self.topic, "refunds")
+        self.peer.write("refunds", [Message({}, b"0")])
+        self.write_numbers([1])
+        self.assertRegex(self.consume(self.stage, status=1).stderr, "'refunds'.*client_id=waybill")
+        self.take(2, client_id="waybill")
+
+    def test_a_forgotten_session_is_a_loss(self):
+        self.meet(self.stage, self.topic, client_id="forgotten")
+        self.forget("forgotten")
+        self.assertRegex(self.meet(self.stage, self.topic, client_id="forgotten"), "may be lost: .*forgotten the")
+        self.assertNotIn("lost", self.meet(self.stage, self.topic, client_id="forgotten"))
+
+    def test_two_consumers_of_one_session_say_so(self):
+        consumers = [self.start_consumer(client_id="twice") for _ in range(2)]
+        self.wait_for_log("taken the session 'twice'.*client_id")
+        self.assertEqual([stop(consumer) for consumer in consumers], [0, 0])
+
+    def test_a_full_store_acknowledges_exactly_what_it_has(self):
+        """Over TLS, because pings and single acknowledgements are written past the library."""
+        options = {"accept": "any", **self.peer.secure()}
+        self.meet(self.stage, self.topic, **options)
+        self.write_numbers(range(9))
+        consumer = self.start_consumer("sqlite:events.db?max_events=4", **{**options, "timeout": "1s"})
+        self.wait_for_log("max_events")
+        self.assertEqual(stop(consumer), 0, self.stage.log())
+        self.take(5, **self.peer.secure())
+        self.assertEqual(self.numbers(), list(range(9)))
+
+    def test_version_3_there_and_back(self):
+        copy, old = self.new_stage(), {"version": "3.1.1"}
+        self.peer.write(self.topic, [Message({}, b"0")], retain=True)
+        self.take(1, copy, **old)
+        self.put([1], event_payload="x" * 2000)
+        self.put([2])
+        self.finish(self.relay(mode="structured", max_packet=1000, **old), but=1)
+        self.assertEqual(self.stage.rows("event_no", "publish_status = ?", FAILED), [("E1",)])
+        self.consume(copy, accept="any", **old)
+        self.assertEqual(copy.rows("event_no")[1:], [("E2",)])  # The retained message has not come again.
+        message = self.peer.read(self.topic)[-1]
+        self.assertEqual((message.headers, json.loads(message.body)["id"]), ({}, "E2"))
+
+    def test_version_3_refuses_what_it_cannot_do(self):
+        for option in {"mode": "binary"}, {"no_subscriber": "wait"}:
+            done = self.stage.waybill("relay", "--to", self.peer.url("t", version="3.1.1", **option), status=2)
+            self.assertIn("needs MQTT 5", done.stderr)
+
+    def test_a_broker_of_version_3_is_named(self):
+        def refuse(listener, answer):
+            with listener.accept()[0] as client:
+                client.recv(1000)
+                client.sendall(answer)
+        for answer in b"\x20\x02\x00\x01", b"":  # Some say "unacceptable protocol version", and some hang up.
+            with socket.create_server(("127.0.0.1", 0)) as listener:
+                threading.Thread(target=refuse, args=(listener, answer), daemon=True).start()
+                host = f"127.0.0.1:{listener.getsockname()[1]}"
+                self.assertIn("version=3.1.1", self.consume(self.stage, status=1, host=host).stderr)
 
 
 if __name__ == "__main__":

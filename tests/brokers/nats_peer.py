@@ -36,9 +36,22 @@ class Nats(Peer):
     def stream(topic):
         return topic.translate(str.maketrans(".*>", "___"))
 
-    def create(self, topic, capacity=None):
-        self.call(lambda streams: streams.add_stream(name=self.stream(topic), subjects=[topic], max_msgs=capacity,
-                                                     discard="new"))
+    def create(self, topic, capacity=None, **config):
+        config = {"subjects": [topic], "max_msgs": capacity, "discard": "new", **config}
+        self.call(lambda streams: streams.add_stream(name=self.stream(topic), **config))
+
+    def add_group(self, topic, **config):
+        self.call(lambda streams: streams.add_consumer(self.stream(topic), durable_name="waybill", **config))
+
+    def group(self, topic):
+        return self.call(lambda streams: streams.consumer_info(self.stream(topic), "waybill"))
+
+    def take_and_leave(self, topic, count):
+        """As a reader of the group that dies before it acknowledges."""
+        async def take(streams):
+            reader = await streams.pull_subscribe_bind("waybill", self.stream(topic))
+            await reader.fetch(count, PATIENCE)
+        self.call(take)
 
     def remove(self, topic):
         self.call(lambda streams: streams.delete_stream(self.stream(topic)))

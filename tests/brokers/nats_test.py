@@ -1,15 +1,22 @@
 """tools/broker-server python nats_test.py [Nats.test_...]: the contracts, and what only NATS has."""
 
+import contextlib
+import json
+import sqlite3
 import unittest
 
 import nats_peer
 from contract import Bounded, Contract
+from peer import PATIENCE, Message
+from source_contract import SourceContract
+from stage import stop
 
 
-class Nats(Contract, Bounded, unittest.TestCase):
+class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
     peer_class = nats_peer.Nats
     says_missing, says_wrong_password, says_forbidden = "no .*stream", "Auth", "Permissions Violation"
     says_full = "maximum messages"
+    says_source_missing = "no stream has it"
     repeats = False
 
     def tearDown(self):
@@ -17,6 +24,124 @@ class Nats(Contract, Bounded, unittest.TestCase):
 
     def check_native(self, message):
         self.assertRegex(message.headers["Nats-Msg-Id"], "^E1~.")
+
+    def take(self, count, store="sqlite:events.db", **options):
+        """Ends as soon as it has so many new events, and returns what it has said."""
+        url = self.peer.source(self.topic, accept="any", timeout="20s", connect_timeout="20s", **options)
+        return self.stage.waybill("consume", url, "--drain", "--count", str(count), store=store).stderr
+
+    def remake(self, **config):
+        self.peer.remove(self.topic)
+        self.peer.create(self.topic, **config)
+
+    def deliver_to_subscriptions(self, urls):
+        self.stage.waybill("relay", "--drain", *(word for url in urls for word in ("--allow-destination", url)))
+
+    def test_each_subject_of_a_stream_gets_its_copy(self):
+        self.peer.create("shop.>")
+        urls = [self.peer.url("shop.a"), self.peer.url("shop.b"),
+                self.peer.url("shop.c", message_id="{event_no}"), self.peer.url("shop.d", message_id="{event_no}")]
+        for name, url in zip("abcd", urls, strict=True):
+            self.stage.waybill("subscriptions", "add", name, "--to", url)
+        self.put([1])
+        self.deliver_to_subscriptions(urls)
+        ids = [message.headers["Nats-Msg-Id"] for message in self.peer.read("shop.>")]
+        self.assertEqual((len(ids), ids.count("E1")), (3, 1))
+
+    def test_an_event_that_is_set_back_to_pending_is_no_duplicate(self):
+        self.put([1])
+        for _ in range(2):
+            self.stage.waybill("relay", "--drain", "--to", self.peer.url("{topic}"))
+            with contextlib.closing(sqlite3.connect(self.stage.folder / "events.db")) as store, store:
+                store.execute("UPDATE biz_outbox_event SET publish_status = 0")
+        self.assertEqual(len(self.peer.read(self.topic)), 2)
+
+    def test_no_header_looks_like_a_status(self):
+        self.put([1], event_headers={"Status": "paid", "DESCRIPTION": "in full", "Kept": "yes"})
+        self.finish(self.relay())
+        (message,) = self.audit()
+        self.assertEqual({"Status", "DESCRIPTION", "Kept"} & set(message.headers), {"Kept"})
+
+    def test_messages_that_the_library_misreads_are_taken_whole(self):
+        self.peer.write(self.topic, [Message({"Status": "503"}, b""), Message({"a": "", "b": "2", "c": ""}, b"1")])
+        self.take(2)
+        self.assertEqual(self.stage.rows("event_headers"), [('{"Status":"503"}',), ('{"a":"","b":"2","c":""}',)])
+
+    def test_what_limits_remove_is_counted_once(self):
+        self.remake(capacity=3, discard="old")
+        self.write_numbers(range(5))
+        self.assertNotIn("lost", self.take(3))
+        self.write_numbers(range(5, 12))
+        self.assertRegex(self.take(3), "4 messages lost: .*limits")
+        self.write_numbers([12])
+        self.assertNotIn("lost", self.take(1))
+        self.assertEqual(self.numbers(), [2, 3, 4, 9, 10, 11, 12])
+
+    def test_other_subjects_are_no_loss_until_limits_remove_some(self):
+        other = "other-" + self.topic
+        self.remake(capacity=4, discard="old", subjects=[self.topic, other])
+        for number, others, said in (0, 2, False), (1, 2, False), (2, 5, True):
+            self.peer.write(other, [Message({}, b"")] * others)
+            self.write_numbers([number])
+            self.assertEqual("may be lost" in self.take(1), said)
+
+    def test_a_deleted_group_goes_on_where_it_stood_and_a_new_stream_is_said(self):
+        self.write_numbers(range(3))
+        self.take(3)
+        self.peer.call(lambda streams: streams.delete_consumer(self.topic, "waybill"))
+        self.write_numbers([3])
+        self.assertRegex(self.take(1), "seen before 0, kept as dead 0$")
+        self.make_anew([4])
+        self.assertRegex(self.take(1), "may be lost: .*made anew")
+        self.assertEqual(self.numbers(), list(range(5)))
+
+    def test_a_user_who_may_not_ask_for_the_stream_can_consume(self):
+        self.write_numbers(range(3))
+        self.take(3, login="reader:reader")
+
+    def test_the_limits_of_a_group_are_obeyed(self):
+        self.peer.call(lambda streams: streams._api_request(
+            f"$JS.API.CONSUMER.DURABLE.CREATE.{self.topic}.waybill", json.dumps({"stream_name": self.topic, "config": {
+                "durable_name": "waybill", "ack_policy": "explicit", "max_batch": 4, "max_bytes": 2000,
+                "max_expires": 50_000_000, "max_ack_pending": 3}}).encode()))
+        numbers = [*range(10), 10**3000, *range(10, 20)]
+        self.peer.write(self.topic, [Message({}, f'"{number}"'.encode()) for number in numbers])
+        self.take(21)
+        self.assertEqual(self.stage.rows("event_payload"), [(f'"{number}"',) for number in numbers])
+
+    def test_what_max_deliver_gives_up_is_counted(self):
+        self.peer.add_group(self.topic, max_deliver=1, ack_wait=0.5)
+        self.write_numbers(range(3))
+        self.peer.take_and_leave(self.topic, 2)
+        self.assertRegex(self.take(1), "2 messages lost: .*max_deliver")
+
+    def test_a_full_store_uses_up_no_deliveries(self):
+        self.peer.add_group(self.topic, max_deliver=1)
+        self.write_numbers(range(5))
+        self.stage.waybill("consume", self.peer.source(self.topic, accept="any", timeout="20s"), "--drain", status=1,
+                           store="sqlite:events.db?max_events=2")
+        self.assertEqual(self.peer.group(self.topic).delivered.consumer_seq, 2)
+
+    def test_messages_stay_with_a_consumer_that_waits_for_its_store(self):
+        self.peer.add_group(self.topic)
+        self.write_numbers(range(2))
+
+        async def progress(streams):
+            answers = await streams._nc.subscribe(f"$JS.ACK.{self.topic}.>")
+            await streams._nc.flush()
+            consumer = self.start_consumer("sqlite:events.db?max_events=1")
+            while (await answers.next_msg(PATIENCE)).data != b"+WPI":
+                pass
+            return consumer
+        self.assertEqual(stop(self.peer.call(progress)), 0)
+
+    def test_a_long_wait_for_an_earlier_run_is_said(self):
+        self.peer.add_group(self.topic, ack_wait=600)
+        self.write_numbers(range(3))
+        self.peer.take_and_leave(self.topic, 1)
+        consumer = self.start_consumer(timeout="500ms")
+        self.wait_for_log("ack_wait of 10m")
+        self.assertEqual((stop(consumer), self.numbers()), (0, []))
 
 
 if __name__ == "__main__":

@@ -87,12 +87,7 @@ class MqttConsumer final : public IConsumer {
     if (is_known && !session_->heard().session_present)
       losses_.push_back({std::nullopt, "filter '" + settings_.path + "': the broker has forgotten the session '" + id_ +
                                            "', and with it what was published since"});
-    // In 3.1.1, each subscription brings the retained messages again.
-    subscribed_ = speaks_mqtt_3(settings_) && is_known && session_->heard().session_present;
-    if (!subscribed_) subscribe();
-  }
-
-  void subscribe() {
+    session_->heard().has_retained = speaks_mqtt_3(settings_) && is_known && session_->heard().session_present;
     session_->require(libmosquitto().mosquitto_subscribe_v5(session_->handle(), nullptr, settings_.path.c_str(), 1,
                                                             MQTT_SUB_OPT_SEND_RETAIN_NEW, nullptr));
     session_->flush();

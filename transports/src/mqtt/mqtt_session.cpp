@@ -29,6 +29,7 @@ std::string adopt_text(char*& text) {
 void hear_message(mosquitto* /*handle*/, void* data, const mosquitto_message* packet, const mosquitto_property* list) {
   const MosquittoApi& api = libmosquitto();
   MqttSession::Heard& heard = heard_at(data);
+  if (heard.has_retained && heard.suback && packet->retain) return;  // 3.1.1 sends them at each subscription.
   Message& message = heard.messages.emplace_back();
   message.topic = packet->topic;
   if (packet->payloadlen > 0)
