@@ -4,7 +4,7 @@ import time
 import unittest
 
 import amqp_peer
-from contract import Bounded, Contract
+from contract import PATIENT, Bounded, Contract
 from peer import Message, until
 from source_contract import SourceContract
 from stage import stop
@@ -45,7 +45,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
 
     def take(self, count, **options):
         """Ends as soon as it has so many new events, and returns what it has said."""
-        url = self.peer.source(self.topic, accept="any", timeout="20s", connect_timeout="20s", **options)
+        url = self.peer.source(self.topic, accept="any", **PATIENT, **options)
         return self.stage.waybill("consume", url, "--count", str(count)).stderr
 
     def remake(self, numbers=(), **arguments):
@@ -97,7 +97,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
     def test_a_full_store_uses_up_no_delivery_limit(self):
         self.remake(range(12), queue_type="quorum", delivery_limit=0)
         for _ in range(2):
-            done = self.stage.waybill("consume", self.peer.source(self.topic, accept="any", timeout="20s"), "--drain",
+            done = self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain",
                                       status=1, store="sqlite:events.db?max_events=7")
         self.assertRegex(done.stderr, "store is full.*delivery limit")
         self.consume(self.stage, accept="any")

@@ -16,7 +16,9 @@ class Mqtt(Peer):
         return super().url(topic, **options if "version" in options else {"no_subscriber": "wait", **options})
 
     def source(self, topic, **options):
-        return super().url(topic, **options)
+        """With client_id=None, the URL has none."""
+        options = {"client_id": f"waybill-{topic}", **options}
+        return super().url(topic, **{name: value for name, value in options.items() if value is not None})
 
     @staticmethod
     def properties(packet, **values):

@@ -6,7 +6,7 @@ import threading
 import unittest
 
 import mqtt_peer
-from contract import Contract
+from contract import PATIENT, Contract
 from peer import Message, until
 from source_contract import SourceContract
 from stage import FAILED, stop
@@ -33,17 +33,20 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
             client.subscribe([(topic, 1) for topic in topics])
             until(lambda: came, client.loop)
 
+    def source(self, topic, **options):
+        """Without a client_id, unless the options have one."""
+        return self.peer.source(topic, **{**PATIENT, "accept": "any", "client_id": None, **options})
+
     def meet(self, stage, topic, **options):
         """Subscribes, without the second that a drain waits."""
         before = len(stage.log())
-        consumer = stage.run("consume", self.peer.source(topic, timeout="20s", connect_timeout="20s", **options))
+        consumer = stage.run("consume", self.source(topic, **options))
         stage.wait(lambda: "consuming" in stage.log()[before:])
         self.assertEqual(stop(consumer), 0)
         return stage.log()[before:]
 
     def take(self, count, stage=None, **options):
-        url = self.peer.source(self.topic, accept="any", timeout="20s", connect_timeout="20s", **options)
-        return (stage or self.stage).waybill("consume", url, "--count", str(count)).stderr
+        return (stage or self.stage).waybill("consume", self.source(self.topic, **options), "--count", str(count)).stderr
 
     def test_stores_and_filters_have_sessions_of_their_own(self):
         copy = self.new_stage()
@@ -68,7 +71,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.leave_common_session(self.topic, "refunds")
         self.peer.write("refunds", [Message({}, b"0")])
         self.write_numbers([1])
-        self.assertRegex(self.consume(self.stage, status=1).stderr, "'refunds'.*client_id=waybill")
+        self.assertRegex(self.consume(self.stage, status=1, client_id=None).stderr, "'refunds'.*client_id=waybill")
         self.take(2, client_id="waybill")
 
     def test_a_forgotten_session_is_a_loss(self):
@@ -84,13 +87,13 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
 
     def test_a_full_store_acknowledges_exactly_what_it_has(self):
         """Over TLS, because pings and single acknowledgements are written past the library."""
-        options = {"accept": "any", **self.peer.secure()}
+        options = {"client_id": "exact", **self.peer.secure()}
         self.meet(self.stage, self.topic, **options)
         self.write_numbers(range(9))
-        consumer = self.start_consumer("sqlite:events.db?max_events=4", **{**options, "timeout": "1s"})
+        consumer = self.start_consumer("sqlite:events.db?max_events=4", **options)
         self.wait_for_log("max_events")
         self.assertEqual(stop(consumer), 0, self.stage.log())
-        self.take(5, **self.peer.secure())
+        self.take(5, **options)
         self.assertEqual(self.numbers(), list(range(9)))
 
     def test_version_3_there_and_back(self):
@@ -101,7 +104,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.put([2])
         self.finish(self.relay(mode="structured", max_packet=1000, **old), but=1)
         self.assertEqual(self.stage.rows("event_no", "publish_status = ?", FAILED), [("E1",)])
-        self.consume(copy, accept="any", **old)
+        self.consume(copy, accept="any", client_id=None, **old)
         self.assertEqual(copy.rows("event_no")[1:], [("E2",)])  # The retained message has not come again.
         message = self.peer.read(self.topic)[-1]
         self.assertEqual((message.headers, json.loads(message.body)["id"]), ({}, "E2"))

@@ -6,7 +6,7 @@ import sqlite3
 import unittest
 
 import nats_peer
-from contract import Bounded, Contract
+from contract import PATIENT, Bounded, Contract
 from peer import PATIENCE, Message
 from source_contract import SourceContract
 from stage import stop
@@ -27,7 +27,7 @@ class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
 
     def take(self, count, store="sqlite:events.db", **options):
         """Ends as soon as it has so many new events, and returns what it has said."""
-        url = self.peer.source(self.topic, accept="any", timeout="20s", connect_timeout="20s", **options)
+        url = self.peer.source(self.topic, accept="any", **PATIENT, **options)
         return self.stage.waybill("consume", url, "--drain", "--count", str(count), store=store).stderr
 
     def remake(self, **config):
@@ -118,7 +118,7 @@ class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
     def test_a_full_store_uses_up_no_deliveries(self):
         self.peer.add_group(self.topic, max_deliver=1)
         self.write_numbers(range(5))
-        self.stage.waybill("consume", self.peer.source(self.topic, accept="any", timeout="20s"), "--drain", status=1,
+        self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain", status=1,
                            store="sqlite:events.db?max_events=2")
         self.assertEqual(self.peer.group(self.topic).delivered.consumer_seq, 2)
 
