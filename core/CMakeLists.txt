@@ -1,5 +1,6 @@
 waybill_library(core SOURCES
   src/appender.cpp
+  src/binary_body.cpp
   src/breaker.cpp
   src/cloudevents.cpp
   src/codec.cpp

@@ -43,7 +43,8 @@ void put_extensions(Sink& line, const Envelope& envelope, std::string_view heade
 /// All but the data.
 template <class Sink>
 void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken = nullptr) {
-  const Envelope envelope = envelope_of(event);
+  Envelope envelope = envelope_of(event);
+  if (auto body = binary_body(event.event_payload)) envelope.datacontenttype = std::move(body->content_type);
   const std::string& given_source = envelope.source ? *envelope.source : event.event_source;
   const std::string source = uri_reference(given_source);
   line.text("specversion", "1.0");
@@ -219,35 +220,29 @@ std::int32_t read_version(const Attributes& attributes) {
   return *value;
 }
 
-/// RFC 4648, with or without padding and line ends.
-std::string decode_data(std::string_view base64) {
-  constexpr std::string_view kAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string bytes;
-  std::size_t bits = 0;
-  unsigned count = 0;
-  for (const char c : base64.substr(0, base64.find_last_not_of("=\r\n") + 1)) {
-    if (c == '\r' || c == '\n') continue;
-    const std::size_t digit = kAlphabet.find(c);
-    if (digit == std::string_view::npos) refuse("data_base64", "is not base64");
-    bits = (bits & 0xFFU) << 6U | digit;
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    bytes += static_cast<char>(bits >> count);
-  }
-  if (count == 6) refuse("data_base64", "is not base64");
-  return bytes;
+bool has_binary_type(const Attributes& attributes) {
+  const std::optional<std::string> type = attributes.text("datacontenttype");
+  return type && !is_json_type(*type);
+}
+
+/// Data that is to be JSON stays as it is when it has a fault, which find_violation() then names.
+std::string payload_of_data(const Attributes& attributes, std::string_view data) {
+  const std::string type = attributes.text("datacontenttype").value_or("");
+  if (has_binary_type(attributes)) return binary_payload(type, data);
+  if (data.empty()) return "null";
+  return looks_like_binary_payload(data) ? payload_of(type, data) : std::string{data};
 }
 
 std::string read_data(const Attributes& attributes) {
   const JsonMember* data = attributes.find("data");
   const std::optional<std::string> base64 = attributes.text("data_base64");
-  if (!base64) return data == nullptr ? "null" : std::string{data->raw};
+  if (!base64 && data == nullptr) return payload_of_data(attributes, "");
+  if (!base64) return payload_of_data(attributes, has_binary_type(attributes) ? text_of(*data) : data->raw);
   if (data != nullptr) refuse("data_base64", "can't stand beside data");
-  std::string bytes = decode_data(*base64);
-  if (bytes.empty()) return "null";
-  if (const auto fault = json_fault(bytes)) refuse("data_base64", "only JSON can be taken, and it is " + *fault);
-  return bytes;
+  const std::optional<std::string> bytes = base64_decode(*base64);
+  if (!bytes) refuse("data_base64", "is not base64");
+  if (bytes->empty()) return payload_of_data(attributes, "");
+  return payload_of(attributes.text("datacontenttype").value_or(""), *bytes);
 }
 
 /// What no column takes.
@@ -255,7 +250,7 @@ void read_extensions(const Attributes& attributes, bool original_source, JsonLin
   for (const JsonMember& member : attributes.members()) {
     const std::string& name = member.key;
     if (member.kind == JsonKind::null || has_column(name) || name == "data_base64") continue;
-    if (name == "datacontenttype" && member.text == kJsonType) continue;
+    if (name == "datacontenttype" && (member.text == kJsonType || !is_json_type(member.text))) continue;
     if (name == "eventsource" && original_source) continue;
     if (name == "waybillheaders" || name == "waybillorigin" || name == "waybillid" || name == "waybillno") continue;
     if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
@@ -301,8 +296,7 @@ NewEvent read_event(const Attributes& attributes) {
   event.topic = attributes.text("topic");
   event.routing_key = attributes.text("routingkey");
   event.trace_id = attributes.text("traceid");
-  if (const auto type = attributes.text("datacontenttype"); type.has_value() && !is_json_type(*type))
-    refuse("datacontenttype", "only JSON can be taken");
+  if (const auto type = attributes.text("datacontenttype"); type && !is_json_type(*type)) require_content_type(*type);
   read_extensions(attributes, original_source, headers);
   if (std::string object = std::move(headers).finish(); object != "{}") event.event_headers = std::move(object);
   if (const auto written = attributes.text("waybillheaders")) restore_headers(*written, event);
@@ -343,8 +337,12 @@ std::string traceparent_of(const Event& event) {
 }
 
 std::string to_cloudevent(const Event& event) {
-  return write_checked(event, event.event_payload.size(), nullptr,
-                       [&](JsonLine& line) { line.json("data", event.event_payload); });
+  return write_checked(event, event.event_payload.size(), nullptr, [&](JsonLine& line) {
+    if (const auto body = binary_body(event.event_payload))
+      line.text("data_base64", base64_encode(body->bytes));
+    else
+      line.json("data", event.event_payload);
+  });
 }
 
 std::string to_cloudevent_attributes(const Event& event, const ExtraAttributes& extra) {
@@ -382,8 +380,9 @@ NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_vie
     version ? line.number(name, *version) : line.text(name, value);
   }
   const std::string text = std::move(line).finish();
-  NewEvent event = read_event(Attributes{text});
-  event.event_payload = data.empty() ? "null" : data;
+  const Attributes all{text};
+  NewEvent event = read_event(all);
+  event.event_payload = payload_of_data(all, data);
   return event;
 }
 

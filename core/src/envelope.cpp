@@ -32,11 +32,8 @@ std::string valid_head(std::string_view text, std::size_t characters) {
   return utf8::clip(text, characters, [](char) { return false; });
 }
 
-/// It becomes a header of HTTP, where a type of CloudEvents' own would announce another mode.
 bool is_own_content_type(std::string_view type) {
-  return type != kJsonType && is_json_type(type) && is_alpha(type.front()) && type.back() != ' ' &&
-         std::all_of(type.begin(), type.end(), [](char c) { return c >= ' ' && c <= '~'; }) &&
-         !in_lower_case(type).starts_with("application/cloudevents");
+  return type != kJsonType && is_json_type(type) && is_content_type(type);
 }
 
 /// Where the header goes if it stands for a core attribute, else nullptr. Id, source and type must be what their column
@@ -97,15 +94,6 @@ std::string uri_reference(std::string_view text) {
       percent_encode(text.substr(at, 1), kUnreserved, uri);
   }
   return uri;
-}
-
-bool is_json_type(std::string_view type) {
-  std::string name = in_lower_case(type.substr(0, type.find(';')));
-  std::erase_if(name, is_json_blank);
-  const auto ends_with = [&](std::string_view end) {
-    return name.size() > end.size() && name.compare(name.size() - end.size(), end.size(), end) == 0;
-  };
-  return ends_with("/json") || ends_with("+json");
 }
 
 std::optional<std::int32_t> parse_int(std::string_view text) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "json_object.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/event.hpp"
 #include "waybill/fitted.hpp"
 
@@ -21,8 +22,10 @@ inline constexpr std::string_view kKept = "waybill:";
 
 /// The text as URI-reference (RFC 3986): unchanged when it is one, else with percent escapes.
 [[nodiscard]] std::string uri_reference(std::string_view text);
-/// `application/json`, `text/json`, `application/anything+json`, with or without parameters.
-[[nodiscard]] bool is_json_type(std::string_view type);
+/// Whether the text has the two members of a binary payload and no others, whatever their values.
+[[nodiscard]] bool looks_like_binary_payload(std::string_view json);
+/// Throws InvalidEvent unless is_content_type() holds.
+void require_content_type(std::string_view type);
 [[nodiscard]] std::optional<std::int32_t> parse_int(std::string_view text);
 /// True when the aggregate does not say it. That there was none is kept where the source stands in for the aggregate.
 [[nodiscard]] bool is_own_subject(const std::string& subject, const EventContent& event);

@@ -92,6 +92,11 @@ std::optional<FieldError> find_violation(const NewEvent& event, const Limits& li
   if (auto error = cheap_violation(event, limits)) return error;
   if (const auto fault = json_fault(event.event_payload, kMaxJsonDepth))
     return json_error("event_payload", event.event_payload, *fault);
+  try {
+    static_cast<void>(binary_body(event.event_payload));
+  } catch (const InvalidEvent& error) {
+    return FieldError{"event_payload", error.what()};
+  }
   if (!event.event_headers.has_value()) return std::nullopt;
   const std::string& headers = *event.event_headers;
   const auto fault = json_fault(headers, kMaxJsonDepth);

@@ -1,5 +1,6 @@
 waybill_test(core LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   ../support/generators.cpp
+  binary_body_test.cpp
   cloudevents_test.cpp
   codec_test.cpp
   error_test.cpp

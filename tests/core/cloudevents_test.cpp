@@ -176,7 +176,7 @@ TEST_CASE("binary mode refuses what the whole object would") {
       {"specversion", "1.0"}, {"id", "1"}, {"source", "s"}, {"type", "t"}, {"subject", "a/b"}};
   CHECK(parse_cloudevent(good, "").event_payload == "null");
   for (const Attribute& wrong : std::vector<Attribute>{
-           {"id", "2"}, {"eventversion", "x"}, {"Upper", "x"}, {"note", "a\xFF"}, {"datacontenttype", "text/plain"}}) {
+           {"id", "2"}, {"eventversion", "x"}, {"Upper", "x"}, {"note", "a\xFF"}, {"datacontenttype", "plain"}}) {
     CAPTURE(wrong.first);
     std::vector<Attribute> attributes = good;
     attributes.push_back(wrong);
@@ -218,11 +218,11 @@ TEST_CASE("an aggregate of its own wins over the subject") {
   CHECK(given.event_payload == "null");
 }
 
-TEST_CASE("JSON media types are taken, others are not") {
+TEST_CASE("media types are taken, other texts are not") {
   for (const char* type :
-       {"application/json", "Application/JSON; charset=utf-8", "text/json", "application/vnd.x+json"})
+       {"application/json", "Application/JSON; charset=utf-8", "text/json", "application/vnd.x+json", "text/xml"})
     CHECK_NOTHROW(parse_cloudevent(kForeign + R"(,"subject":"a/b","datacontenttype":")" + type + "\"}"));
-  for (const char* type : {"text/xml", "application/jsonx", "json", ""})
+  for (const char* type : {"application/cloudevents+avro", "text/", "json", ""})
     CHECK(refusal(kForeign + R"(,"subject":"a/b","datacontenttype":")" + type + "\"}").field() == "datacontenttype");
 }
 
@@ -249,7 +249,6 @@ TEST_CASE("wrong CloudEvents are refused by attribute") {
       {"eventversion", kForeign + R"(,"subject":"a/b","eventversion":"1"})"},
       {"eventversion", kForeign + R"(,"subject":"a/b","eventversion":1e1})"},
       {"topic", kForeign + R"(,"subject":"a/b","topic":1})"},
-      {"data_base64", kForeign + R"(,"subject":"a/b","data_base64":"QQ=="})"},
       {"ext", kForeign + R"(,"subject":"a/b","ext":{}})"},
       {"ext", kForeign + R"(,"subject":"a/b","ext":1.5})"},
       {"some_ext", kForeign + R"(,"subject":"a/b","some_ext":"x"})"},

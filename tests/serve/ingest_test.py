@@ -89,7 +89,8 @@ class Ingest(unittest.TestCase):
                 self.assertEqual(answer[0], status, answer)
                 self.assertIn(word, str(answer[1]))
         headers = {"ce_specversion": "1.0", "ce_id": "1", "ce_source": "s", "ce_type": "t", "ce_subject": "a/b"}
-        for more, content_type, status, word in [({"ce_id": "100%"}, JSON, 400, "ce-id"), ({}, "text/plain", 415, ""),
+        for more, content_type, status, word in [({"ce_id": "100%"}, JSON, 400, "ce-id"), ({}, "plain", 400, "type"),
+                                                 ({}, "application/x-www-form-urlencoded", 415, ""),
                                                  ({"ce_id": "%FF"}, JSON, 400, "id"), ({"ce_id": ""}, JSON, 400, "id")]:
             answer = self.server.post("{}", content_type, **{**headers, **more})
             self.assertEqual(answer[0], status, answer)

@@ -10,6 +10,7 @@
 #include "content_coding.hpp"
 #include "input/compression.hpp"
 #include "input/event_reader.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
@@ -110,6 +111,12 @@ constexpr auto kFormats = std::to_array<Format>({
     {"application/octet-stream"},
 });
 constexpr Format kBinaryMode{""};
+constexpr Format kBinaryModeOfBytes{""};  ///< the data is not JSON
+
+/// A body that is not JSON is kept as it is, whatever it begins with.
+bool is_gzipped(std::string_view body, const Format& format) {
+  return &format != &kBinaryModeOfBytes && body.starts_with(input::kGzipMark);
+}
 
 HttpResponse unknown_type() {
   std::string types;
@@ -121,7 +128,9 @@ HttpResponse unknown_type() {
 const Format* format_of(const HttpRequest& request) {
   const std::string type = type_of(request);
   const bool is_binary_mode = !request.header("ce-specversion").empty() && !type.starts_with("application/cloudevents");
-  if (is_binary_mode) return type.empty() || type.ends_with("json") ? &kBinaryMode : nullptr;
+  // This is curl's type when none is given, and its sender would not notice that the JSON was kept as bytes.
+  if (is_binary_mode && type == "application/x-www-form-urlencoded" && !json_fault(request.body)) return nullptr;
+  if (is_binary_mode) return type.empty() || is_json_type(type) ? &kBinaryMode : &kBinaryModeOfBytes;
   const auto* found =
       std::find_if(kFormats.begin(), kFormats.end(), [&](const Format& format) { return format.type == type; });
   return found == kFormats.end() ? nullptr : found;
@@ -212,11 +221,11 @@ input::ReadOptions options_for(const HttpRequest& request, std::string_view body
 template <class Each>
 void read_items(const HttpRequest& request, std::string_view body, const Format& format, Each each) {
   // The reader would unpack it without a bound.
-  if (body.starts_with(input::kGzipMark)) throw input::FormError("the body is compressed twice; unpack it once");
-  if (&format == &kBinaryMode) {
-    if (body.starts_with(input::kByteOrderMark)) body.remove_prefix(input::kByteOrderMark.size());
+  if (is_gzipped(body, format)) throw input::FormError("the body is compressed twice; unpack it once");
+  if (&format == &kBinaryMode && body.starts_with(input::kByteOrderMark))
+    body.remove_prefix(input::kByteOrderMark.size());
+  if (&format == &kBinaryMode || &format == &kBinaryModeOfBytes)
     return each(input::Item{.event = parse_cloudevent(attributes_of(request), body), .is_cloudevent = true});
-  }
   if (format.shape != Format::Shape::any && std::all_of(body.begin(), body.end(), is_json_blank))
     throw input::FormError("not valid JSON: the body is empty");
   input::MemorySource source{body};
@@ -275,7 +284,7 @@ HttpResponse ingest(const Context& context, const Call& call) {
   try {
     std::string_view body = call.request.body;
     std::optional<std::string> unpacked;
-    if (body.starts_with(input::kGzipMark)) {
+    if (is_gzipped(body, *format)) {
       unpacked = input::inflated(body, input::Wrapper::gzip, context.max_body);
       if (!unpacked) return too_long_unpacked();
       body = *unpacked;
@@ -294,7 +303,7 @@ HttpResponse ingest(const Context& context, const Call& call) {
 server::LateAnswer begin_ingest(const Context& context, const Call& call, std::function<void()> ready) {
   const Format* format = format_of(call.request);
   const std::string_view body = call.request.body;
-  if (format == nullptr || body.starts_with(input::kGzipMark)) return {};
+  if (format == nullptr || is_gzipped(body, *format)) return {};
   auto intake = take(context, call.request, body, *format, std::move(ready));
   if (intake == nullptr) return {};
   return [intake = std::move(intake)] { return answer(*intake); };

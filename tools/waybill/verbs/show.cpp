@@ -11,6 +11,7 @@
 #include "subscriptions/report.hpp"
 #include "text.hpp"
 #include "verb.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/json.hpp"
 #include "waybill/lifecycle.hpp"
@@ -137,6 +138,16 @@ void print_columns(const Event& event) {
   }
 }
 
+std::string payload_in_words(const std::string& payload) {
+  try {
+    if (const auto body = binary_body(payload))
+      return counted(body->bytes.size(), "byte") + " of " + body->content_type;
+  } catch (const InvalidEvent&) {
+    // Plain SQL has written a faulty one, which is shown as the JSON that it is.
+  }
+  return counted(payload.size(), "byte");
+}
+
 int run(const ShowOptions& options, const Session& session) {
   const auto repository = session.open(OpenMode::read_only);
   const auto event = repository->find(options.event_no);
@@ -154,7 +165,7 @@ int run(const ShowOptions& options, const Session& session) {
   if (options.payload)
     print_field("event_payload", to_payload_line(*event));
   else
-    print_field("event_payload", counted(event->event_payload.size(), "byte") + ", --payload shows it");
+    print_field("event_payload", payload_in_words(event->event_payload) + ", --payload shows it");
   const std::vector<Attempt> attempts = repository->attempts(event->id);
   if (!attempts.empty()) print_line("\nfailed deliveries");
   for (const Attempt& attempt : attempts) print_line("  " + printable_line(attempt_line(attempt)));

@@ -7,6 +7,7 @@
 #include "common/event_line.hpp"
 #include "common/shortest_try.hpp"
 #include "exec/child_process.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/transports/exec.hpp"
@@ -49,10 +50,13 @@ class ExecTransport final : public ITransport {
   /// The first of a batch has all the time there is; a later one that runs out of it gets another chance as first.
   [[nodiscard]] Outcome run(const Event& event, Duration left, bool first) const {
     try {
-      const std::string input = transports::encode_line(event, options_.format) + '\n';
+      const std::optional<BinaryBody> binary = binary_body(event.event_payload);
+      const bool as_bytes = binary && options_.format == LineFormat::payload;
+      const std::string input = as_bytes ? binary->bytes : transports::encode_line(event, options_.format) + '\n';
       const Duration limit = std::min(options_.time_limit, left);
       const transports::RunResult result = transports::run_program(
-          options_.command, transports::environment_with(variables_of(event), options_.inherited), input, limit);
+          options_.command, transports::environment_with(variables_of(event, binary), options_.inherited), input,
+          limit);
       if (result.ended) return Outcome::not_attempted("the relay stopped before the program ended");
       if (result.timed_out && limit < options_.time_limit && !first)
         return Outcome::not_attempted("the batch's time was up before the program ended");
@@ -62,11 +66,13 @@ class ExecTransport final : public ITransport {
     }
   }
 
-  [[nodiscard]] static std::vector<std::string> variables_of(const Event& event) {
+  [[nodiscard]] static std::vector<std::string> variables_of(const Event& event,
+                                                             const std::optional<BinaryBody>& binary) {
     // Plain SQL can write more than a variable holds, and then no program would start.
     const bool has_headers = event.event_headers && event.event_headers->size() <= Limits{}.max_headers_bytes;
     return {"WAYBILL_EVENT_HEADERS=" + (has_headers ? *event.event_headers : ""),
             "WAYBILL_EVENT_NO=" + event.event_no,
+            "WAYBILL_EVENT_CONTENT_TYPE=" + (binary ? binary->content_type : "application/json"),
             "WAYBILL_EVENT_TYPE=" + event.event_type,
             "WAYBILL_AGGREGATE_TYPE=" + event.aggregate_type,
             "WAYBILL_AGGREGATE_ID=" + event.aggregate_id,

@@ -8,6 +8,7 @@
 #include "common/body_type.hpp"
 #include "common/climbing_path.hpp"
 #include "common/header_text.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"
 #include "waybill/origin.hpp"
@@ -82,7 +83,7 @@ std::size_t put_binary(const std::vector<Attribute>& attributes, const std::vect
 
 std::string characters_of(std::string_view payload) {
   while (is_json_blank(payload.front())) payload.remove_prefix(1);
-  if (!payload.starts_with('"')) return std::string{payload};
+  if (!payload.starts_with('"')) return body_of(payload);
   return json_unquote(payload.substr(0, payload.rfind('"') + 1));
 }
 
@@ -127,7 +128,7 @@ Request RequestWriter::write(const Event& event, Timestamp now) const {
     request.headers.assign(1, kStructured);
   } else {
     if (omitted > 0) request.headers.push_back("ce-waybillomitted: " + std::to_string(omitted));
-    request.body = sends_text_ ? characters_of(event.event_payload) : event.event_payload;
+    request.body = sends_text_ ? characters_of(event.event_payload) : body_of(event.event_payload);
   }
   put_trace(attributes, event, request.headers);
   request.headers.push_back(header("", "Idempotency-Key", event.event_no));

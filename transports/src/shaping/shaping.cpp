@@ -8,6 +8,7 @@
 
 #include "shaping/body_template.hpp"
 #include "shaping/field_picker.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/text_file.hpp"
@@ -54,6 +55,8 @@ class PayloadShape {
   /// Throws InvalidEvent.
   [[nodiscard]] Event apply(Event event) {
     require_json_payload(event);
+    if (fields_ && binary_body(event.event_payload))
+      throw InvalidEvent("event_payload", "fields: the event's body is not JSON");
     if (fields_) event.event_payload = fields_->pick(event.event_payload);
     if (template_) event.event_payload = template_->render(event);
     return event;

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/transports/zmq.hpp"
@@ -46,7 +47,7 @@ class ZmqAckTransport final : public ITransport {
             to_cloudevent_attributes(event, {{"epoch", std::string_view(server_.epoch())},
                                              {"sequence", sequence},
                                              {"position", std::string_view(to_string(position_of(event)))}}),
-            event.event_payload};
+            body_of(event.event_payload)};
   }
 
   /// Subscribers take events in their order, so only the first that is missing costs an attempt: those behind it may

@@ -2,6 +2,7 @@
 #include <chrono>
 #include <utility>
 
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/transports/zmq.hpp"
@@ -67,7 +68,7 @@ class ZmqPubTransport final : public ITransport {
                                          {"sequence", numbers.sequence},
                                          {"previous", numbers.previous},
                                          {"position", std::string_view(to_string(numbers.position))}}));
-    one.payload = publisher_->frame(event.event_payload);
+    one.payload = publisher_->frame(body_of(event.event_payload));
     publication_.accept(event);  // what can't be sent leaves no hole that looks like a loss
     if (replay_ && numbers.sequence == 1) replay_->begin_epoch(numbers.epoch, numbers.position);
     return one;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"
 #include "waybill/memory_budget.hpp"
@@ -239,7 +240,7 @@ ReplayServer::Sent ReplayServer::send_event(const std::string& peer, Session& se
     frames.push_back(frame_of(text));
   frames.push_back(frame_of(event.topic.value_or("")));
   frames.push_back(session.unsent.frame(attributes));
-  frames.push_back(session.unsent.frame(event.event_payload));
+  frames.push_back(session.unsent.frame(body_of(event.event_payload)));
   const Sent sent = send_frames(frames);
   if (sent != Sent::all) return sent;
   session.wanted.after = position_of(event);

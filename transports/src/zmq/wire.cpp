@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <random>
 
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 
 namespace waybill::transports {
@@ -183,13 +184,18 @@ std::string join_cloudevent(std::string_view attributes, std::string_view payloa
   };
   constexpr std::string_view kAside = "waybill";  // in front of a producer's attribute of such a name
   std::string line = "{";
+  bool is_json = true;
   // Not through an OrderedJson, which searches all its keys for each new one.
   for (auto& [name, value] : json_fields(attributes, attributes.size())) {
     if (is_added(name)) continue;
+    if (name == "datacontenttype" && value.starts_with('"')) is_json = is_json_type(json_unquote(value));
     if (name.starts_with(kAside) && is_added(name.substr(kAside.size()))) name.erase(0, kAside.size());
     line.append(Json(name).dump(-1, ' ', false, Json::error_handler_t::replace)).append(":").append(value).append(",");
   }
-  line.append(R"("data":)").append(payload) += '}';
+  if (is_json && !json_fault(payload))
+    line.append(R"("data":)").append(payload) += '}';
+  else
+    line.append(R"("data_base64":")").append(base64_encode(payload)) += R"("})";
   // In JSON these stand between values only.
   std::replace_if(
       line.begin(), line.end(), [](char c) { return c == '\n' || c == '\r' || c == '\t'; }, ' ');

@@ -31,7 +31,7 @@ struct ReceivedEvent {
   std::string event_no;    ///< the idempotency key: an event may come again after a restart of this program
   std::string topic;       ///< empty: the event has none
   std::string attributes;  ///< CloudEvents attributes as JSON, with what the publisher adds (epoch, position)
-  std::string payload;     ///< JSON
+  std::string payload;     ///< JSON, or the bytes of a binary body, whose type is the attribute datacontenttype
   Bookmark bookmark;       ///< of this event
   bool replayed{false};    ///< from the store, not from the live stream
 };
