@@ -3,6 +3,8 @@ waybill_library(transports SOURCES
   src/broker/broker_consumer.cpp
   src/broker/broker_transport.cpp
   src/broker/catalog.cpp
+  src/broker/message_mapping.cpp
+  src/broker/message_template.cpp
   src/broker/name_template.cpp
   src/broker/settings.cpp
   src/builtin.cpp

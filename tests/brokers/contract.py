@@ -1,7 +1,10 @@
 """What holds for every broker, through the command and against a real server."""
 
+import base64
+import contextlib
 import json
 import os
+import random
 import re
 import shutil
 import signal
@@ -11,7 +14,7 @@ import tempfile
 from pathlib import Path
 
 from peer import Message
-from stage import FAILED, WAYBILL, Stage, event, stop
+from stage import FAILED, WAYBILL, Application, Stage, event, stop
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 # Where a test is not about them, no time limit shall run out on a busy machine.
@@ -112,6 +115,21 @@ class Contract:
         (message,) = self.peer.read(self.topic)
         self.assertEqual(message.content_type, "application/cloudevents+json")
         self.assertEqual([json.loads(message.body)[name] for name in ("id", "data")], ["E1", event(1)["event_payload"]])
+
+    def test_bytes_go_from_store_to_store_to_a_webhook_unchanged(self):
+        self.subscribe()
+        chance = random.Random(1)
+        bodies = [b"\x1f\x8b\x00", b"\xef\xbb\xbf{}", b"null", bytes(700_000),
+                  *(chance.randbytes(chance.randrange(1, 3000)) for _ in range(996))]
+        sent = [(f"application/x-test; n={at}", body) for at, body in enumerate(bodies)]
+        self.stage.put(event(at, at % 50, topic=self.topic, event_payload={
+            "waybill:datacontenttype": kind, "data_base64": base64.b64encode(body).decode()})
+            for at, (kind, body) in enumerate(sent))
+        self.finish(self.relay())
+        copy, webhook = self.new_stage(), self.enterContext(contextlib.closing(Application(0)))
+        self.consume(copy)
+        copy.waybill("relay", "--drain", "--to", f"http://127.0.0.1:{webhook.server.server_port}/?timeout=20s")
+        self.assertTrue(sorted(webhook.bodies) == sorted(sent))
 
     def test_an_oversized_event_dies_alone(self):
         self.put(range(10), aggregates=30)
@@ -246,12 +264,16 @@ class Contract:
         self.assertEqual(self.stage.rows("event_no"), [(f"C{number}",) for number in range(30)])
 
     def test_the_manual(self):
+        self.run_manual(self.peer.kind)
+
+    def run_manual(self, example):
         pages = "".join(page.read_text() for page in DOCS.glob("*.md"))
         blocks = dict(re.findall(r"```(?:ba)?sh\n# (\w+)\n(.*?)```", pages, re.DOTALL))
         self.peer.create("orders")
+        self.addCleanup(self.peer.remove, "orders")
         environment = {**os.environ, "BROKER": self.peer.address,
                        "PATH": f"{Path(WAYBILL).parent}:{os.environ['PATH']}"}
-        done = subprocess.run(["bash", "-ec", blocks["events"] + blocks[self.peer.kind]], cwd=self.stage.folder,
+        done = subprocess.run(["bash", "-ec", blocks["events"] + blocks[example]], cwd=self.stage.folder,
                               env=environment, capture_output=True, text=True, timeout=120, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(len(self.peer.read("orders")), 1)

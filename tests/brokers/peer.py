@@ -35,6 +35,7 @@ class Peer:
 
     kind = prefix = address = None
     login = ""
+    has_positions = True  # of the topics that create() makes
     crash_signal = signal.SIGKILL
 
     def __init__(self, folder):

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import sqlite3
 import sys
 from collections import defaultdict
@@ -10,16 +11,20 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from interop.world import WAYBILL, World, event, eventually, stop  # noqa: E402,F401
+from interop.world import WAYBILL, Application, World, event, eventually, stop  # noqa: E402,F401
 
 SUCCEEDED, FAILED = 2, 3
 
 
+def peak_megabytes(process):
+    return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text())[1]) * 1024 / 1e6
+
+
 class Stage(World):
-    def run(self, verb, *words):
+    def run(self, verb, *words, store="sqlite:events.db"):
         """In the background."""
         with (self.folder / "log").open("a") as log:
-            return self.start(WAYBILL, verb, "--store", "sqlite:events.db", *words, stderr=log)
+            return self.start(WAYBILL, verb, "--store", store, *words, stderr=log)
 
     def deliver(self, url, *words):
         (self.folder / "relay.toml").write_text(f'[[route]]\nto = {json.dumps(url)}\nbreaker = "200ms,1s"\n')
@@ -32,6 +37,14 @@ class Stage(World):
         with contextlib.closing(sqlite3.connect(f"file:{self.folder}/events.db?mode=ro", 60, uri=True)) as store:
             return store.execute(f"SELECT {columns} FROM biz_outbox_event WHERE {condition} ORDER BY id",
                                  values).fetchall()
+
+    def execute(self, statement):
+        with contextlib.closing(sqlite3.connect(self.folder / "events.db", 60)) as store, store:
+            store.execute(statement)
+
+    def make_room(self):
+        """In one transaction, so that a consumer can't add events meanwhile."""
+        self.execute(f"UPDATE biz_outbox_event SET publish_status = {SUCCEEDED} WHERE publish_status = 0")
 
     def count(self, condition="1", *values):
         return self.rows("count(*)", condition, *values)[0][0]

@@ -6,14 +6,14 @@ confirms from memory, gets SIGTERM unless --sigkill is given.
 
 import argparse
 import contextlib
-import re
 import signal
 import sys
 import tempfile
 from pathlib import Path
 
 from peers import PEERS
-from stage import SUCCEEDED, Stage, event, stop
+from source_trial import source_trial
+from stage import SUCCEEDED, Stage, event, peak_megabytes, stop
 
 
 def trial(peer, stage, options):
@@ -33,7 +33,7 @@ def trial(peer, stage, options):
         print(f"{peer.kind}: kill {kill}, {left} events left", file=sys.stderr)
         peer.start()
     stage.wait_for_delivery()
-    megabytes = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{relay.pid}/status").read_text())[1]) * 1024 / 1e6
+    megabytes = peak_megabytes(relay)
     status = stop(relay)
     faults, repetitions = stage.books(peer, peer.read("trial"))
     print(f"{peer.kind}: {len(numbers)} events, {in_backlog} times {peer.crash_signal.name} during the backlog, "
@@ -49,6 +49,8 @@ def main():
     parser.add_argument("--events", type=int, default=100_000, help="how many to generate (%(default)s)")
     parser.add_argument("--kills", type=int, default=20, help="spread over the backlog (%(default)s)")
     parser.add_argument("--sigkill", action="store_true", help="also for Mosquitto")
+    parser.add_argument("--consume", action="store_true",
+                        help="the other way: an independent client writes, and `waybill consume` is killed")
     options = parser.parse_args()
     passed = True
     for kind in PEERS if options.kind == "all" else [options.kind]:
@@ -59,7 +61,8 @@ def main():
             stack.callback(peer.stop)
             stack.callback(peer.close)
             peer.start()
-            passed &= trial(peer, stack.enter_context(contextlib.closing(Stage())), options)
+            run = source_trial if options.consume else trial
+            passed &= run(peer, stack.enter_context(contextlib.closing(Stage())), options)
     return 0 if passed else 1
 
 

@@ -45,13 +45,15 @@ class Application:
 
     def __init__(self, port, answer=lambda number: (204, {})):
         self.times = []
+        self.bodies = []  # each with its content type
         outer = self
 
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
             def do_POST(self):
-                self.rfile.read(int(self.headers["Content-Length"]))
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                outer.bodies.append((self.headers["Content-Type"], body))
                 outer.times.append(time.monotonic())
                 status, headers = answer(len(outer.times))
                 self.send_response(status)

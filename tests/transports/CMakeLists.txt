@@ -4,6 +4,7 @@ waybill_test(transports LIBS waybill::backends waybill::transports nlohmann_json
   handler_relay_test.cpp
   handler_transport_test.cpp
   line_transport_test.cpp
+  message_mapping_test.cpp
   registry_test.cpp
   transport_contract_test.cpp
   transport_trouble_test.cpp

@@ -36,6 +36,9 @@ add_executable(waybill_command
   routes.cpp
   search.cpp
   session.cpp
+  sources/message_sink.cpp
+  sources/source_records.cpp
+  sources/unreadable.cpp
   stat_after_2038.cpp
   store_counts.cpp
   store_delivery.cpp

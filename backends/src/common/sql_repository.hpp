@@ -187,6 +187,12 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   void mark_consumed(std::string_view consumer, std::span<const std::string> numbers) override {
     add_to_inbox(store_, consumer, numbers);
   }
+  std::size_t room(std::size_t payload_bytes) override {
+    if constexpr (requires { room_for_events(store_, payload_bytes); })
+      return room_for_events(store_, payload_bytes);
+    else
+      return IConsumingStore::room(payload_bytes);
+  }
 
  private:
   std::vector<Event> in_units(std::vector<Event> events) {

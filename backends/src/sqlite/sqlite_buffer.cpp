@@ -1,5 +1,6 @@
 #include "sqlite/sqlite_buffer.hpp"
 
+#include <algorithm>
 #include <limits>
 #include <vector>
 
@@ -61,13 +62,16 @@ std::uint64_t drop_some(Statements& statements) {
   return count_dropped(statements, owed);
 }
 
-bool has_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming) {
+/// What the file may still grow by, or its free pages if they are more.
+std::uint64_t free_bytes(Statements& statements, const Bounds& bounds) {
   const auto number = [&](std::string_view pragma) { return static_cast<std::uint64_t>(statements.integer(pragma)); };
   const std::uint64_t page = number("PRAGMA page_size");
-  const std::uint64_t need = incoming * 2 + kPageSlack;  // B-tree pages are not full
-  if (number("PRAGMA page_count") * page + need <= bounds.max_bytes - wal_share(bounds.max_bytes)) return true;
-  return number("PRAGMA freelist_count") * page >= need;
+  const std::uint64_t most = bounds.max_bytes - wal_share(bounds.max_bytes);
+  return std::max(most - std::min(most, number("PRAGMA page_count") * page), number("PRAGMA freelist_count") * page);
 }
+
+/// B-tree pages are not full.
+constexpr std::uint64_t file_bytes_for(std::uint64_t incoming) { return incoming * 2 + kPageSlack; }
 
 }  // namespace
 
@@ -80,7 +84,7 @@ void purge_finished(Statements& statements, backends::EventTable table, std::spa
 std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming) {
   if (bounds.max_bytes == 0) return 0;
   std::uint64_t dropped = 0;
-  while (!has_byte_room(statements, bounds, incoming)) {
+  while (free_bytes(statements, bounds) < file_bytes_for(incoming)) {
     if (purge_unneeded(statements)) continue;
     const std::uint64_t count = bounds.on_full == OnFull::drop_oldest ? drop_some(statements) : 0;
     dropped += count;
@@ -100,6 +104,23 @@ std::uint64_t enforce_max_events(Statements& statements, const Bounds& bounds) {
     return over;
   throw BufferFull("it holds max_events=" + std::to_string(bounds.max_events) +
                    " events that are not delivered yet; nothing was written");
+}
+
+std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes) {
+  constexpr std::uint64_t kUsualEvent = 1024;
+  if (bounds.on_full == OnFull::drop_oldest || (bounds.max_events == 0 && bounds.max_bytes == 0)) return SIZE_MAX;
+  const auto held = static_cast<std::uint64_t>(statements.integer(texts::count_unsettled));
+  std::uint64_t room = bounds.max_events == 0 ? SIZE_MAX : bounds.max_events - std::min(held, bounds.max_events);
+  const auto can_purge = [&] {
+    return !first_finished(statements, texts::old_archived).empty() ||
+           !first_finished(statements, texts::finished, unowed(statements)).empty();
+  };
+  if (bounds.max_bytes != 0 && held > 0 && !can_purge()) {
+    const std::uint64_t free = free_bytes(statements, bounds);
+    const std::uint64_t usual = 1 + (free - std::min(free, kPageSlack)) / (2 * std::max(payload_bytes, kUsualEvent));
+    room = free < file_bytes_for(payload_bytes + kUsualEvent) ? 0 : std::min(room, usual);
+  }
+  return static_cast<std::size_t>(std::min<std::uint64_t>(room, SIZE_MAX));
 }
 
 }  // namespace waybill::sqlite

@@ -30,6 +30,8 @@ inline constexpr std::uint64_t kPageSlack = 16 * 4096;
 std::uint64_t make_byte_room(Statements& statements, const Bounds& bounds, std::uint64_t incoming);
 /// Within a write transaction, after an insert: drops what is above max_events. Returns how many. Throws `full`.
 std::uint64_t enforce_max_events(Statements& statements, const Bounds& bounds);
+/// As IConsumingStore::room().
+[[nodiscard]] std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes);
 
 /// Within a write transaction: removes finished events for good, and books them.
 void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids);

@@ -296,6 +296,14 @@ std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
   return results;
 }
 
+std::size_t room_for_events(Store& store, std::size_t payload_bytes) {
+  const SqliteOptions& options = store.options();
+  return store.guarded("append", [&] {
+    if (!store.table().traits().bounded) return SIZE_MAX;
+    return room_within(store.rows(), {options.max_events, options.max_bytes, options.on_full}, payload_bytes);
+  });
+}
+
 ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   prepare_claim(store, request);
   ClaimResult result;

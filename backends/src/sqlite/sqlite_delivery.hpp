@@ -8,6 +8,7 @@
 namespace waybill::sqlite {
 
 [[nodiscard]] std::vector<AppendResult> append_events(Store& store, backends::Batch batch);
+[[nodiscard]] std::size_t room_for_events(Store& store, std::size_t payload_bytes);
 [[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements);
 [[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,

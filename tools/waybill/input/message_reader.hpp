@@ -1,24 +1,44 @@
 #pragma once
-// The events of a broker's message, and what is kept of one that holds none.
+// The events of a broker's message.
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "waybill/limits.hpp"
-#include "waybill/transports/broker_client.hpp"
+#include "waybill/transports/message_mapping.hpp"
 
 namespace waybill::input {
 
-struct MessageContent {
-  std::vector<NewEvent> events{};  ///< within the limits
-  std::string refusal{};           ///< of the first thing in it that is no event; empty: there is none
+struct MessageEvent {
+  NewEvent event{};
+  bool addressed{false};  ///< brokers::add_address() has changed it
 };
 
-/// A CloudEvent in binary mode, or a body in any form that EventReader takes.
-[[nodiscard]] MessageContent read_message(const brokers::Binding& binding, const brokers::Message& message,
-                                          const Limits& limits);
+struct MessageContent {
+  std::vector<MessageEvent> events{};  ///< within the limits
+  std::string refusal{};               ///< of the first thing in it that is no event; empty: there is none
+};
 
-/// An event whose payload is the message, as much of it as fits. The same message gives the same event.
-[[nodiscard]] NewEvent unreadable_event(const brokers::Message& message, const Limits& limits);
+/// Immutable, thread-safe.
+class MessageReader {
+ public:
+  /// Throws ConfigError.
+  MessageReader(const brokers::Broker& broker, const Url& url, const Limits& limits)
+      : binding_(broker.binding), mapping_(broker, url), limits_(limits) {}
+
+  /// A CloudEvent stays what it is. Any other message becomes one event if the URL asks for that, and is otherwise read
+  /// as EventReader does. `spare_number`: see MessageMapping::event_of().
+  [[nodiscard]] MessageContent read(const brokers::Message& message, std::string_view spare_number) const;
+  [[nodiscard]] bool takes_any() const noexcept { return mapping_.takes_any(); }
+  [[nodiscard]] const Limits& limits() const noexcept { return limits_; }
+
+ private:
+  [[nodiscard]] MessageContent read_events(const brokers::Message& message) const;
+
+  brokers::Binding binding_;
+  brokers::MessageMapping mapping_;
+  Limits limits_;
+};
 
 }  // namespace waybill::input

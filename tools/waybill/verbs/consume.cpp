@@ -5,36 +5,36 @@
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
-#include <set>
 #include <utility>
 
 #include "arguments.hpp"
-#include "input/message_reader.hpp"
 #include "observer.hpp"
 #include "receiving_store.hpp"
 #include "session.hpp"
+#include "sources/message_sink.hpp"
+#include "sources/source_records.hpp"
+#include "sources/unreadable.hpp"
 #include "text.hpp"
 #include "verb.hpp"
 #include "warnings.hpp"
-#include "waybill/codec.hpp"
-#include "waybill/consuming_store.hpp"
-#include "waybill/fitted.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/broker.hpp"
+#include "waybill/transports/store_origin.hpp"
 
 namespace waybill::cli {
 namespace {
 
 constexpr const char* kConsumeExamples =
-    R"(Takes CloudEvents in binary or structured mode, and whatever `put` takes. A message is acknowledged after its
-events are committed, and an event that comes again is dropped. A message that is no event is kept as a dead event
-of the type waybill.unreadable. Goes on by itself when the broker or the store was away.
+    R"(A message is acknowledged after its events are committed, and an event that comes again is dropped. CloudEvents
+stay what they are. With accept=any in the URL, every other message becomes one event; without it, a message must be
+something that `put` takes. One that gives no event is kept as a dead event of the type waybill.unreadable, and
+--reread tries those again. Goes on by itself when the broker or the store was away.
 `waybill urls` lists the options of the URLs.
 
 Examples:
-  waybill consume 'kafka://localhost:9092/orders?group=billing' --store sqlite:events.db
-  waybill consume 'amqp://localhost/?queue=orders' --store sqlite:events.db --drain
-  waybill consume 'mqtt://localhost/commands/%23?client_id=pump7' --store sqlite:events.db
+  waybill consume 'kafka://localhost:9092/orders?group=billing&accept=any' --store sqlite:events.db
+  waybill consume 'amqp://localhost/?queue=orders&number={id}&type={body.kind}' --store sqlite:events.db --drain
+  waybill consume 'mqtt://localhost/commands/%23?client_id=pump7&accept=any' --store sqlite:events.db
   waybill consume 'nats://localhost/orders.>' --store sqlite:events.db --inbox billing >> orders.ndjson)";
 
 struct ConsumeOptions {
@@ -42,21 +42,21 @@ struct ConsumeOptions {
   std::string inbox;
   std::size_t count{0};
   bool drain{false};
+  bool reread{false};
 };
-
-/// Senders number their events each for itself; the remark of a received event names its origin.
-std::string inbox_number(const NewEvent& event) {
-  return fitted(event.event_no + " " + event.event_source + " " + event.remark.value_or(""));
-}
 
 class ConsumeJob {
  public:
   ConsumeJob(const ConsumeOptions& options, const Session& session) : options_(options), session_(session) {
     warn_of_url(log_, options.url);
+    if (!options.reread) static_cast<void>(brokers::settings_of(broker_, brokers::Role::consumer, url_));
     auto store = session.open(OpenMode::read_write);
+    plain_store_ = store.get();
     consuming_ = dynamic_cast<IConsumingStore*>(store.get());
     if (consuming_ == nullptr) throw ConfigError("consume needs a store that lasts, such as sqlite:FILE");
     store_ = observer_->trace_store(receiving(session, std::move(store)));
+    sink_.emplace(MessageSink::Setup{*store_, *consuming_, reader_, source_, options.inbox,
+                                     [this](const StorageError& error) { return wait_for_store(error); }, log_});
   }
 
   int run() {
@@ -66,16 +66,21 @@ class ConsumeJob {
       stopping_.notify_all();
     }};
     const auto exporting = observer_->start({});
+    if (options_.reread) return reread();
+    open_consumer();
     for (bool more = true; more && goes_on(Duration{0});) {
       try {
         more = step();
       } catch (const TransportError& error) {
+        remember();
         if (options_.drain) throw;
         more = sit_out(error.what());
       }
     }
-    session_.tell("consumed " + counted(taken_, "event") + ", dropped as seen before " + std::to_string(repeated_) +
-                  ", kept as dead " + std::to_string(dead_));
+    const MessageSink::Counts& counts = sink_->counts();
+    session_.tell("consumed " + counted(counts.taken, "event") + ", dropped as seen before " +
+                  std::to_string(counts.repeated) + ", kept as dead " + std::to_string(counts.dead) +
+                  (lost_ + uncounted_ == 0 ? "" : "; " + loss_in_words(lost_, uncounted_)));
     return kDone;
   }
 
@@ -83,123 +88,161 @@ class ConsumeJob {
   static constexpr Duration kWait = std::chrono::seconds{1};
   static constexpr Duration kFirstPause = std::chrono::milliseconds{250};
   static constexpr Duration kLongestPause = std::chrono::seconds{8};
+  /// Longer than a group takes to get over a member that was killed.
+  static constexpr Duration kLongestUnready = std::chrono::seconds{20};
+  static constexpr std::size_t kMostNamed = 10;
+  static constexpr std::size_t kMostParts = 1'000'000;
 
-  /// The events of some messages.
-  struct Haul {
-    std::vector<NewEvent> events{};
-    std::vector<std::size_t> message_of{};  ///< by event
-    std::vector<std::string> refusals{};    ///< by message
-  };
+  void open_consumer() {
+    std::string reader;
+    use_notes([&] { reader = store_origin(*plain_store_); });
+    use_notes([&] { place_ = read_source_place(*store_, source_); });
+    wanted_bytes_ = place_.wanted_bytes;
+    consumer_ = brokers::make_consumer(broker_, url_, std::move(reader), place_.checkpoint);
+    tell_room();
+  }
 
   /// False: it is done.
   bool step() {
     const bool was_ready = consumer_->ready();
     const std::vector<brokers::Message> messages = consumer_->receive(was_ready ? kWait : kWait / 10);
-    if (!messages.empty()) {
-      take(messages);
-      consumer_->acknowledge();
-    }
+    remember();
+    messages.empty() ? tell_room() : take(messages);
+    const std::string trouble = source_trouble();
+    if (!trouble.empty())
+      warn(trouble);
+    else if (!messages.empty() || consumer_->ready())
+      announce();
     const auto now = std::chrono::steady_clock::now();
+    if (!messages.empty() || was_ready) active_at_ = now;
     if (!messages.empty() || !was_ready) quiet_since_ = now;
-    if (!announced_ && (!messages.empty() || consumer_->ready())) {
-      log_(LogLevel::info, "consuming " + url_.redacted());
-      announced_ = true;
-      trouble_.clear();
-      pause_ = kFirstPause;
-    }
-    if (options_.count != 0 && taken_ >= options_.count) return false;
-    return !options_.drain || !consumer_->ready() || now - quiet_since_ < kWait * 9 / 10;
+    if (options_.count != 0 && sink_->counts().taken >= options_.count) return false;
+    if (!options_.drain) return true;
+    const bool drained = consumer_->ready() && now - quiet_since_ >= kWait * 9 / 10;
+    if (!trouble.empty() && (drained || now - active_at_ >= kLongestUnready)) throw TransportError(trouble);
+    return !drained;
   }
 
   void take(std::span<const brokers::Message> messages) {
-    Haul haul;
-    for (const brokers::Message& message : messages) {
-      input::MessageContent content = input::read_message(broker_.binding, message, limits_);
-      for (NewEvent& event : content.events) haul.events.push_back(std::move(event));
-      haul.message_of.resize(haul.events.size(), haul.refusals.size());
-      haul.refusals.push_back(std::move(content.refusal));
-    }
-    if (!haul.events.empty()) options_.inbox.empty() ? append(haul, 0, haul.events.size()) : pass_on(haul.events);
-    keep_dead(messages, haul.refusals);
-  }
-
-  /// A part that the store refuses is halved until it fits, or the event at fault is alone.
-  void append(Haul& haul, std::size_t first, std::size_t count) {
-    std::vector<AppendResult> results;
     try {
-      insist([&] { results = store_->append(std::span(haul.events).subspan(first, count)); }, count == 1);
+      sink_->take(messages);
+    } catch (const StorageError&) {
+      give_back_the_rest();
+      throw;
+    }
+    wanted_bytes_ = 0;
+    tell_room();
+    consumer_->acknowledge();
+    remember();
+  }
+
+  /// Before it ends at an error of the store, which says more than any that these calls could add.
+  void give_back_the_rest() noexcept {
+    try {
+      wanted_bytes_ = sink_->refused_bytes();
+      consumer_->set_room(0);
+      if (sink_->kept() > 0) consumer_->acknowledge_first(sink_->kept());
+      remember();
+    } catch (const std::exception& error) {
+      log_(LogLevel::warning, error.what());
+    }
+  }
+
+  void tell_room() {
+    sink_->insist([&] { room_ = options_.inbox.empty() ? consuming_->room(wanted_bytes_) : SIZE_MAX; });
+    consumer_->set_room(room_);
+  }
+
+  [[nodiscard]] std::string source_trouble() const {
+    const std::string trouble = consumer_->trouble();
+    return trouble.empty() || room_ > 0 ? trouble : "the store is full (max_events or max_bytes); " + trouble;
+  }
+
+  /// The losses come first: behind a checkpoint that is stored, nobody would find them again.
+  void remember() {
+    if (const std::vector<brokers::Loss> losses = consumer_->take_losses(); !losses.empty()) {
+      for (const brokers::Loss& loss : losses) {
+        (loss.count ? lost_ : uncounted_) += loss.count.value_or(1);
+        log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
+      }
+      use_notes([&] { record_losses(*store_, source_, losses); });
+    }
+    const SourcePlace place{consumer_->checkpoint(), wanted_bytes_};
+    if (place != std::exchange(place_, place)) use_notes([&] { write_source_place(*store_, source_, place); });
+  }
+
+  /// An account that may only append events can consume, too.
+  void use_notes(const std::function<void()>& call) {
+    try {
+      sink_->insist(call);
     } catch (const StorageError& error) {
-      if (count > 1 && (error.code() == ErrorCode::invalid || error.code() == ErrorCode::full)) {
-        append(haul, first, count / 2);
-        return append(haul, first + count / 2, count - count / 2);
-      }
-      if (error.code() != ErrorCode::invalid) throw;
-      haul.refusals[haul.message_of[first]] = error.what();
-    }
-    for (const AppendResult& result : results) {
-      if (result.status == AppendStatus::conflict)
-        haul.refusals[haul.message_of[first]] = result.difference + " differs from the event that is stored as " +
-                                                shown_number(haul.events[first].event_no);
-      else
-        ++(result.status == AppendStatus::inserted ? taken_ : repeated_);
-      ++first;
+      if (error.code() != ErrorCode::denied) throw;
+      if (!std::exchange(notes_denied_, true))
+        log_(LogLevel::warning, std::string{"the source's place and losses are not recorded: "} + error.what());
     }
   }
 
-  /// Printed before it is recorded, and outside a transaction: the reader may be slow, or write to the same store.
-  void pass_on(std::span<const NewEvent> events) {
-    std::set<std::string> fresh;
-    for (const NewEvent& event : events) {
-      const std::string number = inbox_number(event);
-      bool seen = false;
-      insist([&] { seen = consuming_->is_consumed(options_.inbox, number); });
-      if (seen || !fresh.insert(number).second) continue;
-      Event shown;
-      static_cast<EventContent&>(shown) = event;
-      shown.create_time = event.create_time.value_or(SystemClock{}.now());
-      print_json_line(to_cloudevent(shown));
-    }
-    finish_output();
-    const std::vector<std::string> numbers(fresh.begin(), fresh.end());
-    if (!numbers.empty()) insist([&] { consuming_->mark_consumed(options_.inbox, numbers); });
-    taken_ += numbers.size();
-    repeated_ += events.size() - numbers.size();
-  }
-
-  void keep_dead(std::span<const brokers::Message> messages, std::span<const std::string> refusals) {
-    std::vector<NewEvent> events;
-    std::vector<std::string> reasons;
-    for (std::size_t at = 0; at < messages.size(); ++at) {
-      if (refusals[at].empty()) continue;
-      events.push_back(input::unreadable_event(messages[at], limits_));
-      reasons.push_back(refusals[at]);
-    }
-    if (events.empty()) return;
-    insist([&] { consuming_->append_dead(events, reasons); });
-    dead_ += events.size();
-    log_(LogLevel::warning,
-         counted(events.size(), "message") + " kept as dead; " + events[0].event_no + ": " + reasons[0]);
-  }
-
-  /// Repeats a call of the store for as long as waiting may help.
-  void insist(const std::function<void()>& call, bool waits_for_room = true) {
-    for (;;) {
-      try {
-        return call();
-      } catch (const StorageError& error) {
-        const ErrorCode code = error.code();
-        if (!waiting_helps(code) || (code == ErrorCode::full && !waits_for_room)) throw;
-        // A drain ends at any error but for a lock, which other writers hold in the ordinary course of things.
-        if ((options_.drain && code != ErrorCode::busy) || !sit_out(error.what())) throw;
+  int reread() {
+    EventFilter dead;
+    dead.statuses = {Status::failed};
+    dead.dead = true;
+    dead.event_type = kUnreadableType;
+    std::size_t read = 0;
+    std::size_t left = 0;
+    for (Page page{.limit = 100, .after_id = {}, .max_bytes = brokers::kMostReceived}; goes_on(Duration{0});) {
+      const std::vector<Event> events = store_->query(dead, page);
+      if (events.empty()) break;
+      page.after_id = events.back().id;
+      for (const Event& event : events) {
+        if (event.event_no != event.aggregate_id) continue;  // a later part
+        const std::optional<KeptMessage> kept = kept_message(event, *store_);
+        if (kept && !kept->source.empty() && kept->source != source_) continue;
+        const std::string refusal = kept ? sink_->take_again(kept->message, event.event_no) : "it is not kept whole";
+        if (refusal.empty()) cancel_parts(event, dead);
+        if (!refusal.empty() && left < kMostNamed) log_(LogLevel::warning, event.event_no + " stays dead: " + refusal);
+        ++(refusal.empty() ? read : left);
       }
     }
+    session_.tell("read " + counted(read, "message") + " of " + source_ + " again, still dead " + std::to_string(left));
+    return left == 0 ? kDone : kNotAccepted;
+  }
+
+  void cancel_parts(const Event& first, EventFilter filter) {
+    filter.aggregate_type = first.aggregate_type;
+    filter.aggregate_id = first.aggregate_id;
+    sink_->insist([&] { static_cast<void>(store_->cancel(filter, "the message was read again", kMostParts)); });
+  }
+
+  /// A drain ends at any error but for a lock, which other writers hold in the ordinary course of things.
+  bool wait_for_store(const StorageError& error) {
+    return (error.code() == ErrorCode::busy || !(options_.drain || options_.reread)) && sit_out(error.what());
   }
 
   /// False: it was stopped meanwhile.
   bool sit_out(const std::string& trouble) {
+    warn(trouble);
+    for (Duration left = std::exchange(pause_, std::min(2 * pause_, kLongestPause)); left > Duration{0};
+         left -= kWait) {
+      if (!goes_on(std::min(left, kWait))) return false;
+      try {
+        if (consumer_) consumer_->keep_alive();
+      } catch (const TransportError& error) {
+        // The messages in hand are stored all the same: not every one of them would come again.
+        log_(LogLevel::warning, error.what());
+      }
+    }
+    return true;
+  }
+
+  void warn(const std::string& trouble) {
     if (std::exchange(trouble_, trouble) != trouble) log_(LogLevel::warning, trouble + "; trying again");
     announced_ = false;
-    return goes_on(std::exchange(pause_, std::min(2 * pause_, kLongestPause)));
+  }
+
+  void announce() {
+    if (!std::exchange(announced_, true)) log_(LogLevel::info, "consuming " + url_.redacted());
+    trouble_.clear();
+    pause_ = kFirstPause;
   }
 
   bool goes_on(Duration after) {
@@ -213,15 +256,22 @@ class ConsumeJob {
   LogSink log_{session_.log()};
   Url url_{Url::parse(options_.url)};
   const brokers::Broker& broker_{brokers::broker_of(url_)};
-  std::unique_ptr<brokers::IConsumer> consumer_{brokers::make_consumer(broker_, url_)};
-  Limits limits_{session_.store_limits()};
+  std::string source_{source_name(url_)};
+  input::MessageReader reader_{broker_, url_, session_.store_limits()};
   std::unique_ptr<Observer> observer_{session_.observer()};
   std::unique_ptr<IEventRepository> store_;
-  IConsumingStore* consuming_{nullptr};  ///< within store_
-  std::size_t taken_{0};
-  std::size_t repeated_{0};
-  std::size_t dead_{0};
+  IEventRepository* plain_store_{nullptr};  ///< within store_
+  IConsumingStore* consuming_{nullptr};     ///< the same
+  std::optional<MessageSink> sink_;
+  std::unique_ptr<brokers::IConsumer> consumer_;
+  SourcePlace place_;  ///< as it is stored
+  std::size_t wanted_bytes_{0};
+  std::size_t room_{SIZE_MAX};
+  bool notes_denied_{false};
+  std::uint64_t lost_{0};
+  std::uint64_t uncounted_{0};
   std::chrono::steady_clock::time_point quiet_since_{};
+  std::chrono::steady_clock::time_point active_at_{std::chrono::steady_clock::now()};
   bool announced_{false};
   std::string trouble_;  ///< the last one that was logged
   Duration pause_{kFirstPause};
@@ -243,6 +293,9 @@ Action define_consume(CLI::App& app, Session& session) {
       });
   app.add_flag("--drain", options->drain, "end when nothing has come for a second, or at an error");
   add_count(app, "--count", options->count, "end with the batch that makes so many new events; 0: never");
+  app.add_flag(
+      "--reread", options->reread,
+      "instead of connecting, read this source's messages that were kept as dead again, with the URL's options");
   session.add_otlp_option(app);
   app.footer(kConsumeExamples);
   return [options, &session] { return ConsumeJob{*options, session}.run(); };

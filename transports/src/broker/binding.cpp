@@ -6,11 +6,14 @@
 #include <array>
 #include <utility>
 
+#include "broker/message_template.hpp"
 #include "common/header_text.hpp"
 #include "shaping/json_text.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/json.hpp"
 #include "waybill/transports/broker.hpp"
+#include "waybill/transports/message_mapping.hpp"
 
 namespace waybill::brokers {
 namespace {
@@ -21,8 +24,6 @@ constexpr std::size_t kLongestOwnName = 128;
 bool begins_like(std::string_view text, std::string_view front) {
   return front.empty() || (text.size() >= front.size() && ::strncasecmp(text.data(), front.data(), front.size()) == 0);
 }
-
-bool reads_like(std::string_view a, std::string_view b) { return a.size() == b.size() && begins_like(a, b); }
 
 auto header_named(std::vector<Attribute>& headers, std::string_view name) {
   return std::find_if(headers.begin(), headers.end(), [&](const Attribute& one) { return one.first == name; });
@@ -44,7 +45,7 @@ std::string attribute_named_by(const Binding& binding, std::string_view header) 
 
 /// Headers by which a producer could steer the broker, or change how its event is read.
 bool is_reserved_header(std::string_view name) {
-  return begins_like(name, "nats-") || reads_like(name, "content-type") || name == "CC" || name == "BCC";
+  return begins_like(name, "nats-") || same_header_name(name, "content-type") || name == "CC" || name == "BCC";
 }
 
 std::string_view template_of(const Settings& settings, std::string_view option) {
@@ -112,7 +113,7 @@ void MessageWriter::put_cloudevent(const Event& event, std::string_view origin, 
     if (adds_origin) message.body.insert(message.body.size() - 1, R"(,"waybillorigin":")" + std::string{origin} + '"');
     put_content_type("application/cloudevents+json", message);
   } else {
-    message.body = event.event_payload;
+    message.body = body_of(event.event_payload);
     if (adds_origin) message.headers.emplace_back("waybillorigin", origin);
     put_attributes(message);
   }
@@ -121,9 +122,11 @@ void MessageWriter::put_cloudevent(const Event& event, std::string_view origin, 
 /// The JsonConverter takes key and payload for the strings that they are to Debezium, and so quotes both.
 void MessageWriter::put_as_debezium(const Event& event, Message& message) const {
   message.headers.emplace_back("id", event.event_no);
-  message.body = column_text_of(event.event_payload);
+  std::optional<BinaryBody> binary = binary_body(event.event_payload);
+  message.body = binary ? std::move(binary->bytes) : column_text_of(event.event_payload);
   if (mode_ != Mode::debezium_json) return;
-  if (message.body != "null") message.body = quoted_as_json(message.body);
+  if (binary || message.body != "null")
+    message.body = quoted_as_json(binary ? base64_encode(message.body) : message.body);
   if (!message.key.empty()) message.key = quoted_as_json(message.key);
 }
 
@@ -154,7 +157,7 @@ void MessageWriter::put_attributes(Message& message) const {
 void MessageWriter::put_own_headers(const Event& event, Message& message) const {
   for (auto& [name, json] : json_fields(*event.event_headers, kMostOwnHeaders)) {
     if (name.size() > kLongestOwnName || !transports::is_header_name(name) || is_reserved_header(name)) continue;
-    if (json == "null" || reads_like(name, binding_.content_type)) continue;
+    if (json == "null" || same_header_name(name, binding_.content_type)) continue;
     if (mode_ == Mode::binary && !attribute_named_by(binding_, name).empty()) continue;
     if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;  // it is the event number's
     std::string value = json.starts_with('"') ? json_unquote(json) : std::string{json};
@@ -171,12 +174,11 @@ std::vector<Message> messages_of(const Broker& broker, const Url& url, std::span
 }
 
 std::optional<NewEvent> binary_event(const Binding& binding, const Message& message) {
-  std::string_view type = message.content_type;
+  const std::string_view type = content_type_of(binding, message);
   std::vector<Attribute> attributes;
   for (const auto& [header, value] : message.headers) {
-    if (reads_like(header, binding.content_type.empty() ? "content-type" : binding.content_type))
-      type = type.empty() ? value : type;
-    else if (std::string name = attribute_named_by(binding, header); !name.empty())
+    if (same_header_name(header, binding.content_type)) continue;
+    if (std::string name = attribute_named_by(binding, header); !name.empty())
       attributes.emplace_back(std::move(name), binding.percent_encoded ? percent_decode(value).value_or(value) : value);
   }
   if (begins_like(type, "application/cloudevents") || header_named(attributes, "specversion") == attributes.end())

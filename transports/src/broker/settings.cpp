@@ -18,7 +18,14 @@ constexpr std::array<OptionSpec, 2> kSendingOptions{{
     {"in_flight", OptionType::integer, "1000", "unconfirmed messages of a worker; never two of an aggregate",
      "1..10000"},
 }};
-constexpr std::array<OptionSpec, 1> kReceivingOptions{{
+constexpr std::array<OptionSpec, 6> kReceivingOptions{{
+    {"accept", OptionType::choice, "events",
+     "events: other messages are kept as dead; any: each becomes an event; debezium: its outbox router's records",
+     "events|any|debezium"},
+    {"number", OptionType::text, "", "the event number of such a message, as {header.id}; empty: its position"},
+    {"type", OptionType::text, "", "its event type, as {body.kind}; empty: its routing key, tag or topic"},
+    {"aggregate_type", OptionType::text, "", "its aggregate's type; empty: its topic"},
+    {"aggregate_id", OptionType::text, "", "its aggregate's id; empty: its key, routing key or topic"},
     {"in_flight", OptionType::integer, "500", "messages stored in one transaction", "1..10000"},
 }};
 constexpr std::array<OptionSpec, 3> kConnectingOptions{{

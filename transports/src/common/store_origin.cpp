@@ -7,8 +7,9 @@
 #include <random>
 
 #include "waybill/origin.hpp"
+#include "waybill/transports/store_origin.hpp"
 
-namespace waybill::transports {
+namespace waybill {
 namespace {
 
 /// Of relays that do so at once, the first one counts.
@@ -22,19 +23,21 @@ void give_origin(IEventRepository& store) {
   if (!store.note(kOriginNote)) store.set_note(kOriginNote, name.data());
 }
 
-std::string read_origin(IEventRepository& store) {
+}  // namespace
+
+std::string store_origin(IEventRepository& store) {
   if (!store.note(kOriginNote)) give_origin(store);
   const std::string name = store.note(kOriginNote).value_or("");
   return is_origin(name) ? name : "";
 }
 
-}  // namespace
+namespace transports {
 
 std::function<std::string()> origin_of_store(const OpenContext& context) {
   if (!context.open_store) return {};
   return [open = context.open_store, log = context.log, known = std::optional<std::string>{}]() mutable {
     try {
-      if (!known) known = read_origin(*open());
+      if (!known) known = store_origin(*open());
     } catch (const StorageError& error) {
       const std::string why = std::string{"the store's origin can't be had: "} + error.what();
       // Waiting mends neither, and it is delivery that makes room.
@@ -46,4 +49,5 @@ std::function<std::string()> origin_of_store(const OpenContext& context) {
   };
 }
 
-}  // namespace waybill::transports
+}  // namespace transports
+}  // namespace waybill

@@ -86,7 +86,8 @@ class IConsumer {
   /// consumer is destroyed next. Without it, those messages come again.
   virtual void acknowledge_first(std::size_t /*count*/) {}
   /// The caller has room for `count` further messages, beside those that it was given. Called before each receive()
-  /// and each acknowledgement. A broker that counts deliveries against a limit is asked for no more than that.
+  /// and each acknowledgement. A broker that counts deliveries against a limit is asked for no more than that; while
+  /// messages stay there because `count` is 0, trouble() says so.
   virtual void set_room(std::size_t /*count*/) {}
   /// Called about once a second while the caller waits for its store, so that the connection and the messages that
   /// are not acknowledged stay with this consumer.

@@ -1,0 +1,66 @@
+"""What `waybill consume` does with a message, whichever broker it came from. Tried on one that starts quickly."""
+
+import json
+import os
+
+from contract import PATIENT
+from peer import Message
+from stage import FAILED
+
+CANCELLED = 4
+
+
+class ConsumeContract:
+    """Beside Contract, whose server, store and topic it uses."""
+
+    def reread(self, store="sqlite:events.db", status=0, **options):
+        return self.stage.waybill("consume", self.peer.source(self.topic, **options), "--reread", store=store,
+                                  status=status)
+
+    def payloads(self):
+        return [json.loads(text) for (text,) in self.stage.rows("event_payload", "publish_status = 0")]
+
+    def test_equal_messages_are_kept_apart_and_read_again_with_a_mended_mapping(self):
+        self.peer.write(self.topic, [*[Message({"Door": "7"}, b'{"open":true}')] * 2, Message({}, b"{}")])
+        self.assertIn("accept=any", self.consume(self.stage).stderr)
+        self.assertEqual(self.stage.count("publish_status = ?", FAILED), 3)
+        self.stage.waybill("consume", self.peer.source("another", accept="any"), "--reread")
+        self.assertIn("aggregate_id={header.door}: the message has no such value",
+                      self.reread(aggregate_id="{header.door}", status=3).stderr)
+        self.assertEqual(self.stage.rows("aggregate_id", "publish_status = 0"), [("7",), ("7",)])
+        self.reread(accept="any")
+        self.assertEqual(self.payloads(), [{"open": True}, {"open": True}, {}])
+        self.assertEqual(self.stage.count("publish_status = ?", CANCELLED), 3)
+
+    def test_a_message_beyond_max_payload_is_kept_in_parts_until_there_is_room(self):
+        body = os.urandom(30_000)
+        self.peer.write(self.topic, [Message({}, body, "image/png"), Message({}, b"1")])
+        self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain",
+                           store="sqlite:events.db?max_payload=10000")
+        self.assertEqual((self.stage.count("publish_status = ?", FAILED), self.payloads()), (6, [1]))
+        self.reread(accept="any")
+        self.assertEqual(self.stage.count("publish_status = ?", FAILED), 0)
+        self.stage.waybill("relay", "--drain", "--to", "exec:tee body?format=payload")
+        self.assertEqual((self.stage.folder / "body").read_bytes(), body)
+
+    def test_a_message_that_was_kept_cut_is_not_read_again(self):
+        self.peer.write(self.topic, [Message({}, b"12345")])
+        self.consume(self.stage)
+        self.stage.execute("UPDATE biz_outbox_event SET event_payload = json_set(event_payload, '$.body', '123')")
+        self.assertIn("not kept whole", self.reread(accept="any", status=3).stderr)
+
+    def test_unreadable_messages_fill_a_bounded_store_and_none_comes_twice(self):
+        self.peer.write(self.topic, [Message({}, b"reading") for _ in range(15)])
+        self.stage.waybill("consume", self.peer.source(self.topic, **PATIENT), "--drain", status=1,
+                           store="sqlite:events.db?max_events=10")
+        self.assertEqual(self.stage.count(), 10)
+        self.consume(self.stage)
+        self.assertEqual(self.stage.count(), 15)
+
+    def test_the_manual_on_any_message(self):
+        self.run_manual("any")
+
+    def test_a_cloudevent_that_came_by_another_way_first_is_no_conflict(self):
+        self.stage.waybill("put", stdin='{"specversion":"1.0","id":"C1","source":"till","type":"SOLD","data":1}')
+        self.peer.write(self.topic, [self.cloudevent(1, 1), self.cloudevent(1, 2)])
+        self.assertIn("seen before 1, kept as dead 1", self.consume(self.stage).stderr)

@@ -1,0 +1,115 @@
+"""What holds for `waybill consume` on every broker, against a real server."""
+
+import base64
+import json
+import os
+import re
+import signal
+
+from contract import PATIENT
+from peer import Message
+from stage import FAILED, stop
+
+
+class SourceContract:
+    """Beside Contract, whose server, store and topic it uses."""
+
+    only_new = {}  # the options by which a new consumer leaves out older messages, where it has a choice
+    says_source_missing = None  # a pattern; None: the broker has no topics that could be missing
+    takes_empty_bodies = True
+
+    def start_consumer(self, store="sqlite:events.db", **options):
+        url = self.peer.source(self.topic, **{**PATIENT, "accept": "any", **options})
+        return self.stage.run("consume", url, store=store)
+
+    def wait_for_log(self, pattern):
+        self.stage.wait(lambda: re.search(pattern, self.stage.log()))
+
+    def write_numbers(self, numbers):
+        self.peer.write(self.topic, [Message({}, str(number).encode()) for number in numbers])
+
+    def numbers(self):
+        return [int(payload) for (payload,) in self.stage.rows("event_payload")]
+
+    def wait_for_numbers(self, numbers):
+        """A broker without positions may repeat a message whose acknowledgement was lost with a connection."""
+        self.stage.wait(lambda: len(set(self.numbers())) >= len(numbers))
+        got = self.numbers() if self.peer.has_positions else list(dict.fromkeys(self.numbers()))
+        self.assertEqual(got, list(numbers), self.stage.log())
+
+    def test_source_keeps_its_place_from_the_first_contact(self):
+        self.consume(self.stage, accept="any", **self.only_new)
+        self.write_numbers(range(5))
+        self.consume(self.stage, accept="any", **self.only_new)
+        self.assertEqual(self.numbers(), list(range(5)))
+
+    def test_source_waits_for_room_in_the_store(self):
+        self.subscribe()
+        self.write_numbers(range(25))
+        consumer = self.start_consumer("sqlite:events.db?max_events=10")
+        for held in 10, 20:
+            self.stage.wait(lambda held=held: self.stage.count() == held)
+            self.wait_for_log("max_events|no room")
+            self.stage.make_room()
+        self.stage.wait(lambda: self.stage.count() >= 25)
+        self.assertEqual(stop(consumer), 0)
+        self.assertEqual(self.numbers(), list(range(25)))
+
+    def test_source_that_is_missing_is_waited_for(self):
+        self.topic = "late-" + self.topic
+        consumer = self.start_consumer()
+        self.wait_for_log(self.says_source_missing or "consuming")
+        self.peer.create(self.topic)
+        self.write_numbers(range(3))
+        self.wait_for_numbers(range(3))
+        self.assertEqual(stop(consumer), 0)
+
+    def test_source_that_is_made_anew_is_read_from_its_start(self):
+        """The new one is longer than the old one, so an old position is valid in it. Once unseen, once between runs."""
+        consumer = self.start_consumer()
+        self.wait_for_log("consuming")
+        self.write_numbers(range(2))
+        self.wait_for_numbers(range(2))
+        consumer.send_signal(signal.SIGSTOP)
+        self.make_anew(range(2, 6))
+        consumer.send_signal(signal.SIGCONT)
+        self.wait_for_numbers(range(6))
+        self.assertEqual(stop(consumer), 0)
+        self.make_anew(range(6, 14))
+        self.consume(self.stage, accept="any")
+        self.wait_for_numbers(range(14))
+
+    def make_anew(self, numbers):
+        self.peer.remove(self.topic)
+        self.peer.create(self.topic)
+        self.write_numbers(numbers)
+
+    def test_source_that_is_silent_is_named(self):
+        consumer = self.start_consumer(timeout="1s", connect_timeout="3s")
+        self.wait_for_log("consuming")
+        before = len(self.stage.log())
+        os.kill(self.peer.number("pid"), signal.SIGSTOP)
+        try:
+            self.stage.wait(lambda: f"127.0.0.1:{self.peer.port}: " in self.stage.log()[before:])
+        finally:
+            os.kill(self.peer.number("pid"), signal.SIGCONT)
+        self.write_numbers(range(3))
+        self.wait_for_numbers(range(3))
+        self.assertEqual(stop(consumer), 0)
+
+    def test_source_gives_an_event_for_any_message(self):
+        self.subscribe()
+        binary = bytes(range(256))
+        messages = [Message({"tenant": "eu"}, b'{"open":true}'), Message({"tenant": "eu"}, b'{"open":true}'),
+                    Message({}, binary, "application/x-protobuf"), self.cloudevent(1),
+                    *[Message({}, b"")] * self.takes_empty_bodies]
+        self.peer.write(self.topic, messages)
+        self.consume(self.stage, accept="any")
+        self.assertEqual(self.stage.count("publish_status = ?", FAILED), 0)
+        self.assertEqual([json.loads(payload) for (payload,) in self.stage.rows("event_payload")],
+                         [{"open": True}, {"open": True}, {"waybill:datacontenttype": "application/x-protobuf",
+                                                           "data_base64": base64.b64encode(binary).decode()},
+                          {"number": 1}, *[None] * self.takes_empty_bodies])
+        self.assertEqual(set(self.stage.rows("topic")), {(self.topic,)})
+        self.assertEqual(self.stage.rows("event_headers ->> 'tenant'")[0], ("eu",))
+        self.assertEqual(len(set(self.stage.rows("aggregate_type, aggregate_id", "event_no <> 'C1'"))), 1)

@@ -1,0 +1,44 @@
+#pragma once
+// What a store remembers of the sources that feed it.
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "waybill/event_repository.hpp"
+#include "waybill/transports/broker_client.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::cli {
+
+/// The URL without its login and without the options that do not choose what is read.
+[[nodiscard]] std::string source_name(const Url& url);
+
+/// Where a source goes on at its next start.
+struct SourcePlace {
+  std::string checkpoint{};     ///< IConsumer::checkpoint()
+  std::size_t wanted_bytes{0};  ///< of the payload that last found no room in the store; 0: none waits
+
+  bool operator==(const SourcePlace&) const = default;
+};
+
+[[nodiscard]] SourcePlace read_source_place(IEventQueries& store, const std::string& source);
+void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place);
+
+/// What one source could not get from its broker, in all.
+struct SourceLosses {
+  std::string source;
+  std::uint64_t messages{0};
+  std::uint64_t uncounted{0};  ///< losses whose number of messages the broker did not tell
+  Timestamp last_time{};
+  std::string last_reason;
+};
+
+void record_losses(IEventRepository& store, const std::string& source, std::span<const brokers::Loss> losses);
+[[nodiscard]] std::vector<SourceLosses> read_losses(IEventQueries& store);
+/// As `10 messages lost`, or `messages may be lost`.
+[[nodiscard]] std::string loss_in_words(std::uint64_t messages, std::uint64_t uncounted);
+
+}  // namespace waybill::cli

@@ -1,0 +1,208 @@
+#include "waybill/transports/message_mapping.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <optional>
+
+#include "broker/message_template.hpp"
+#include "shaping/json_text.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/fitted.hpp"
+#include "waybill/json.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::size_t kTopicCharacters = 128;
+constexpr std::string_view kDebeziumTopics = "outbox.event.";
+
+/// A column of the event, and where it comes from unless the option of its name says otherwise.
+struct MappedColumn {
+  std::string_view option;
+  std::string EventContent::*column;
+  std::string_view any;
+  std::string_view debezium;
+};
+
+constexpr std::array<MappedColumn, 4> kMappedColumns{{
+    {"number", &EventContent::event_no, "{topic|routing_key}:{position}", "{header.id}"},
+    {"type", &EventContent::event_type, "{routing_key|topic}", "{header.eventType|header.type|body.eventType|topic}"},
+    {"aggregate_type", &EventContent::aggregate_type, "{topic|routing_key}", "{header.aggregateType|topic}"},
+    {"aggregate_id", &EventContent::aggregate_id, "{key|routing_key|topic}", "{key|topic}"},
+}};
+
+std::string_view content_type_header(const Binding& binding) {
+  return binding.content_type.empty() ? "content-type" : binding.content_type;
+}
+
+bool is_readable_text(std::string_view bytes) {
+  const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' ' && !is_json_blank(c); };
+  return utf8_length(bytes).has_value() && std::none_of(bytes.begin(), bytes.end(), is_control);
+}
+
+std::string payload_of_body(std::string_view type, std::string_view body) {
+  constexpr std::string_view kMark = "\xEF\xBB\xBF";
+  const bool may_be_json = type.empty() || is_json_type(type);
+  if (may_be_json && body.empty()) return "null";
+  const std::string_view unmarked = body.substr(body.starts_with(kMark) ? kMark.size() : 0);
+  if (may_be_json && !json_fault(unmarked)) return payload_of(type, unmarked);
+  return payload_of(type.empty() && is_readable_text(body) ? "text/plain; charset=utf-8" : type, body);
+}
+
+/// Kafka Connect's JsonConverter quotes a text, and with schemas.enable wraps it as {"schema":…,"payload":…}.
+std::string without_converter(const std::string& bytes, bool is_body) {
+  if (json_fault(bytes)) return bytes;
+  std::string_view json = transports::json_trimmed(bytes);
+  const JsonFields fields = json_fields(json, 3);
+  if (fields.size() == 2 && fields[0].first == "schema" && fields[1].first == "payload")
+    json = transports::json_trimmed(fields[1].second);
+  if (!json.starts_with('"')) return std::string{json};
+  std::string text = json_unquote(json);
+  return is_body && json_fault(text) ? std::string{json} : text;
+}
+
+Message as_debezium_routed_it(Message message) {
+  message.key = without_converter(message.key, false);
+  message.body = without_converter(message.body, true);
+  for (auto& header : message.headers) header.second = without_converter(header.second, false);
+  return message;
+}
+
+std::string json_quoted(std::string_view bytes) { return '"' + transports::json_escaped(as_text(bytes)) + '"'; }
+
+/// The members of event_headers. A name that comes several times has an array.
+class HeaderObject {
+ public:
+  void add(std::string_view name, std::string_view value) { values_[json_quoted(name)].push_back(json_quoted(value)); }
+
+  [[nodiscard]] std::optional<std::string> text() const {
+    std::string object;
+    for (const auto& [name, values] : values_) {
+      std::string list;
+      for (const std::string& value : values) list.append(list.empty() ? "" : ",").append(value);
+      object.append(object.empty() ? "{" : ",").append(name).append(":");
+      object += values.size() == 1 ? list : '[' + list + ']';
+    }
+    return object.empty() ? std::nullopt : std::optional{object + '}'};
+  }
+
+ private:
+  std::map<std::string, std::vector<std::string>> values_;
+};
+
+std::optional<std::string> address_column(std::string_view bytes) {
+  if (bytes.empty()) return std::nullopt;
+  std::string text = as_text(bytes);
+  return utf8_length(text) > kTopicCharacters ? fitted(std::move(text)) : text;
+}
+
+/// The message's own headers, and what of it the columns do not hold whole.
+std::optional<std::string> headers_for(const NewEvent& event, const Message& message, const Binding& binding) {
+  HeaderObject headers;
+  for (const auto& [name, value] : message.headers)
+    if (!same_header_name(name, content_type_header(binding))) headers.add(name, value);
+  const auto keep = [&](std::string_view name, const std::string& bytes, std::string_view column) {
+    const auto is_named = [&](const auto& header) { return header.first == name; };
+    if (!bytes.empty() && as_text(bytes) != column &&
+        std::none_of(message.headers.begin(), message.headers.end(), is_named))
+      headers.add(name, bytes);
+  };
+  keep("partitionkey", message.key, event.aggregate_id);
+  keep("messagetopic", message.topic, event.topic.value_or(""));
+  keep("messageroutingkey", message.routing_key, event.routing_key.value_or(""));
+  if (const std::string type{content_type_of(binding, message)}; is_json_type(type) || !is_content_type(type))
+    keep("datacontenttype", type, "application/json");
+  return headers.text();
+}
+
+}  // namespace
+
+struct MessageMapping::Rules {
+  const Broker& broker;
+  bool takes_any{false};
+  bool debezium{false};
+  std::vector<MessageTemplate> templates{};  ///< as kMappedColumns
+  std::vector<bool> given{};
+};
+
+MessageMapping::MessageMapping(const Broker& broker, const Url& url) {
+  const Options options(url, options_of(broker, Role::consumer));
+  Rules rules{broker, options.text("accept") != "events", options.text("accept") == "debezium"};
+  for (const MappedColumn& mapped : kMappedColumns) {
+    const std::string_view text = options.text(mapped.option);
+    const std::string_view otherwise = rules.debezium ? mapped.debezium : mapped.any;
+    rules.templates.emplace_back(mapped.option, text.empty() ? otherwise : text);
+    rules.given.push_back(!text.empty());
+    if (text.empty()) continue;
+    if (options.given("accept") && options.text("accept") == "events")
+      throw ConfigError(std::string{mapped.option} + " is for messages that are no events; write accept=any");
+    if (mapped.column == &EventContent::event_no && text.find('{') == std::string_view::npos)
+      throw ConfigError("number would be the same for all messages; write a placeholder, as in number={header.id}");
+    rules.takes_any = true;
+  }
+  rules_ = std::make_unique<const Rules>(std::move(rules));
+}
+
+MessageMapping::~MessageMapping() = default;
+
+bool MessageMapping::takes_any() const noexcept { return rules_->takes_any; }
+
+NewEvent MessageMapping::event_of(const Message& message, std::string_view spare_number) const {
+  const Rules& rules = *rules_;
+  const std::optional<Message> routed = rules.debezium ? std::optional{as_debezium_routed_it(message)} : std::nullopt;
+  const Message& plain = routed ? *routed : message;
+  NewEvent event;
+  event.event_source = fitted(std::string{rules.broker.scheme});
+  event.event_payload = payload_of_body(content_type_of(rules.broker.binding, plain), plain.body);
+  event.topic = address_column(plain.topic);
+  event.routing_key = address_column(plain.routing_key);
+  for (std::size_t at = 0; at < kMappedColumns.size(); ++at) {
+    const MappedColumn& mapped = kMappedColumns[at];
+    const bool is_number = mapped.column == &EventContent::event_no;
+    std::string value = rules.templates[at].fill(plain, event.event_payload);
+    if (value.empty() && (rules.given[at] || (rules.debezium && is_number)))
+      throw InvalidEvent(std::string{mapped.option}, std::string{mapped.option} + "=" + rules.templates[at].text() +
+                                                         ": the message has no such value");
+    if (value.empty()) value = is_number ? spare_number : "message";
+    if (rules.debezium && !rules.given[at] && value == plain.topic && value.starts_with(kDebeziumTopics) &&
+        value.size() > kDebeziumTopics.size())
+      value.erase(0, kDebeziumTopics.size());
+    event.*mapped.column = fitted(std::move(value));
+  }
+  event.event_headers = headers_for(event, plain, rules.broker.binding);
+  return event;
+}
+
+// A Waybill's event has a receipt in its remark, and means what it leaves out.
+bool add_address(NewEvent& cloudevent, const Message& message) {
+  if (cloudevent.remark) return false;
+  const auto address = [&] { return std::tuple{cloudevent.topic, cloudevent.routing_key, cloudevent.aggregate_id}; };
+  const auto before = address();
+  if (!cloudevent.topic) cloudevent.topic = address_column(message.topic);
+  if (!cloudevent.routing_key) cloudevent.routing_key = address_column(message.routing_key);
+  const bool is_own_aggregate =
+      cloudevent.aggregate_id == cloudevent.event_no && cloudevent.aggregate_type == cloudevent.event_source;
+  if (is_own_aggregate && !message.key.empty()) cloudevent.aggregate_id = fitted(as_text(message.key));
+  return address() != before;
+}
+
+std::string as_text(std::string_view bytes) {
+  if (utf8_length(bytes) && bytes.find('\0') == std::string_view::npos) return std::string{bytes};
+  static constexpr PlainCharacters kPlainInKeys(":/");
+  std::string text;
+  percent_encode(bytes, kPlainInKeys, text);
+  return text;
+}
+
+std::string_view content_type_of(const Binding& binding, const Message& message) {
+  if (!message.content_type.empty()) return message.content_type;
+  for (const auto& [name, value] : message.headers)
+    if (same_header_name(name, content_type_header(binding))) return value;
+  return {};
+}
+
+}  // namespace waybill::brokers

@@ -1,0 +1,126 @@
+#include "broker/message_template.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <limits>
+#include <optional>
+
+#include "shaping/json_text.hpp"
+#include "waybill/json.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/transports/message_mapping.hpp"
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::size_t kAllOfThem = std::numeric_limits<std::size_t>::max();
+
+constexpr std::array<std::pair<std::string_view, std::string Message::*>, 5> kMessageFields{{
+    {"topic", &Message::topic},
+    {"routing_key", &Message::routing_key},
+    {"key", &Message::key},
+    {"id", &Message::id},
+    {"position", &Message::position},
+}};
+
+/// Removes what stands before the first separator, and that too.
+std::string_view take_until(std::string_view& text, std::string_view separators) {
+  const std::string_view front = text.substr(0, text.find_first_of(separators));
+  text.remove_prefix(std::min(text.size(), front.size() + 1));
+  return front;
+}
+
+std::optional<std::size_t> index_in(std::string_view text) {
+  std::size_t index = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), index);
+  return error == std::errc{} && end == text.data() + text.size() ? std::optional{index} : std::nullopt;
+}
+
+bool is_message_placeholder(std::string_view name) {
+  const bool has_path = name.find('.') != std::string_view::npos;
+  const std::string_view field = take_until(name, ".");
+  if (field == "header" || field == "body") return !name.empty();
+  if (has_path) return (field == "topic" || field == "routing_key") && index_in(name).has_value();
+  return std::any_of(kMessageFields.begin(), kMessageFields.end(), [&](const auto& one) { return one.first == field; });
+}
+
+std::string_view json_child(std::string_view json, std::string_view name) {
+  if (const auto index = index_in(name); index && json.starts_with('[')) {
+    const std::vector<std::string_view> elements = split_array(json, kAllOfThem);
+    return *index < elements.size() ? elements[*index] : std::string_view{};
+  }
+  std::string_view found;
+  for (const auto& [key, value] : json_fields(json, kAllOfThem))
+    if (key == name) found = value;
+  return found;
+}
+
+std::string scalar_at(std::string_view json, std::string_view path) {
+  json = transports::json_trimmed(json);
+  while (!path.empty()) json = transports::json_trimmed(json_child(json, take_until(path, ".")));
+  if (json.starts_with('"')) return json_unquote(json);
+  return std::string{json == "null" || json.starts_with('{') || json.starts_with('[') ? "" : json};
+}
+
+/// MQTT parts the levels of a topic by slashes and allows dots in them; the other brokers use dots.
+std::string_view level_of(std::string_view topic, std::size_t index) {
+  const std::string_view separator = topic.find('/') == std::string_view::npos ? "." : "/";
+  for (; index > 0 && !topic.empty(); --index) take_until(topic, separator);
+  return take_until(topic, separator);
+}
+
+std::string value_named(std::string_view name, const Message& message, std::string_view json) {
+  const std::string_view field = take_until(name, ".");
+  if (field == "body") return scalar_at(json, name);
+  for (const auto& [known, member] : kMessageFields)
+    if (known == field)
+      return name.empty() ? message.*member : std::string{level_of(message.*member, index_in(name).value_or(0))};
+  const auto last = std::find_if(message.headers.rbegin(), message.headers.rend(),
+                                 [&](const auto& header) { return same_header_name(header.first, name); });
+  return last == message.headers.rend() ? std::string{} : last->second;
+}
+
+}  // namespace
+
+MessageTemplate::MessageTemplate(std::string_view option, std::string_view text) : text_(text) {
+  const auto refusal = [&](const std::string& what) {
+    return ConfigError(std::string{option} + ": " + what +
+                       "; write {topic}, {topic.N}, {routing_key}, {key}, {id}, {position}, {header.NAME} or "
+                       "{body.PATH}, or several as {key|topic}");
+  };
+  while (!text.empty()) {
+    const std::size_t open = text.find_first_of("{}");
+    Part& part = parts_.emplace_back(Part{std::string{text.substr(0, open)}, {}});
+    if (open == std::string_view::npos) break;
+    const std::size_t close = text.find_first_of("{}", open + 1);
+    if (text[open] != '{' || close == std::string_view::npos || text[close] != '}')
+      throw refusal("its braces are not in pairs");
+    std::string_view names = text.substr(open + 1, close - open - 1);
+    do {
+      if (!is_message_placeholder(part.names.emplace_back(take_until(names, "|"))))
+        throw refusal("{" + printable_line(part.names.back()) + "} is no part of a message");
+    } while (!names.empty());
+    text.remove_prefix(close + 1);
+  }
+}
+
+std::string MessageTemplate::fill(const Message& message, std::string_view json) const {
+  std::string filled;
+  for (const Part& part : parts_) {
+    std::string value;
+    for (const std::string& name : part.names)
+      if (value.empty()) value = value_named(name, message, json);
+    if (value.empty() && !part.names.empty()) return {};
+    filled.append(part.text).append(as_text(value));
+  }
+  return filled;
+}
+
+bool same_header_name(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && (a.empty() || ::strncasecmp(a.data(), b.data(), a.size()) == 0);
+}
+
+}  // namespace waybill::brokers
