@@ -70,12 +70,11 @@ void AmqpConnection::log_in(const Settings& settings, int heartbeat) {
   const amqp_table_t properties{static_cast<int>(entries.size()), entries.data()};
   const bool as_guest = settings.user.empty() && settings.password.empty();
   const bool by_certificate = settings.options.text("sasl") == "external";
-  const char* user = as_guest ? "guest" : settings.user.c_str();
-  // EXTERNAL reads only the first text, and RabbitMQ takes no notice of it.
+  // For EXTERNAL the library sends the user alone, which must not be empty. RabbitMQ takes no notice of it.
   const amqp_rpc_reply_t reply = api_.amqp_login_with_properties(
       state(), settings.path.empty() ? "/" : settings.path.c_str(), AMQP_DEFAULT_MAX_CHANNELS, AMQP_DEFAULT_FRAME_SIZE,
       heartbeat, &properties, by_certificate ? AMQP_SASL_METHOD_EXTERNAL : AMQP_SASL_METHOD_PLAIN,
-      by_certificate ? "" : user, as_guest ? "guest" : settings.password.c_str());
+      as_guest ? "guest" : settings.user.c_str(), as_guest ? "guest" : settings.password.c_str());
   if (reply.library_error == AMQP_STATUS_BROKER_UNSUPPORTED_SASL_METHOD)
     throw TransportError(by_certificate
                              ? "it takes no login by certificate: it needs EXTERNAL among its auth_mechanisms, "

@@ -92,7 +92,7 @@ class MqttSession {
     std::optional<int> suback{};
     int disconnect{0};
     bool session_present{false};
-    bool has_retained{false};  ///< set by the caller: the retained messages that follow the SUBACK are repetitions
+    bool has_retained{false};     ///< set by the caller: the retained messages that follow the SUBACK are repetitions
     std::uint16_t keep_alive{0};  ///< in seconds, as the broker may have changed it
     std::uint32_t largest_packet{MQTT_MAX_PAYLOAD};
     std::vector<std::pair<int, int>> pubacks{};  ///< behind the packet's identifier
