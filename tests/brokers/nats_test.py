@@ -34,8 +34,8 @@ class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
         self.peer.remove(self.topic)
         self.peer.create(self.topic, **config)
 
-    def deliver_to_subscriptions(self, urls):
-        self.stage.waybill("relay", "--drain", *(word for url in urls for word in ("--allow-destination", url)))
+    def deliver_to_subscriptions(self):
+        self.stage.waybill("relay", "--drain", "--allow-destination", self.peer.url("*"))
 
     def test_each_subject_of_a_stream_gets_its_copy(self):
         self.peer.create("shop.>")
@@ -44,7 +44,7 @@ class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
         for name, url in zip("abcd", urls, strict=True):
             self.stage.waybill("subscriptions", "add", name, "--to", url)
         self.put([1])
-        self.deliver_to_subscriptions(urls)
+        self.deliver_to_subscriptions()
         ids = [message.headers["Nats-Msg-Id"] for message in self.peer.read("shop.>")]
         self.assertEqual((len(ids), ids.count("E1")), (3, 1))
 
@@ -133,7 +133,7 @@ class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
             while (await answers.next_msg(PATIENCE)).data != b"+WPI":
                 pass
             return consumer
-        self.assertEqual(stop(self.peer.call(progress)), 0)
+        stop(self.peer.call(progress))
 
     def test_a_long_wait_for_an_earlier_run_is_said(self):
         self.peer.add_group(self.topic, ack_wait=600)

@@ -95,8 +95,12 @@ bool AmqpPlace::finds_place(std::uint64_t offset, const std::string& fingerprint
 
 /// The checkpoint moves, too, so that the loss is counted once.
 void AmqpPlace::skip_to(std::uint64_t offset) {
-  losses_.push_back(
-      {offset - read_.next, "queue '" + queue_ + "': the stream's retention removed messages before they were read"});
+  // A segment begins with a record of the stream's own, so a single offset may have been no message.
+  const std::uint64_t offsets = offset - read_.next;
+  losses_.push_back({offsets > 1 ? std::optional{offsets} : std::nullopt,
+                     "queue '" + queue_ + "': the stream's retention removed the offsets " +
+                         std::to_string(read_.next) + " to " + std::to_string(offset - 1) +
+                         ", its own records among them, before they were read"});
   read_ = acknowledged_ = {offset};
 }
 
