@@ -85,7 +85,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.take(1)
         self.write_segments(10)
         said = self.consume(self.stage, accept="any").stderr
-        counted = int(re.search(r"(\d+) messages lost: .*retention", said)[1])
+        counted = sum(map(int, re.findall(r"(\d+) messages lost: .*retention removed", said)))
         self.assertGreaterEqual(counted, 11 - self.stage.count())  # Each segment has a record of the stream's own.
 
     def test_retention_may_overtake_a_consumer_that_waits_for_its_store(self):
@@ -93,7 +93,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         consumer = self.start_consumer("sqlite:events.db?max_events=2", in_flight=1)
         self.wait_for_log("max_events")
         self.write_segments(10)
-        self.stage.wait(lambda: self.stage.make_room() or "retention" in self.stage.log())
+        self.stage.wait(lambda: self.stage.make_room() or "retention removed" in self.stage.log())
         stop(consumer)
 
     def test_a_full_store_uses_up_no_delivery_limit(self):
