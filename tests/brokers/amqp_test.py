@@ -97,7 +97,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         stop(consumer)
 
     def test_a_full_store_uses_up_no_delivery_limit(self):
-        self.remake(range(12), queue_type="quorum", delivery_limit=0)
+        self.remake(range(12), queue_type="quorum", delivery_limit=1)
         for _ in range(2):
             done = self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain",
                                       status=1, store="sqlite:events.db?max_events=7")

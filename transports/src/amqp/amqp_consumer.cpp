@@ -129,7 +129,14 @@ class AmqpConsumer final : public IConsumer {
 
   /// Only of a queue that counts deliveries: a classic one may be deleted with its last consumer.
   void cancel() {
-    if (!counts_deliveries_ || std::exchange(prefetch_, 0) == 0) return;
+    if (!counts_deliveries_ || prefetch_ == 0) return;
+    // What the queue has sent, and the channel has not passed on yet, would go back and count as delivered.
+    for (const Countdown time{kMoment}; given_.size() + arrived_.size() < prefetch_ && !time.over();) {
+      const auto frame = connection_.next_frame(kMoment / 2);
+      if (!frame) break;
+      if (frame->channel == channel_) hear(*frame);
+    }
+    prefetch_ = 0;
     connection_.require_answer(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_view(kTag)));
   }
 
