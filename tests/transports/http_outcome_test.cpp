@@ -67,8 +67,10 @@ TEST_CASE("http: what a status says of an event that goes alone") {
     INFO(status);
     const Outcome outcome = meet(http_reply(status, "why\tnot"));
     CHECK(outcome.kind == kind);
-    if (kind != Kind::delivered) CHECK_THAT(outcome.reason, Contains("HTTP " + std::to_string(status) + ": why not"));
+    CHECK_THAT(outcome.reason, Contains("HTTP " + std::to_string(status) + (status == 204 ? "" : ": why not")));
   }
+  CHECK(meet(http_reply(200)).reason == "HTTP 200");
+  CHECK(meet(http_reply(303, "ok", "Location: /done\r\n"), "deliver_on=303").reason == "HTTP 303: ok");
   CHECK(meet(http_reply(409), "deliver_on=409,412").kind == Kind::delivered);
   CHECK(meet(http_reply(404), "retry_on=404").kind == Kind::retry);
   CHECK(meet(http_reply(503), "reject_on=503").kind == Kind::rejected);

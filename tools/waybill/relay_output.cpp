@@ -39,7 +39,7 @@ class LoggedTransport final : public ITransport {
       debug_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
              counted(event.event_payload.size(), "byte") + ", attempt " +
              std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_word(outcome.kind) +
-             (outcome.reason.empty() ? "" : ": " + outcome.reason));
+             (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
     }
     return outcomes;
   }

@@ -100,7 +100,7 @@ std::string sample_verdict(const SampleResult& result) {
 nlohmann::ordered_json sample_json(const SampleResult& result) {
   return {{"event_no", result.event_no},
           {"outcome", sample_outcome_name(result.outcome.kind)},
-          {"reason", result.outcome.reason},
+          {"reason", result.outcome.kind == Outcome::Kind::delivered ? "" : result.outcome.reason},
           {"took_ms", std::chrono::duration_cast<std::chrono::milliseconds>(result.took).count()},
           {"exchange", result.exchange}};
 }

@@ -154,10 +154,9 @@ class HttpClient::Transfer {
       describe(code, ended);
       return ended;
     }
-    const bool matters = ended.status < 200 || ended.status > 299;
-    if (matters) ended.reason = shown_body();
+    if (!head_.empty()) ended.reason = shown_body();
     ended.retry_after = header("Retry-After");
-    if (matters) ended.location = location();
+    if (ended.status < 200 || ended.status > 299) ended.location = location();
     return ended;
   }
 

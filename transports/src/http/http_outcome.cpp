@@ -100,12 +100,12 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
   if (ended.kind == Ended::Kind::away) return {Blames::host, Outcome::unavailable(ended.reason)};
   if (ended.kind == Ended::Kind::silent) return {Blames::either, Outcome::unavailable(ended.reason)};
   const StatusRange meaning = meaning_of(ended.status, options);
-  if (meaning.kind == Kind::delivered) return {meaning.blames, Outcome::delivered()};
   Verdict verdict{meaning.blames, {meaning.kind, "HTTP " + std::to_string(ended.status), {}}, false};
   Outcome& outcome = verdict.outcome;
-  if (!ended.location.empty()) outcome.reason += " to " + redact_url(ended.location) + ", which is not followed";
+  if (!ended.location.empty() && outcome.kind != Kind::delivered)
+    outcome.reason += " to " + redact_url(ended.location) + ", which is not followed";
   if (!ended.reason.empty()) outcome.reason += ": " + ended.reason;
-  if (outcome.kind == Kind::rejected) return verdict;
+  if (outcome.kind == Kind::delivered || outcome.kind == Kind::rejected) return verdict;
   outcome.retry_after = parse_retry_after(ended.retry_after, now);
   if (outcome.retry_after) outcome.retry_after = std::min(*outcome.retry_after, options.retry_after_max);
   verdict.put_off = ended.status == kBusy && outcome.retry_after;
