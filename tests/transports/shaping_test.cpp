@@ -128,6 +128,18 @@ TEST_CASE("shaping: the content type chooses the escaping") {
   CHECK_THAT(shaping_fault("content_type=text/csv"), Contains("content_type: write"));
 }
 
+TEST_CASE("shaping: XML stays well-formed, and a parser reads from it what XML can hold of a value") {
+  ShapeBed bed;
+  const auto body = [&](const std::string& text) {
+    return bed.body(template_option(text) + "&content_type=application/xml", R"("\u0000\u000b\uffff--\t\r\n")");
+  };
+  const std::string lost = "\uFFFD\uFFFD\uFFFD";
+  CHECK(body("<a>{{payload}}</a>") == "<a>" + lost + "--\t&#13;\n</a>");
+  CHECK(body("<a b='{{payload}}'/>") == "<a b='" + lost + "--&#9;&#13;&#10;'/>");
+  CHECK(body("<a><![CDATA[<{{payload}}]]></a>") == "<a><![CDATA[<" + lost + "--\t\r\n]]></a>");
+  CHECK(body("<a><!-- {{payload}} --></a>") == "<a><!-- " + lost + "&#45;&#45;\t\r\n --></a>");
+}
+
 TEST_CASE("shaping: a bad template is refused with its place") {
   const auto [text, fault] = GENERATE(table<std::string, std::string>({
       {"", "line 1, column 1: it is empty"},

@@ -35,10 +35,45 @@ constexpr std::array<std::string_view, 12> kTemplateNames{
     "event_no", "event_type",  "event_version", "event_source", "aggregate_type", "aggregate_id",
     "topic",    "routing_key", "trace_id",      "create_time",  "payload",        "headers"};
 
+/// Where in XML or HTML a value stands.
+enum class MarkupPlace { text, attribute, comment, cdata };
+
+/// By the template's own text in front of it.
+MarkupPlace place_behind(std::string_view markup) {
+  const auto is_within = [markup](std::string_view opening, std::string_view closing) {
+    const std::size_t at = markup.rfind(opening);
+    return at != std::string_view::npos && markup.find(closing, at) == std::string_view::npos;
+  };
+  if (is_within("<![CDATA[", "]]>")) return MarkupPlace::cdata;
+  if (is_within("<!--", "-->")) return MarkupPlace::comment;
+  return is_within("<", ">") ? MarkupPlace::attribute : MarkupPlace::text;
+}
+
+/// XML 1.0 has no way to write most control characters, U+FFFE and U+FFFF (2.2), so they become U+FFFD. Its parsers
+/// turn a carriage return into a line feed (2.11), and in an attribute all blanks into spaces (3.3.3); a comment must
+/// not hold two hyphens (2.5).
+std::string markup_escaped(const std::string& value, MarkupPlace place) {
+  constexpr std::string_view kReplacement = "\xEF\xBF\xBD";
+  std::string text;
+  for (const char c : mustache::html_escape(value)) {
+    const bool would_change = place == MarkupPlace::attribute ? c != ' ' && is_json_blank(c)
+                              : place == MarkupPlace::comment ? c == '-'
+                                                              : c == '\r' && place == MarkupPlace::text;
+    if (would_change)
+      text += "&#" + std::to_string(c) + ";";
+    else if (static_cast<unsigned char>(c) < ' ' && !is_json_blank(c))
+      text += kReplacement;
+    else
+      text += (c == '\xBE' || c == '\xBF') && text.ends_with("\xEF\xBF") ? kReplacement.back() : c;
+  }
+  return text;
+}
+
 struct TemplateTag {
   TagType type;
   std::vector<std::string> name;  ///< none: `.`
   bool in_string;                 ///< of a JSON body
+  MarkupPlace place;              ///< in a body of markup
   std::size_t cost;               ///< of the look-up, and of each round of a section
 };
 
@@ -139,7 +174,8 @@ class TemplateReader {
            "an event has no '" + first + "'; did you mean " + (near.empty() ? "payload." + name : near) + "?");
     }
     const std::size_t length = node.tag.section_text ? node.tag.section_text->size() : 0;
-    tags.push_back({node.tag.type, std::move(parts), state_.inside(), kStepCost + name.size() + length});
+    const MarkupPlace place = is_json_ ? MarkupPlace::text : place_behind(numbered);
+    tags.push_back({node.tag.type, std::move(parts), state_.inside(), place, kStepCost + name.size() + length});
     return std::to_string(tags.size() - 1);
   }
 
@@ -200,7 +236,7 @@ class EventValues final : public mustache::basic_context<std::string> {
       section_ = {&rounds_of(value), tag.cost};
       return &section_.rounds->list;
     }
-    const std::string text = written(value, tag.in_string);
+    const std::string text = written(value, tag);
     spend(std::max(text.size(), value.size()));
     text_ = mustache::data{text};
     return &text_;
@@ -275,14 +311,14 @@ class EventValues final : public mustache::basic_context<std::string> {
     return rounds;
   }
 
-  std::string written(std::string_view value, bool in_string) const {
-    if (type_ == BodyType::json && !in_string) return std::string{value.empty() ? "null" : value};
+  std::string written(std::string_view value, const TemplateTag& tag) const {
+    if (type_ == BodyType::json && !tag.in_string) return std::string{value.empty() ? "null" : value};
     if (value == "null") return {};
     const bool is_string = value.starts_with('"');
     if (type_ == BodyType::json)
       return is_string ? std::string{value.substr(1, value.size() - 2)} : json_escaped(value);
     std::string text = is_string ? json_unquote(value) : std::string{value};
-    if (type_ == BodyType::markup) return mustache::html_escape(text);
+    if (type_ == BodyType::markup) return markup_escaped(text, tag.place);
     if (type_ == BodyType::form) percent_encode(std::exchange(text, {}), PlainCharacters(""), text);
     return text;
   }
