@@ -9,6 +9,7 @@
 
 #include "filter.hpp"
 #include "subscriptions/fields.hpp"
+#include "text.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill::cli {
@@ -36,12 +37,27 @@ void require_signing_secret(std::string_view secret) {
     throw ConfigError("secret: is whsec_ and 24 to 64 bytes in base64");
 }
 
+void end_overlap(Subscription& subscription) {
+  subscription.old_secret.clear();
+  subscription.old_secret_until = {};
+}
+
+/// Two secrets sign at most, and nobody here knows which of them the receiver has.
+void require_no_overlap(const Subscription& subscription, Timestamp now) {
+  if (subscription.old_secret.empty() || subscription.old_secret_until <= now) return;
+  throw ConfigError("overlap: the secret before the last rotation signs until " +
+                    format_short(subscription.old_secret_until) +
+                    " UTC, and another rotation would end that. Wait until then. If the newest secret was lost, "
+                    "change the subscription to one of your own (--secret-file), which leaves the old one signing. An "
+                    "overlap of 0s ends both at once");
+}
+
 void sign_with(Subscription& subscription, const std::string& secret) {
   if (!secret.empty() && !subscription.is_webhook()) throw ConfigError("secret: only http and https are signed");
   if (!secret.empty()) require_signing_secret(secret);
   subscription.secret = secret;
-  subscription.old_secret.clear();
-  subscription.old_secret_until = {};
+  // Else the old one goes on for the time that its rotation has promised.
+  if (secret.empty() || secret == subscription.old_secret) end_overlap(subscription);
 }
 
 Url place_of_destination(const std::string& to) {
@@ -136,15 +152,17 @@ SubscriptionManager::Saved SubscriptionManager::rotate(const std::string& name, 
                                                        const Secret& secret) {
   if (secret && secret->empty()) throw ConfigError("secret: a rotation needs one; a change takes it away");
   const std::string next = secret ? *secret : fresh_secret();
-  const Timestamp until = store_.now() + overlap;
+  const Timestamp now = store_.now();
   Saved saved = edit(name, [&](Subscription& subscription) {
     require_kept_in_store(subscription);
     const std::string old = subscription.secret;
     if (old == next) return;  // a request that is repeated must not end the overlap
+    if (overlap > Duration{0}) require_no_overlap(subscription, now);
     sign_with(subscription, next);
+    end_overlap(subscription);
     if (old.empty() || overlap == Duration{0}) return;
     subscription.old_secret = old;
-    subscription.old_secret_until = until;
+    subscription.old_secret_until = now + overlap;
   });
   if (!secret) saved.secret = next;
   return saved;

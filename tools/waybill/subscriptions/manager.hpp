@@ -50,6 +50,7 @@ class SubscriptionManager {
   /// `fields`: as fields.hpp reads them.
   Saved add(const nlohmann::json& fields, const Secret& secret);
   Saved change(const std::string& name, const nlohmann::json& fields, const Secret& secret);
+  /// Refuses while the last rotation's overlap lasts, unless `overlap` is 0.
   Saved rotate(const std::string& name, Duration overlap, const Secret& secret);
   /// One that is paused keeps its pause.
   Saved pause(const std::string& name, const std::string& by, const std::string& reason);
