@@ -27,7 +27,8 @@ class NamedDatabases {
  public:
   std::shared_ptr<MemoryDatabase> open(const Url& url, const OpenContext& context) {
     if (url.has_authority)
-      throw ConfigError("store '" + url.redacted() + "': memory: takes no host, write memory: or memory:NAME");
+      throw ConfigError("store '" + redacted_with_unknown(url, {}) +
+                        "': memory: takes no host, write memory: or memory:NAME");
     MemoryOptions wanted = read(url, context);
     if (url.path.empty()) return make_memory_database(std::move(wanted));
     const std::lock_guard lock(mutex_);

@@ -111,20 +111,24 @@ std::string shown(std::string_view piece, std::string_view redacted_url) {
 }
 
 std::string unknown_option(const Url& url, const std::string& key, std::span<const OptionSpec> specs) {
-  const std::string shown_url = url.redacted();
+  const std::string shown_url = redacted_with_unknown(url, specs);
   std::string message = "unknown option" + shown(key, shown_url) + " in '" + shown_url + "'";
   std::vector<std::string> names;
   for (const OptionSpec& spec : specs) names.emplace_back(spec.name);
   if (names.empty()) return message + "; " + url.scheme + ": takes none";
+  // Before a guess at a misspelling: the `code` of a pasted address is one letter from `mode`.
+  if (is_web_scheme(url.scheme))
+    message += "; the receiver's own parameters go into query=, as in ?query=a=1%26b=2, with & as %26 and % as %25";
   if (const std::string near = nearest_name(key, names); !near.empty())
-    return message + "; did you mean '" + near + "'?";
+    return message + (is_web_scheme(url.scheme) ? "; or" : ";") + " did you mean '" + near + "'?";
   message += "; known are:";
   for (const std::string& name : names) message += " " + name;
   return message;
 }
 
-std::string bad_value(const Url& url, const OptionSpec& spec, const std::string& value) {
-  const std::string shown_url = url.redacted();
+std::string bad_value(const Url& url, const OptionSpec& spec, const std::string& value,
+                      std::span<const OptionSpec> specs) {
+  const std::string shown_url = redacted_with_unknown(url, specs);
   const std::string shown_value = is_secret_key(spec.name) ? "" : shown(value, shown_url);
   return "option " + std::string{spec.name} + " in '" + shown_url + "' can't be" +
          (shown_value.empty() ? " that" : shown_value) + "; write " + wanted(spec);
@@ -157,7 +161,7 @@ Options::Options(const Url& url, std::span<const OptionSpec> specs) : specs_(spe
     const auto spec = std::find_if(specs_.begin(), specs_.end(),
                                    [&, k = std::string_view{key}](const OptionSpec& one) { return one.name == k; });
     if (spec == specs_.end()) throw ConfigError(unknown_option(url, key, specs_));
-    if (!fits(*spec, value)) throw ConfigError(bad_value(url, *spec, value));
+    if (!fits(*spec, value)) throw ConfigError(bad_value(url, *spec, value, specs_));
     const auto index = static_cast<std::size_t>(spec - specs_.begin());
     values_[index] = value;
     given_[index] = true;

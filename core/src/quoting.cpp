@@ -74,6 +74,18 @@ std::string printable_line(std::string_view text) {
   return replace_unprintable(text, [](char32_t, std::string& out) { out += '?'; });
 }
 
+std::string_view whole_characters(std::string_view piece) {
+  constexpr std::size_t kMostLeft = 3;  // bytes of a character that was cut
+  const auto continues = [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) == 0x80; };
+  for (std::size_t count = 0; count < kMostLeft && !piece.empty() && continues(piece.front()); ++count)
+    piece.remove_prefix(1);
+  for (std::size_t count = 1; count <= std::min(kMostLeft, piece.size()); ++count) {
+    const std::size_t at = piece.size() - count;
+    if (!continues(piece[at])) return utf8::character_at(piece, at) == 0 ? piece.substr(0, at) : piece;
+  }
+  return piece;
+}
+
 std::string printable_json(std::string_view json) {
   return replace_unprintable(json, [](char32_t code, std::string& out) {
     if (code == U'\n' || code == U'\r' || code == U'\t') {  // JSON has them between values only

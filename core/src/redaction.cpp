@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <functional>
 
 #include "ascii.hpp"
 #include "host_list.hpp"
 #include "secret.hpp"
 #include "utf8.hpp"
+#include "waybill/options.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill {
@@ -16,6 +18,13 @@ using Views = std::vector<std::string_view>;
 
 constexpr std::size_t kMaxShown = 300;  ///< characters of a URL in a message
 constexpr std::size_t kAbsent = std::string_view::npos;
+
+/// The options of http and https whose values may be shown. Any other is likely to be the receiver's own, pasted with
+/// its address, and those hold keys under any name: code, sig, auth.
+constexpr std::string_view kShownWebOptions =
+    " mode batch_events batch_bytes method content_type hide_path header_file token_file sign_secret_file concurrency"
+    " timeout connect_timeout ca_file client_cert_file client_key_file verify proxy deliver_on retry_on reject_on"
+    " wait_on retry_after_max gone_pause response_limit fields template template_file ";
 
 bool has_part(std::string_view text, std::string_view part) { return text.find(part) != kAbsent; }
 
@@ -54,7 +63,7 @@ struct UrlPieces {
     query = behind_mark(rest, path);
   }
 
-  [[nodiscard]] bool is_web() const { return scheme == "http" || scheme == "https"; }
+  [[nodiscard]] bool is_web() const { return is_web_scheme(scheme); }
   [[nodiscard]] bool has_bad_port() const {
     const std::string_view first = takes_host_list(scheme) ? up_to(port, ",") : port;
     return has_port && (first.empty() || first.size() > 5 || !std::all_of(first.begin(), first.end(), is_digit));
@@ -176,6 +185,17 @@ void add_secret_path(const UrlPieces& url, Views& secrets) {
     if (looks_random(segment)) secrets.push_back(segment);
 }
 
+/// A name that looks random is a key by itself, as in `/hook?KEY`; its = may be padding.
+void add_unknown_options(std::string_view query, const std::function<bool(std::string_view)>& is_known,
+                         Views& secrets) {
+  for (const std::string_view option : pieces_between(query, "&")) {
+    const std::string_view key = up_to(option, "=");
+    if (is_known(key)) continue;
+    const std::string_view secret = looks_random(key) ? option : behind_mark(option, key);
+    if (!secret.empty()) secrets.push_back(secret);
+  }
+}
+
 /// Of the words of exec:, which may be URLs or USER:PASSWORD@HOST.
 void add_arguments(std::string_view command, Views& secrets) {
   for (const std::string_view word : pieces_between(command, " ")) {
@@ -198,6 +218,15 @@ std::string with_stars(std::string_view text, Views secrets) {
   return shown.append(text.substr(done));
 }
 
+std::string without_unknown_values(std::string_view text, std::span<const OptionSpec> known) {
+  const auto is_known = [known](std::string_view key) {
+    return std::any_of(known.begin(), known.end(), [key](const OptionSpec& spec) { return spec.name == key; });
+  };
+  Views secrets = secrets_of_url(text);
+  add_unknown_options(behind_mark(text, up_to(text, "?")), is_known, secrets);
+  return with_stars(text, std::move(secrets));
+}
+
 }  // namespace
 
 std::vector<std::string_view> secrets_of_url(std::string_view text) {
@@ -205,6 +234,8 @@ std::vector<std::string_view> secrets_of_url(std::string_view text) {
   Views secrets;
   add_credentials(url, secrets);
   add_secret_path(url, secrets);
+  const auto is_shown = [](std::string_view key) { return has_part(kShownWebOptions, " " + std::string{key} + " "); };
+  if (url.is_web()) add_unknown_options(url.query, is_shown, secrets);
   if (url.scheme == "exec") add_arguments(url.path, secrets);
   return secrets;
 }
@@ -232,6 +263,14 @@ std::string without_secrets(std::string_view message) {
 
 std::string redact_url(std::string_view text) {
   return utf8::for_message(with_stars(text, secrets_of_url(text)), kMaxShown);
+}
+
+std::string redacted_with_unknown(const Url& url, std::span<const OptionSpec> known) {
+  return without_unknown_values(url.to_string(), known);
+}
+
+std::string redact_bad_url(std::string_view text) {
+  return utf8::for_message(without_unknown_values(text, {}), kMaxShown);
 }
 
 std::string Url::redacted() const {

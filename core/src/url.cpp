@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <charconv>
+#include <tuple>
 
 #include "ascii.hpp"
 #include "host_list.hpp"
+#include "secret.hpp"
 #include "utf8.hpp"
 #include "waybill/error.hpp"
 #include "waybill/quoting.hpp"
@@ -54,14 +56,14 @@ class Parser {
       url_.has_authority = true;
       read_authority(take_until(left_, "/?"));
     }
-    url_.path = decoded("path", take_until(left_, "?"));
+    read_path(take_until(left_, "?"));
     if (!left_.empty()) read_query(left_.substr(1));
     return std::move(url_);
   }
 
  private:
   [[noreturn]] void fail(const std::string& what) const {
-    throw ConfigError("bad URL '" + redact_url(text_) + "': " + what);
+    throw ConfigError("bad URL '" + redact_bad_url(text_) + "': " + what);
   }
 
   void check_bytes() const {
@@ -72,12 +74,24 @@ class Parser {
     if (text_.find('#') != std::string_view::npos) fail("a fragment (#...) has no meaning here; write # as %23");
   }
 
-  [[nodiscard]] std::string decoded(const std::string& part, std::string_view text) const {
+  [[nodiscard]] std::string decoded_bytes(const std::string& part, std::string_view text) const {
     const std::optional<std::string> plain = percent_decode(text);
     if (!plain.has_value()) fail("bad escape in the " + part + "; after % come two hexadecimal digits, write % as %25");
     if (plain->find('\0') != std::string::npos) fail("%00 in the " + part + " is not allowed");
-    if (!is_utf8(*plain)) fail("the escapes in the " + part + " are not valid UTF-8");
     return *plain;
+  }
+
+  [[nodiscard]] std::string decoded(const std::string& part, std::string_view text) const {
+    std::string plain = decoded_bytes(part, text);
+    if (!is_utf8(plain)) fail("the escapes in the " + part + " are not valid UTF-8");
+    return plain;
+  }
+
+  /// What the escapes of a web address stand for is its server's matter.
+  void read_path(std::string_view text) {
+    const bool keeps_escapes = is_web_scheme(url_.scheme) && text.find('%') != std::string_view::npos;
+    url_.path = keeps_escapes ? decoded_bytes("path", text) : decoded("path", text);
+    if (keeps_escapes) url_.escaped_path = text;
   }
 
   void read_scheme() {
@@ -160,9 +174,14 @@ class Parser {
       const std::string key = decoded("query", take_until(value, "="));
       if (key.empty()) fail("empty option in the query; write KEY=VALUE&KEY=VALUE");
       const auto same = [&](const auto& entry) { return entry.first == key; };
-      if (std::any_of(url_.query.begin(), url_.query.end(), same)) fail("option" + shown_key(key) + " is given twice");
+      const auto earlier = std::find_if(url_.query.begin(), url_.query.end(), same);
       if (!value.empty()) value.remove_prefix(1);
-      url_.query.emplace_back(key, decoded("query", value));
+      if (earlier == url_.query.end())
+        url_.query.emplace_back(key, decoded("query", value));
+      else if (key == kHeaderOption && is_web_scheme(url_.scheme))
+        earlier->second += '\n' + decoded("query", value);
+      else
+        fail("option" + shown_key(key) + " is given twice");
     }
   }
 
@@ -184,6 +203,7 @@ std::string host_text(const Url& url) {
 }
 
 std::string path_text(const Url& url) {
+  if (const std::string& written = url.written_path(); written != url.path) return written;
   // A path of its own must not look like an authority.
   if (!url.has_authority && url.path.substr(0, 2) == "//") return "%2F" + encode(url.path.substr(1), "?");
   return encode(url.path, "?");
@@ -196,6 +216,15 @@ Url Url::parse(std::string_view text) { return Parser{text}.parse(); }
 const std::string* Url::option(std::string_view key) const noexcept {
   const auto found = std::find_if(query.begin(), query.end(), [&](const auto& one) { return one.first == key; });
   return found == query.end() ? nullptr : &found->second;
+}
+
+const std::string& Url::written_path() const { return percent_decode(escaped_path) == path ? escaped_path : path; }
+
+bool Url::operator==(const Url& other) const {
+  const auto parts = [](const Url& url) {
+    return std::tie(url.scheme, url.has_authority, url.user, url.password, url.host, url.port, url.query);
+  };
+  return parts(*this) == parts(other) && path_text(*this) == path_text(other);
 }
 
 std::string Url::to_string() const {

@@ -56,6 +56,17 @@ TEST_CASE("percent-encoded text holds no delimiter and decodes to itself") {
   });
 }
 
+TEST_CASE("a piece of UTF-8 loses only the characters that were cut") {
+  const std::string text = "a金😀ö";
+  const std::vector<std::size_t> starts{0, 1, 4, 8, 10};
+  for (std::size_t begin = 0; begin <= text.size(); ++begin)
+    for (std::size_t end = begin; end <= text.size(); ++end) {
+      const std::size_t from = *std::lower_bound(starts.begin(), starts.end(), begin);
+      const std::size_t to = *(std::upper_bound(starts.begin(), starts.end(), end) - 1);
+      CHECK(whole_characters(text.substr(begin, end - begin)) == text.substr(from, std::max(from, to) - from));
+    }
+}
+
 TEST_CASE("a URL without a secret is shown as it is") {
   for (const char* url :
        {"http://127.0.0.1:8080/@me/hook", "http://app:8080/users/a@b.example/hook", "https://a.example/x@y",
@@ -81,6 +92,9 @@ TEST_CASE("only the secrets of a URL are hidden") {
       {"https://h/services/T01/B02/XXXXXXXXXXXXXXXXXXXXXXXX", "https://h/services/T01/B02/***"},
       {"https://h/hook/550e8400-e29b-41d4-a716-446655440000/{topic}", "https://h/hook/***/{topic}"},
       {"https://h/catch/QZ?hide_path=yes", "https://h/***?hide_path=yes"},
+      {"https://h/?code=QZ&timeout=1s&header=X-A:QZ&bearer_token=QZ",
+       "https://h/?code=***&timeout=1s&header=***&bearer_token=***"},
+      {"https://h/?Zk3v9QpL2mXw7RtY5uNb==&debug", "https://h/?***&debug"},
       {"exec:curl -d @- https://u:QZ@h/a1b2c3d4e5f6a7b8c9", "exec:curl -d @- https://u:***@h/***"}};
   for (const auto& [url, shown] : cases) {
     CHECK(redact_url(url) == shown);

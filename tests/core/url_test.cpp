@@ -53,6 +53,17 @@ TEST_CASE("URLs with authority") {
   CHECK(Url::parse("x:?").query.empty());
 }
 
+TEST_CASE("a web address keeps the escapes of its path until the path is changed") {
+  Url url = Url::parse("https://h/a%2fb%FF?header=A:1&mode=batch&header=B:2");
+  CHECK(url.path == "/a/b\xFF");
+  CHECK(url.to_string() == "https://h/a%2fb%FF?header=A:1%0AB:2&mode=batch");
+  CHECK(Url::parse(url.to_string()) == url);
+  CHECK_FALSE(Url::parse("https://h/a%2Fb") == Url::parse("https://h/a/b"));
+  url.path = "/c?";
+  CHECK(url.written_path() == "/c?");
+  CHECK(Url::parse(url.to_string()) == url);
+}
+
 TEST_CASE("wrong URLs are refused with the part that is wrong") {
   const std::vector<std::pair<std::string, std::string>> wrong{
       {"", "no scheme"},

@@ -49,13 +49,15 @@ Json route_entry(const RouteState& route, std::uint64_t relay, const Json& befor
   return entry;
 }
 
-void refuse_idle(const std::vector<RouteArgument>& routes) {
+void refuse_idle(const std::vector<RouteArgument>& routes, const TransportRegistry& transports) {
   for (auto late = routes.begin(); late != routes.end(); ++late) {
     const auto early = std::find_if(routes.begin(), late,
                                     [&](const RouteArgument& route) { return route.pattern.covers(late->pattern); });
-    if (early != late)
-      throw ConfigError("route '" + name_of(*late) + "' would never get an event: '" + name_of(*early) +
-                        "' takes them all. An event goes to one route, the first that matches");
+    if (early == late) continue;
+    for (const auto& route : {early, late})
+      transports.check(route->url);  // a name would show an unknown option's value
+    throw ConfigError("route '" + name_of(*late) + "' would never get an event: '" + name_of(*early) +
+                      "' takes them all. An event goes to one route, the first that matches");
   }
 }
 
@@ -64,8 +66,11 @@ void refuse_idle(const std::vector<RouteArgument>& routes) {
 RouteArgument parse_route(std::string_view text, const TransportRegistry& transports) {
   if (is_bare_url(text, transports)) return {RoutePattern{}, std::string{text}};
   const auto equals = text.find('=');
-  if (equals == std::string_view::npos)
-    throw ConfigError("--to '" + redact_url(text) + "' is no [PATTERN=]URL; this build delivers to: " +
+  // An address that lacks its scheme: what follows the = is the value of an option, and may be a key.
+  const bool has_query = text.find('?') < equals && !is_bare_url(text.substr(equals + 1), transports);
+  if (equals == std::string_view::npos || has_query)
+    throw ConfigError("--to '" + redact_url(text.substr(0, has_query ? text.find('?') : text.size())) +
+                      (has_query ? "?***" : "") + "' is no [PATTERN=]URL; this build delivers to: " +
                       transports.schemes() + ", as in --to stdout: or --to 'order.*=stdout:'");
   return {RoutePattern::parse(text.substr(0, equals)), std::string{text.substr(equals + 1)}};
 }
@@ -78,7 +83,7 @@ std::vector<RouteArgument> chosen_routes(const std::vector<std::string>& to, con
     for (const std::string& text : to) routes.push_back(parse_route(text, session.transports));
   std::stable_partition(routes.begin(), routes.end(),
                         [](const RouteArgument& route) { return route.pattern != RoutePattern{}; });
-  refuse_idle(routes);
+  refuse_idle(routes, session.transports);
   return routes;
 }
 

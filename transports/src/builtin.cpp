@@ -46,7 +46,8 @@ constexpr std::array<OptionSpec, 4> kExecOptions{{
 /// These schemes name no place: anything but options behind the colon is a mistake.
 void require_bare(const Url& url) {
   if (url.has_authority || !url.path.empty())
-    throw ConfigError(url.scheme + ": takes no host or path, only options: got '" + url.redacted() + "'");
+    throw ConfigError(url.scheme + ": takes no host or path, only options: got '" + redacted_with_unknown(url, {}) +
+                      "'");
 }
 
 std::vector<std::string> words_of(const std::string& text) {
@@ -90,7 +91,7 @@ TransportRegistry::Entry exec_entry() {
   return {[](const Url& url, const OpenContext& context) {
             if (url.has_authority)
               throw ConfigError("exec: takes a program, not a host; write exec:/path/to/program ARG, got '" +
-                                url.redacted() + "'");
+                                redacted_with_unknown(url, {}) + "'");
             const Options given(url, kExecOptions);
             ExecOptions options;
             options.command = words_of(url.path);

@@ -49,11 +49,11 @@ constexpr std::uint64_t kSmallestBound = 1U << 20;
 std::span<const OptionSpec> sqlite_option_specs() noexcept { return kSqliteOptions; }
 
 SqliteOptions sqlite_options(const Url& url, const OpenContext& context) {
+  const Options given(url, kSqliteOptions);  // first, so that no message shows the value of an unknown option
   if (!url.host.empty() || !url.user.empty() || url.port)
     throw ConfigError("'" + url.redacted() +
                       "': sqlite takes a path, not a host; write sqlite:orders.db or sqlite:///var/orders.db");
   if (url.path.empty()) throw ConfigError("'" + url.redacted() + "': the path is missing; write sqlite:orders.db");
-  const Options given(url, kSqliteOptions);
   SqliteOptions options;
   options.path = url.path;
   options.mode = context.mode;

@@ -42,6 +42,9 @@ class Options {
   std::vector<bool> given_;
 };
 
+/// As Url::redacted(), and with `***` for the value of each option that is not `known`: nobody can tell what it holds.
+[[nodiscard]] std::string redacted_with_unknown(const Url& url, std::span<const OptionSpec> known);
+
 /// The candidate with the smallest edit distance, or empty when none is near.
 [[nodiscard]] std::string nearest_name(std::string_view name, std::span<const std::string> candidates);
 

@@ -12,6 +12,9 @@ namespace waybill {
 /// turn the direction of writing, and bytes that are no UTF-8 become '?'.
 [[nodiscard]] std::string printable_line(std::string_view text);
 
+/// A piece that was cut out of UTF-8 text, without the parts of characters that the cuts have left at its ends.
+[[nodiscard]] std::string_view whole_characters(std::string_view piece);
+
 /// JSON text of the same meaning, with \uXXXX for those of the above characters that JSON lets stand in a string.
 [[nodiscard]] std::string printable_json(std::string_view json);
 

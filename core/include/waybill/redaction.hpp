@@ -2,8 +2,9 @@
 // Redaction: which parts of a URL are secrets. Url::redacted() and redact_url() show `***` for each.
 //
 // They are the password, the values of secret-looking options, and user and password of a URL within the URL. For http
-// and https also a user that stands for a token, and parts of the path that look random (option hide_path: yes hides
-// all of the path, no nothing). Where a text may be a mistyped URL, all that may be its password is a secret.
+// and https also a user that stands for a token, parts of the path that look random (option hide_path: yes hides all of
+// the path, no nothing), headers, and the value of every option that is not Waybill's own. Where a text may be a
+// mistyped URL, all that may be its password is a secret.
 
 #include <string>
 #include <string_view>

@@ -92,7 +92,7 @@ class FactoryRegistry {
   [[nodiscard]] const Entry& entry_of(const Url& url) const {
     const auto found = entries_.find(url.scheme);
     if (found != entries_.end()) return found->second;
-    throw ConfigError("unknown " + kind_ + " scheme '" + url.scheme + "' in '" + url.redacted() +
+    throw ConfigError("unknown " + kind_ + " scheme '" + url.scheme + "' in '" + redacted_with_unknown(url, {}) +
                       "'; this build knows: " + schemes());
   }
 

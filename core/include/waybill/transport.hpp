@@ -25,7 +25,7 @@ struct Outcome {
     not_attempted,  ///< held back (order, time, an earlier failure); counts no attempt
   };
   Kind kind{Kind::not_attempted};
-  std::string reason;                   ///< why not delivered; no payload, no secret
+  std::string reason;                   ///< why not delivered, or what the destination answered; no payload, no secret
   std::optional<Duration> retry_after;  ///< retry, unavailable: the destination's wish
   /// A failure speaks only of the endpoint that these fields of the event choose: `unavailable` pauses it alone.
   /// None: of the whole destination. A transport names the same fields each time.

@@ -9,12 +9,13 @@
 
 #include "otlp/exporter.hpp"
 #include "waybill/forwarding_repository.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill::otlp {
 namespace {
 
 /// A row that was written by SQL, and a transport's reason, need not keep to any limit.
-std::string bounded(std::string_view text) { return std::string{text.substr(0, 1000)}; }
+std::string bounded(std::string_view text) { return std::string{whole_characters(text.substr(0, 1000))}; }
 
 /// One call of a store or a transport, from its beginning. Thread-confined.
 class TracedCall {

@@ -50,7 +50,7 @@ BackupFacts on_stored_data(const Session& session, const BackupFile& file, OpenM
 #ifdef WAYBILL_WITH_MYSQL
   if (url.scheme == "mysql" || url.scheme == "mariadb") return work(mysql_options(url, context), file);
 #endif
-  throw ConfigError("the store " + url.redacted() + " has no backups: that takes SQLite or MySQL");
+  throw ConfigError("the store " + redacted_with_unknown(url, {}) + " has no backups: that takes SQLite or MySQL");
 }
 
 int tell_of_backup(const BackupFacts& facts, const char* done, const BackupFile& file, const Session& session) {

@@ -91,7 +91,7 @@ std::string schema_text(const Url& url, [[maybe_unused]] const InitOptions& opti
 #ifdef WAYBILL_WITH_MYSQL
   if (is_server(url)) return server_schema(mysql_options(url, reading_context(session)), options.server);
 #endif
-  throw ConfigError("the store " + url.redacted() + " has no tables to print");
+  throw ConfigError("the store " + redacted_with_unknown(url, {}) + " has no tables to print");
 }
 
 std::vector<std::string> planned_changes(const Url& url, const Session& session) {

@@ -38,7 +38,8 @@ const Broker& broker_of(const Url& url) {
   if (const Broker* broker = find_broker(url.scheme)) return *broker;
   std::string known;
   for (const Broker* broker : builtin_brokers()) known.append(known.empty() ? "" : ", ").append(broker->scheme);
-  throw ConfigError("'" + url.redacted() + "' names no broker; this build knows: " + (known.empty() ? "none" : known));
+  throw ConfigError("'" + redacted_with_unknown(url, {}) +
+                    "' names no broker; this build knows: " + (known.empty() ? "none" : known));
 }
 
 }  // namespace waybill::brokers

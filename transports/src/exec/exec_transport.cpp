@@ -9,6 +9,7 @@
 #include "exec/child_process.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/quoting.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {
@@ -18,9 +19,9 @@ using SteadyClock = std::chrono::steady_clock;
 
 constexpr int kTryAgain = 75;  // EX_TEMPFAIL
 
-/// What a program said, on one line.
+/// What a program said, on one line. Only the end of it was kept, and it may have been killed while it wrote.
 std::string said(const std::string& output) {
-  std::string text = output;
+  std::string text{whole_characters(output)};
   std::replace_if(
       text.begin(), text.end(), [](char c) { return c == '\n' || c == '\r' || c == '\t'; }, ' ');
   const std::size_t first = text.find_first_not_of(' ');

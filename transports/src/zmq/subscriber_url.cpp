@@ -32,7 +32,7 @@ std::string endpoint_of(const Url& url) {
   }
   if (url.host.empty() || !url.port || !url.path.empty() || !url.user.empty())
     throw ConfigError(url.scheme + " takes an address and a port, as in " + url.scheme + "://127.0.0.1:5556; got '" +
-                      url.redacted() + "'");
+                      redacted_with_unknown(url, {}) + "'");
   return "tcp://" + tcp_host(url) + ":" + std::to_string(*url.port);
 }
 
@@ -40,7 +40,7 @@ SubscriberUrl parse_subscriber_url(std::string_view text) {
   const Url url = Url::parse(text);
   const bool acknowledges = url.scheme == "zmq+ack" || url.scheme == "zmq+ack+ipc";
   if (!acknowledges && url.scheme != "zmq+pub" && url.scheme != "zmq+pub+ipc")
-    throw ConfigError("'" + url.redacted() +
+    throw ConfigError("'" + redacted_with_unknown(url, {}) +
                       "' can't be subscribed to; write zmq+pub://HOST:PORT, zmq+pub+ipc:///path, "
                       "zmq+ack://HOST:PORT or zmq+ack+ipc:///path");
   const Options options(url, kOptions);
