@@ -1,10 +1,11 @@
-// An answer to a webhook, as libcurl hands it over. The input is its status, Retry-After, Location and body, one a
-// line.
+// An answer to a webhook, as libcurl hands it over. The input is its status, Retry-After, Location, Content-Type and
+// body, one a line.
 
 #include <algorithm>
 #include <charconv>
 
 #include "fuzz.hpp"
+#include "http/answer_text.hpp"
 #include "http/http_outcome.hpp"
 
 namespace waybill::fuzz {
@@ -19,7 +20,12 @@ transports::Ended read_answer(std::string_view input) {
   answer.status = std::clamp(answer.status, 0L, 999L);  // three digits: libcurl takes no others
   answer.retry_after = take_line(input);
   answer.location = take_line(input);
-  answer.reason = transports::printable(std::string(input.substr(0, transports::kHead)));
+  const std::string_view type = take_line(input);
+  const bool is_cut = input.size() % 2 == 1;
+  transports::MaskedAnswer text(transports::answer_in_utf8(input.substr(0, transports::kHead), type, is_cut), is_cut);
+  text.hide_body(input.substr(input.size() / 2));
+  text.hide_secret(answer.location);
+  answer.reason = text.shown();
   return answer;
 }
 
@@ -39,7 +45,7 @@ void check(std::string_view input) {
   using Kind = Outcome::Kind;
   must(outcome.kind != Kind::not_attempted, "an answer says something of the event");
   must((outcome.kind == Kind::delivered) == (answer.status >= 200 && answer.status <= 299), "2xx alone is delivered");
-  must(is_one_line(outcome.reason) && outcome.reason.size() < 2000, "the reason is a short line");
+  must(is_one_line(outcome.reason) && outcome.reason.size() < 2200, "the reason is a short line");
   must(!outcome.retry_after || (*outcome.retry_after >= Duration{0} &&
                                 *outcome.retry_after <= std::max(options.retry_after_max, options.gone_pause)),
        "no destination puts an event off for ever");

@@ -74,12 +74,14 @@ if(WAYBILL_WITH_HTTP)
   find_package(CURL 7.87 REQUIRED)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_transports PRIVATE
+    src/http/answer_text.cpp
     src/http/http_client.cpp
     src/http/http_factory.cpp
     src/http/http_message.cpp
     src/http/http_options.cpp
     src/http/http_outcome.cpp
     src/http/http_transport.cpp
+    src/http/own_headers.cpp
     src/http/url_template.cpp
     src/http/webhook_signature.cpp)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)

@@ -19,6 +19,9 @@ async function addOne(page, to) {
   await page.getByLabel("Name").fill("billing");
   await page.getByLabel("Destination URL").fill(to);
   await page.getByLabel("Topics").fill("bill.*, <b>");
+  await page.getByText("Authentication and headers").click();
+  await page.getByLabel("Headers, one a line").fill("X-Key: hush, too");
+  await page.getByLabel("Bearer token").fill("hush");
   await page.getByText("More settings").click();
   await page.getByLabel("Template").fill("{{event_typ}}");
   await click(page, "Save");
@@ -47,7 +50,11 @@ async function lookAsOthers() {
 
 /** @param {import("node:test").TestContext} context */
 export async function subscriptionLife(context) {
-  const receiver = createServer((request, response) => response.end("<i>thanks</i>"));
+  const got = [];
+  const receiver = createServer(({ headers }, response) => {
+    got.push([headers["x-key"], headers["x-more"], headers.authorization]);
+    response.end("<i>thanks</i>");
+  });
   context.after(() => receiver.close());
   await new Promise((resolve) => receiver.listen(0, "127.0.0.1", resolve));
   put([event(900, { topic: "bill.sent" })]);
@@ -56,11 +63,14 @@ export async function subscriptionLife(context) {
 
   await click(page, "Change… billing");
   await page.getByLabel("Types", { exact: true }).fill("ORDER_*");
+  assert.equal(await page.getByLabel("Headers, one a line").inputValue(), "X-Key: ***");
+  await page.getByLabel("Headers, one a line").fill("X-Key: ***\nX-More: {event_type}");
   await click(page, "Save");
   await see(page, ".subscriptions tr", "ORDER_*");
   await click(page, "Test… billing");
   await click(page, "Send");
   await see(page, "dialog pre", "<i>thanks</i>");
+  assert.deepEqual(got, [["hush, too", "WAYBILL_TEST", "Bearer hush"]]);
   await inspect(page, "subscription-test");
   await click(page, "Back");
   await click(page, "New secret… billing");

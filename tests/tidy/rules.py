@@ -23,7 +23,7 @@ MAY_KNOW = {
 }
 # What comes over a network is parsed behind these private headers: fuzz/ may include them, and no others.
 FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_stream.hpp", "transports/src/zmq/wire.hpp",
-          "transports/src/rocketmq/rocketmq_wire.hpp")
+          "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp")
 # A value without a clock, which only a test of its own can run in simulated time.
 TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")

@@ -14,6 +14,7 @@ if(WAYBILL_WITH_HTTP)
   target_sources(waybill_transports_tests PRIVATE
     confined_test.cpp
     http_outcome_test.cpp
+    http_secrets_test.cpp
     http_server.cpp
     http_transport_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_HTTP=1)

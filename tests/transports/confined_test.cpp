@@ -115,6 +115,21 @@ TEST_CASE("confined: a path can't leave what the glob allows") {
     CHECK_THAT(refusal_by(globs, std::string{"https://h.test"} + path), Contains("not an allowed destination"));
 }
 
+TEST_CASE("confined: an escaped delimiter is not the delimiter that a glob names") {
+  const Globs globs{"https://h.test/hooks/*", "https://h.test/p/a%2Fb/*", "https://h.test/x*2F"};
+  for (const char* path : {"/hooks/a%2Fb", "/%68ooks/a", "/p/a%2fb/c", "/hooks/%FF"})
+    CHECK(refusal_by(globs, std::string{"https://h.test"} + path).empty());
+  for (const char* path : {"/hooks%2Fa", "/hooks%252Fa", "/p/a/b/c", "/x%2F", "/hooks/a%2F..%2F..%2Fadmin"})
+    CHECK_THAT(refusal_by(globs, std::string{"https://h.test"} + path), Contains("not an allowed destination"));
+}
+
+TEST_CASE("confined: no header may name another place than the allowed one") {
+  CHECK(refusal_by({"https://h.test"}, "https://h.test/?header=X-Key:1&bearer_token=t").empty());
+  for (const std::string name : {"Host", "X-Original-URL", "x_forwarded_host", "X-HTTP-Method-Override"})
+    CHECK_THAT(refusal_by({"https://h.test"}, "https://h.test/?header=" + name + ":sesame"),
+               Contains(name) && !Contains("sesame"));
+}
+
 TEST_CASE("confined: what a glob's host reaches depends on the kind of address") {
   struct Row {
     Globs addresses;

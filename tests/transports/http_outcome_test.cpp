@@ -8,7 +8,6 @@
 
 #include "support/catch.hpp"
 #include "support/property.hpp"
-#include "support/temp_dir.hpp"
 #include "transports/http_fixture.hpp"
 
 namespace waybill::test {
@@ -306,29 +305,6 @@ TEST_CASE("http: an answer's body is read up to a limit, and its head is in the 
   CHECK(failed.reason.size() < 220);
   CHECK(meet(http_reply(500, "x\x1b[31m\xff\n")).reason == "HTTP 500: x?[31m?");
   CHECK(meet(http_reply(200, "body"), "response_limit=0").kind == Kind::delivered);
-}
-
-TEST_CASE("http: an answer that repeats the event or a secret is not quoted") {
-  const TempDir dir;
-  write_file(dir.path() / "token", "s3cret");
-  write_file(dir.path() / "headers", "X-Api-Key: k3y-of-ours");
-  HttpServer server([](const HttpRequest& request) {
-    const std::string& topic = request.headers.at("ce-topic");
-    return http_reply(422, topic == "event"    ? "no: " + Json(request.body).dump()
-                           : topic == "token"  ? request.headers.at("authorization")
-                           : topic == "header" ? "unknown key " + request.headers.at("x-api-key")
-                                               : "no such customer");
-  });
-  const auto transport = open_http(server.url("/?token_file=" + (dir.path() / "token").string() +
-                                              "&header_file=" + (dir.path() / "headers").string()));
-  const auto reason = [&](const std::string& topic) {
-    Event event = sample_event("E1", "A", R"({"card": "4711 0815", "name": "Ada"})");
-    event.topic = topic;
-    return transport->deliver(std::vector{event}, kBudget).front().reason;
-  };
-  for (const char* topic : {"event", "token", "header"})
-    CHECK(reason(topic) == "HTTP 422: (the answer repeats what was sent)");
-  CHECK(reason("other") == "HTTP 422: no such customer");
 }
 
 TEST_CASE("http: what can't be started within the batch's time is not attempted") {

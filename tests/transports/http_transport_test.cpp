@@ -219,6 +219,7 @@ TEST_CASE("http: a value that would lead to another path is refused") {
   };
   for (const char* key : {"", ".", ".."}) CHECK(meets("/in/{routing_key}/end", key).kind == Kind::rejected);
   CHECK(meets("/in/.{routing_key}", ".").kind == Kind::rejected);
+  CHECK(meets("/in/%2E{routing_key}", ".").kind == Kind::rejected);
   CHECK_THAT(meets("/in/{routing_key}", {}).reason, Contains("routing_key"));
   CHECK(server.requests().empty());
   CHECK(meets("/in/v{routing_key}", ".").kind == Kind::delivered);
@@ -227,8 +228,15 @@ TEST_CASE("http: a value that would lead to another path is refused") {
 
 TEST_CASE("http: escapes that the receiver's address has itself reach it as they are") {
   HttpServer server([](const HttpRequest&) { return http_reply(204); });
-  (void)deliver_one(*open_http(server.url("/a%252Fb/100%25?query=sig=x%252By%25253D%26to=ü")));
-  CHECK(server.requests().at(0).target == "/a%2Fb/100%25?sig=x%2By%253D&to=%C3%BC");
+  const auto sent = [&](const std::string& address) {
+    (void)deliver_one(*open_http(server.url(address)));
+    return server.requests().back().target;
+  };
+  for (const std::string path : {"/a%2Fb", "/a%2fb/100%25", "/a%252Fb", "/%3A%40%2B%3B%3D%26%2C%3F%23%20", "/%41%7e",
+                                 "/%7Bid%7D", "/%D6%D0%FF", "/a//b/./%2E%2E/:@+;=&,"})
+    CHECK(sent(path + "?timeout=9s") == path);
+  CHECK(sent("/a%2Fb/{event_type}/%7bevent_type%7D/ü") == "/a%2Fb/ORDER_PAID/ORDER_PAID/%C3%BC");
+  CHECK(sent("/?query=sig=x%252By%25253D%26to=ü") == "/?sig=x%2By%253D&to=%C3%BC");
 }
 
 TEST_CASE("http: whatever the topic, its part of the address and its header are plain and undone by decoding") {

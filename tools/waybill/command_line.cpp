@@ -21,6 +21,13 @@ void take_arguments(std::span<char*> arguments) {
   for (char* argument : arguments)
     for (const std::string_view secret : secrets_of_url(from_first_url(argument)))
       std::fill_n(argument + (secret.data() - argument), secret.size(), '*');
+  for (std::size_t at = 0; at < arguments.size(); ++at)
+    for (const std::string flag : {"--header", "--bearer-token"}) {
+      const std::string& word = kept_arguments()[at];
+      const std::size_t begin = word.starts_with(flag + "=") ? flag.size() + 1 : 0;
+      if (begin > 0 || (at > 0 && kept_arguments()[at - 1] == flag))
+        std::fill_n(arguments[at] + begin, word.size() - begin, '*');
+    }
 }
 
 const std::vector<std::string>& own_arguments() { return kept_arguments(); }

@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "daemon/reload.hpp"
+#include "header_options.hpp"
 #include "store_list.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
@@ -84,6 +85,7 @@ class ConfigFile {
   [[nodiscard]] std::map<std::string, std::string> pairs(const toml::node* node) const;
   void read_status(const toml::node& node, StatusValues& status) const;
   [[nodiscard]] RouteArgument read_route(const toml::table& table) const;
+  void read_header_option(const toml::node& node, const char* key, std::string& url) const;
   [[nodiscard]] ListedStore read_store(const toml::table& table) const;
 
   std::string path_;
@@ -285,7 +287,7 @@ constexpr std::array<RouteKey, 8> kRouteKeys{{
 }};
 
 RouteArgument ConfigFile::read_route(const toml::table& table) const {
-  std::vector<std::string> names;
+  std::vector<std::string> names{kHeaderKey, kBearerTokenKey};
   for (const RouteKey& key : kRouteKeys) names.emplace_back(key.name);
   check_table(table, "[[route]]", names);
   RouteArgument route;
@@ -299,7 +301,20 @@ RouteArgument ConfigFile::read_route(const toml::table& table) const {
     }
   }
   if (route.url.empty()) fail(table, "a [[route]] says where: to = \"URL\", such as to = \"stdout:\"");
+  for (const char* key : {kHeaderKey, kBearerTokenKey})
+    if (const toml::node* node = table.get(key)) read_header_option(*node, key, route.url);
   return route;
+}
+
+void ConfigFile::read_header_option(const toml::node& node, const char* key, std::string& url) const {
+  const bool is_list = std::string_view{key} == kHeaderKey;
+  const std::vector<std::string> given = is_list ? values(node) : std::vector{value(node)};
+  try {
+    if (Url::parse(url).option(key) != nullptr) throw ConfigError("`to` has this option, too; keep one of them");
+    set_header_option(url, key, is_list ? header_lines(given) : given.front());
+  } catch (const ConfigError& error) {
+    fail(node, std::string{key} + ": " + error.what());
+  }
 }
 
 std::vector<RouteArgument> ConfigFile::read_routes(const toml::table& owner) const {

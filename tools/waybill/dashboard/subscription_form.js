@@ -19,6 +19,7 @@ const kExamples = {
   to: "https://example.com/hook",
   topic: "order.*, refund.*",
   where: "payload.region=eu-*",
+  header: "X-Tenant: {routing_key}",
   retry: "1m,5m,30m,2h",
   rate: "100/s",
   breaker: "1s,30s",
@@ -27,20 +28,23 @@ const kExamples = {
 };
 /** @type {Record<string, string[]>} */
 const kChoices = { order: ["", "none", "aggregate"], dead_head: ["", "block", "skip"], on_dead: ["keep", "cancel"] };
-const kLong = ["where", "template"];
+const kLong = ["where", "template", "header"];
+const kByLine = ["where", "header"];
+const kCredentials = ["header", "bearer_token"];
 const kRare = ["channel", "aggregate_type", "where", "fields", "template", "retry", "attempts", "rate", "max_age"];
 const kRarest = ["order", "dead_head", "on_dead", "breaker", "deadline"];
 
 /**
- * A glob of `where` may hold commas, so each has a line.
+ * A glob of `where` and a header may hold commas, so each has a line.
  * @type {(key: string, value: unknown) => string}
  */
-const textOf = (key, value) => (Array.isArray(value) ? value.join(key === "where" ? "\n" : ", ") : String(value ?? ""));
+const textOf = (key, value) =>
+  Array.isArray(value) ? value.join(kByLine.includes(key) ? "\n" : ", ") : String(value ?? "");
 
 /** @type {(key: string, text: string) => string | string[]} */
 function valueOf(key, text) {
-  if (!kWants.includes(key)) return key === "template" ? text : text.trim();
-  const parts = text.split(key === "where" ? "\n" : ",");
+  if (!kWants.includes(key) && key !== "header") return key === "template" ? text : text.trim();
+  const parts = text.split(kByLine.includes(key) ? "\n" : ",");
   return parts.map((part) => part.trim()).filter(Boolean);
 }
 
@@ -97,6 +101,13 @@ export function editSubscription(old, allowed, done) {
   const content = [
     fields(old ? ["to", "topic", "type"] : ["name", "from", "to", "topic", "type"]),
     h("p", { id: "question", class: allowed.length > 0 ? "faint wrap" : "bad" }, hint),
+    h(
+      "details",
+      { open: kCredentials.some((key) => textOf(key, old?.[key])) },
+      h("summary", {}, t("credentials")),
+      fields(kCredentials),
+      h("p", { class: "faint wrap" }, t("credentials_help")),
+    ),
     h("details", {}, h("summary", {}, t("more_fields")), fields([...kRare, ...kRarest])),
   ];
   const title = old ? t("change_title", { name: old.name }) : t("add_title");

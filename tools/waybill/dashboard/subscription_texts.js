@@ -42,6 +42,13 @@ export const kSubscriptionTexts = {
   of_where: ["Conditions", "条件"],
   of_fields: ["Only these members of the payload", "只发送内容中的这些字段"],
   of_template: ["Template", "模板"],
+  credentials: ["Authentication and headers", "认证与请求头"],
+  credentials_help: [
+    "Values are never shown again; *** keeps one. They are removed when the URL gets another scheme, host or port.",
+    "保存后不再显示其值；*** 表示保持不变。URL 的协议、主机或端口改变时，它们会被移除。",
+  ],
+  of_header: ["Headers, one a line", "请求头，每行一个"],
+  of_bearer_token: ["Bearer token", "Bearer 令牌"],
   of_retry: ["Delays between attempts", "重试间隔"],
   of_attempts: ["Attempts", "尝试次数"],
   of_rate: ["Rate limit", "速率限制"],

@@ -1,11 +1,14 @@
 #include "subscriptions/fields.hpp"
 
+#include <strings.h>
+
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
 
 #include "arguments.hpp"
 #include "filter.hpp"
+#include "header_options.hpp"
 #include "time_spellings.hpp"
 #include "waybill/breaker.hpp"
 #include "waybill/rate_limit.hpp"
@@ -19,6 +22,7 @@ using GivenField = nlohmann::json;
 using ShownField = nlohmann::ordered_json;
 
 constexpr std::array<const char*, 2> kShapeOptions{"fields", "template"};
+constexpr std::array<const char*, 2> kHeaderOptions{kHeaderKey, kBearerTokenKey};
 constexpr std::size_t kMostAttempts = 1'000'000;
 
 std::string field_text(const GivenField& value) {
@@ -40,7 +44,7 @@ std::vector<std::string> field_list(const GivenField& value) {
 ShownField text_or_null(const std::string& text) { return text.empty() ? ShownField() : ShownField(text); }
 
 /// "" where `to` does not parse: that of a configured subscription is only for people.
-std::string shape_option(const std::string& to, const char* option) {
+std::string url_option(const std::string& to, const char* option) {
   try {
     const Url url = Url::parse(to);
     return url.option(option) != nullptr ? *url.option(option) : std::string{};
@@ -49,34 +53,92 @@ std::string shape_option(const std::string& to, const char* option) {
   }
 }
 
-void set_shape_option(std::string& to, const char* option, const std::string& value) {
-  if (value == shape_option(to, option)) return;
+void set_url_option(std::string& to, const char* option, const std::string& value) {
+  if (value == url_option(to, option)) return;
   Url url = Url::parse(to);
   std::erase_if(url.query, [&](const auto& one) { return one.first == option; });
   if (!value.empty()) url.query.emplace_back(option, value);
   to = url.to_string();
 }
 
-/// A new address must not get members that the old one was kept from.
+/// Scheme, host and port.
+bool is_same_server(const std::string& one, const std::string& other) {
+  const Url a = Url::parse(one);
+  const Url b = Url::parse(other);
+  const std::uint16_t usual = a.scheme == "http" ? 80 : 443;
+  return a.scheme == b.scheme && ::strcasecmp(a.host.c_str(), b.host.c_str()) == 0 &&
+         a.port.value_or(usual) == b.port.value_or(usual);
+}
+
+/// A new address must not get members that the old one was kept from. Another server must not get the old one's
+/// headers: whoever may change the address need not be able to read them.
 void set_destination(const GivenField& value, Subscription& subscription) {
   std::string to = field_text(value);
   if (to.empty()) throw ConfigError("must be a URL, such as https://example.com/hook");
   if (to.find("***") != std::string::npos) throw ConfigError("*** stands for a secret that was hidden; write it out");
   (void)Url::parse(to);
   for (const char* option : kShapeOptions)
-    if (shape_option(to, option).empty()) set_shape_option(to, option, shape_option(subscription.to, option));
+    if (url_option(to, option).empty()) set_url_option(to, option, url_option(subscription.to, option));
+  for (const char* option : kHeaderOptions)
+    if (const std::string kept = url_option(subscription.to, option);
+        !kept.empty() && url_option(to, option).empty() && is_same_server(to, subscription.to))
+      set_header_option(to, option, kept);
   subscription.to = std::move(to);
+}
+
+std::vector<std::string> headers_in(const Subscription& subscription) {
+  const std::string lines = url_option(subscription.to, kHeaderKey);
+  std::vector<std::string> headers;
+  for (std::size_t begin = 0, end = 0; begin < lines.size(); begin = end + 1) {
+    end = std::min(lines.find('\n', begin), lines.size());
+    headers.push_back(lines.substr(begin, end - begin));
+  }
+  return headers;
+}
+
+/// Of a configured subscription the store knows not even the names.
+std::string hidden_header(const std::string& line) {
+  return line.find(':') == std::string::npos ? "***" : line.substr(0, line.find(':')) + ": ***";
+}
+
+/// `Name: ***`, as it is shown, keeps the value: one header can be changed without knowing the others.
+void set_headers(const GivenField& value, Subscription& subscription) {
+  const std::vector<std::string> before = headers_in(subscription);
+  std::vector<std::string> headers = field_list(value);
+  for (std::string& line : headers) {
+    const std::size_t begin = line.find_first_not_of(' ', line.find(':') + 1);
+    if (begin == std::string::npos || line.substr(begin) != "***") continue;
+    const auto kept = std::find_if(before.begin(), before.end(), [&](const std::string& old) {
+      return ::strcasecmp(hidden_header(old).c_str(), hidden_header(line).c_str()) == 0;
+    });
+    if (kept == before.end())
+      throw ConfigError("'" + hidden_header(line) + "' keeps a value, but there is none for this server; write it out");
+    line = *kept;
+  }
+  set_header_option(subscription.to, kHeaderKey, header_lines(headers));
+}
+
+ShownField hidden_headers(const Subscription& subscription) {
+  ShownField list = ShownField::array();
+  for (const std::string& line : headers_in(subscription)) list.push_back(hidden_header(line));
+  return list;
+}
+
+void set_bearer_token(const GivenField& value, Subscription& subscription) {
+  if (value != "***") return set_header_option(subscription.to, kBearerTokenKey, field_text(value));
+  if (url_option(subscription.to, kBearerTokenKey).empty())
+    throw ConfigError("*** keeps a token, but there is none for this server; write it out");
 }
 
 void set_chosen_members(const GivenField& value, Subscription& subscription) {
   std::string list;
   for (const std::string& one : field_list(value)) list += (list.empty() ? "" : ",") + one;
-  set_shape_option(subscription.to, "fields", list);
+  set_url_option(subscription.to, "fields", list);
 }
 
 void set_template(const GivenField& value, Subscription& subscription) {
   if (value == "***") throw ConfigError("*** stands for a template that was hidden; write it out");
-  set_shape_option(subscription.to, "template", field_text(value));
+  set_url_option(subscription.to, "template", field_text(value));
   (void)Url::parse(subscription.to);  // it may have grown too long
 }
 
@@ -156,9 +218,11 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
     glob_field<&Interest::event_types>("type"),
     glob_field<&Interest::aggregate_types>("aggregate_type"),
     {"where", set_member_matches, member_matches_of},
-    {"fields", set_chosen_members,
-     [](const Subscription& one) { return text_or_null(shape_option(one.to, "fields")); }},
-    {"template", set_template, [](const Subscription& one) { return text_or_null(shape_option(one.to, "template")); }},
+    {"fields", set_chosen_members, [](const Subscription& one) { return text_or_null(url_option(one.to, "fields")); }},
+    {"template", set_template, [](const Subscription& one) { return text_or_null(url_option(one.to, "template")); }},
+    {kHeaderKey, set_headers, hidden_headers},
+    {kBearerTokenKey, set_bearer_token,
+     [](const Subscription& one) { return text_or_null(url_option(one.to, kBearerTokenKey).empty() ? "" : "***"); }},
     policy_field<&Subscription::retry, RetryPolicy>("retry"),
     policy_field<&Subscription::rate, RateLimit>("rate"),
     policy_field<&Subscription::breaker, BreakerOptions>("breaker"),
@@ -236,7 +300,8 @@ SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestam
 std::string shown_destination(const Subscription& subscription) {
   try {
     std::string to = subscription.to;
-    for (const char* option : kShapeOptions) set_shape_option(to, option, "");
+    for (const char* option : kShapeOptions) set_url_option(to, option, "");
+    for (const char* option : kHeaderOptions) set_url_option(to, option, "");
     return Url::parse(to).redacted();
   } catch (const ConfigError&) {
     return redact_url(subscription.to);

@@ -9,12 +9,13 @@
 
 namespace waybill::cli {
 
-/// name, to, from, channel, topic, type, aggregate_type, where, fields, template, retry, rate, breaker, deadline,
-/// attempts, order, dead_head, on_dead, max_age.
+/// name, to, from, channel, topic, type, aggregate_type, where, fields, template, header, bearer_token, retry, rate,
+/// breaker, deadline, attempts, order, dead_head, on_dead, max_age.
 [[nodiscard]] std::vector<std::string> subscription_keys();
 
 /// Sets the fields that the object names, but `from`, and leaves the others; null, "" and [] unset one. A text stands
-/// for a list of one. `fields` and `template` become options of `to`, and stay when only `to` is replaced.
+/// for a list of one. `fields` and `template` become options of `to`, and stay when only `to` is replaced. So do
+/// `header` and `bearer_token`, but only while scheme, host and port stay the same; in them `***` keeps a value.
 /// Throws ConfigError that begins with the key. Checks neither the name nor what `to` says.
 void apply_subscription_fields(const nlohmann::json& fields, Subscription& subscription);
 
@@ -24,11 +25,11 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
 /// By `from`: now (the default), start, or a time as read_time() takes it. Throws ConfigError.
 [[nodiscard]] SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestamp now);
 
-/// `to` without its secrets, its fields and its template.
+/// `to` without its secrets, its fields, its template and its headers.
 [[nodiscard]] std::string shown_destination(const Subscription& subscription);
 
 /// Every key but `from`; what is not set is null or []. `to` is shown_destination(). A template may hold the
-/// receiver's key, so it is `***` unless asked for.
+/// receiver's key, so it is `***` unless asked for. The values of headers and the token always are.
 [[nodiscard]] nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool with_template);
 
 }  // namespace waybill::cli

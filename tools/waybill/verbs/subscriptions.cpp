@@ -31,7 +31,7 @@ where running relays find them; a relay delivers only to what its --allow-destin
   list [NAME]   all with their figures, or every field of one; never a secret
   pause NAME    its events wait, and no attempt is counted; resume NAME lets them go
   test NAME     sends a sample event from here and shows the answer; needs --allow-destination
-  rotate NAME   makes a new secret; the old one signs beside it for --overlap
+  rotate NAME   makes a new secret; the old one signs beside it for --overlap, and no other rotation may end that
   remove NAME   with all that it has not delivered
 
 One that stands in a relay's configuration can be paused, replayed and removed. Fields are taken from the command line
@@ -66,6 +66,10 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
     {"fields", "MEMBERS", kSaving, "send only these members of the payload, with commas between them", true},
     {"template", "TEXT", kSaving, "what is sent in place of the event"},
     {"template-file", "FILE", kSaving, "the same; the file is read now, and its text is kept"},
+    {"header", "'NAME: VALUE'", kSaving, "sent with each request; repeat for more. 'NAME: ***' keeps a value", true},
+    {"header-file", "FILE", kSaving, "the same, one a line; the file is read now, and its headers are kept"},
+    {"bearer-token", "TOKEN", kSaving, "sent as Authorization: Bearer TOKEN"},
+    {"token-file", "FILE", kSaving, "the same; the file is read now, and its token is kept"},
     {"retry", "POLICY", kSaving, "when to try again, as `relay` takes it"},
     {"attempts", "N", kSaving, "so many may fail before a delivery is dead"},
     {"rate", "RATE", kSaving, "at most so many events, as in 100/s or 600/m"},
@@ -119,6 +123,7 @@ class SubscriptionsJob {
   [[nodiscard]] SubscriptionManager::Secret secret() const;
   int list();
   int test();
+  int change();
   int rotate();
   int report(const Saved& saved, const std::string& sentence);
 
@@ -142,6 +147,15 @@ nlohmann::json SubscriptionsJob::fields() const {
     if (text.empty()) throw ConfigError("--template-file: the file is empty");
     fields["template"] = text;
   }
+  if (const std::string* file = flag("header-file")) {
+    std::vector<std::string> lines = read_setting_lines(*file, "--header-file");
+    if (flag("header") != nullptr)
+      lines.insert(lines.end(), options_.given.at("header").begin(), options_.given.at("header").end());
+    fields["header"] = lines;
+  }
+  if (const std::string* file = flag("token-file"))
+    if (!fields.emplace("bearer_token", read_setting_lines(*file, "--token-file").front()).second)
+      throw ConfigError("say either --bearer-token or --token-file");
   if (flag("unset") == nullptr) return fields;
   for (const std::string& name : options_.given.at("unset"))
     if (!fields.emplace(with_all(name, '-', '_'), nullptr).second)
@@ -194,6 +208,18 @@ int SubscriptionsJob::test() {
   return result.outcome.kind == Outcome::Kind::delivered ? kDone : kFailed;
 }
 
+int SubscriptionsJob::change() {
+  const nlohmann::json given = fields();
+  const nlohmann::ordered_json before = subscription_fields(subscription_named(*store_, options_.name), false);
+  const Saved saved = manager_.change(options_.name, given, secret());
+  const nlohmann::ordered_json after = subscription_fields(saved.subscription, false);
+  for (const char* key : {"header", "bearer_token"})
+    if (!given.contains(key) && !before[key].empty() && after[key].empty())
+      session_.log()(LogLevel::warning, options_.name + " has another server now, so its --" + with_all(key, '_', '-') +
+                                            " is removed; give it again if that server is to have it");
+  return report(saved, saved.changed ? "is changed" : "was so already");
+}
+
 int SubscriptionsJob::rotate() {
   const std::string* text = flag("overlap");
   const std::optional<Duration> overlap = text != nullptr ? parse_duration(*text) : kSecretOverlap;
@@ -228,10 +254,7 @@ int SubscriptionsJob::run() {
   if (action == "test") return test();
   if (action == "rotate") return rotate();
   if (action == "add") return report(manager_.add(fields(), secret()), "is added");
-  if (action == "change") {
-    const Saved saved = manager_.change(name, fields(), secret());
-    return report(saved, saved.changed ? "is changed" : "was so already");
-  }
+  if (action == "change") return change();
   if (action == "pause") {
     const Saved saved = manager_.pause(name, operator_name(), flag("reason") != nullptr ? *flag("reason") : "");
     return report(saved, saved.changed ? "is paused" : "was paused already");

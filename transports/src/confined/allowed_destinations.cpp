@@ -73,10 +73,27 @@ Url pattern_of(const std::string& glob) {
 }
 
 /// A placeholder may become anything, so it becomes a character that only a `*` matches.
-std::string path_to_match(const Url& place) {
-  std::string path = place.path.empty() ? "/" : place.path;
+std::string path_to_match(std::string path) {
+  if (path.empty()) path = "/";
   for (std::size_t at = 0; (at = path.find('{', at)) != std::string::npos;)
     path.replace(at, std::min(path.find('}', at), path.size()) - at + 1, 1, '?');
+  return path;
+}
+
+/// With only those escapes undone that every server undoes: `%2F` is sent as it is, and to many it is no `/`.
+std::string path_as_sent(const Url& url) {
+  const std::string& written = url.written_path();
+  if (written == url.path) return written;
+  static constexpr PlainCharacters kSame = PlainCharacters::all_but("/:@!$&'()*+,;=");
+  std::string path;
+  for (std::size_t at = 0, byte = 0; at < written.size(); ++byte) {
+    const bool is_escape = written[at] == '%';
+    if (is_escape)
+      percent_encode({&url.path[byte], 1}, kSame, path);
+    else
+      path += written[at];
+    at += is_escape ? 3 : 1;
+  }
   return path;
 }
 
@@ -84,7 +101,9 @@ bool glob_covers(const Url& pattern, const Url& place) {
   if (pattern.scheme != place.scheme || pattern.has_authority != place.has_authority) return false;
   if (pattern.host.empty()) return place.host.empty() && pattern.path == place.path;
   if (!glob_match(pattern.host, place.host) || (pattern.port != 0 && pattern.port != place.port)) return false;
-  return pattern.path.empty() || glob_match(pattern.path, path_to_match(place));
+  // Whichever way the server reads the path.
+  return pattern.path.empty() || (glob_match(pattern.path, path_to_match(place.path)) &&
+                                  glob_match(path_as_sent(pattern), path_to_match(path_as_sent(place))));
 }
 
 /// Whoever controls a name chooses its address, so a name alone never leads to what only this machine can reach.

@@ -17,7 +17,7 @@ namespace {
 constexpr std::string_view kHarmlessOptions =
     " fields template content_type format mode timeout connect_timeout other"
     " batch_events batch_bytes method query hide_path concurrency deliver_on retry_on reject_on wait_on"
-    " retry_after_max gone_pause response_limit"
+    " retry_after_max gone_pause response_limit header bearer_token"
     " in_flight tls exchange routing_key key compression tombstones sasl retain no_subscriber message_id tag"
     " heartbeat required quorum resend ";
 
@@ -39,7 +39,7 @@ void require_sound_address(const Url& url, std::span<const OptionSpec> specs) {
     if (Options(url, specs).integer("concurrency") > kMostConfinedRequests)
       throw ConfigError("concurrency may be at most " + std::to_string(kMostConfinedRequests) + " here");
 #ifdef WAYBILL_WITH_HTTP
-    transports::check_http(url);
+    transports::check_confined_http(url);
 #endif
   } else if (const brokers::Broker* broker = brokers::find_broker(url.scheme)) {
     (void)brokers::messages_of(*broker, url, {});

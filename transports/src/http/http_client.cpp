@@ -14,6 +14,7 @@
 #include <system_error>
 #include <utility>
 
+#include "http/answer_text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
 
@@ -88,16 +89,35 @@ bool is_harmless_header(const std::string& name) {
                      [&](const char* one) { return ::strcasecmp(one, name.c_str()) == 0; });
 }
 
-std::string shown_header(const std::string& line) {
+std::string shown_header(const std::string& line, bool is_own = false) {
   const std::string name = line.substr(0, line.find_first_of(":;"));
-  return " | " + (is_harmless_header(name) ? line : name + ": ***");
+  return " | " + (!is_own && is_harmless_header(name) ? line : name + ": ***");
+}
+
+/// What every request has and no answer may tell. Pages for 404 and redirects name the address that was asked for.
+std::vector<std::string> secrets_in_requests(const HttpOptions& options) {
+  const std::string password = options.target.password.value_or("");
+  std::vector<std::string> secrets{options.token, password};
+  if (!options.target.user.empty()) secrets.push_back(base64_of(options.target.user + ":" + password));
+  const std::string target = options.target.to_string();
+  std::vector<std::string_view> of_address = secrets_of_url(target);
+  of_address.emplace_back(options.query);
+  for (std::string_view secret : of_address)
+    while (!secret.empty()) {  // piece by piece, as {topic} and the like are filled in
+      secrets.emplace_back(secret.substr(0, secret.find_first_of("{&")));
+      secret.remove_prefix(std::min(secret.find_first_of("}&"), secret.size() - 1) + 1);
+    }
+  // A user that stands for a token is hidden together with its password, and may be named alone.
+  if (redact_url(target).find("//***@") != std::string::npos) secrets.push_back(options.target.user);
+  return secrets;
 }
 
 }  // namespace
 
 class HttpClient::Transfer {
  public:
-  explicit Transfer(const HttpOptions& options) : options_(options), easy_(curl_easy_init()) {
+  explicit Transfer(const HttpOptions& options)
+      : options_(options), secrets_(secrets_in_requests(options)), easy_(curl_easy_init()) {
     if (easy_ == nullptr) throw std::runtime_error("libcurl gives no handle");
     set_up();
   }
@@ -115,7 +135,6 @@ class HttpClient::Transfer {
     received_ = 0;
     request_ = std::move(request);
     if (options_.debug) show_request();
-    request_.headers.emplace_back("Expect:");  // a whole round trip for nothing
     link_headers();
     set(CURLOPT_URL, request_.url.c_str());
     set(CURLOPT_HTTPHEADER, headers_.data());
@@ -156,7 +175,7 @@ class HttpClient::Transfer {
     }
     if (!head_.empty()) ended.reason = shown_body();
     ended.retry_after = header("Retry-After");
-    if (ended.status < 200 || ended.status > 299) ended.location = location();
+    if (ended.status < 200 || ended.status > 299) ended.location = masked(header("Location"), false);
     return ended;
   }
 
@@ -167,9 +186,9 @@ class HttpClient::Transfer {
     if (ended.kind != Ended::Kind::answered) return options_.debug(line + "none: " + ended.reason);
     line += "HTTP " + std::to_string(ended.status);
     for (curl_header* one = nullptr; (one = curl_easy_nextheader(easy_, CURLH_HEADER, -1, one)) != nullptr;)
-      line += shown_header(std::string{one->name} + ": " + printable(one->value));
+      line += shown_header(std::string{one->name} + ": " + masked(one->value, false));
     line += " | " + std::to_string(received_) + " bytes";
-    if (!head_.empty()) line += ": " + shown_body();
+    if (!head_.empty()) line += ": " + ended.reason;
     options_.debug(line);
   }
 
@@ -182,13 +201,18 @@ class HttpClient::Transfer {
     std::string line =
         "request " + std::to_string(number_) + ": " + options_.method + " " + url.substr(0, url.find('?'));
     if (!options_.query.empty()) line += "?***";
-    for (const std::string& one : request_.headers) line += shown_header(one);
+    for (std::size_t at = 0; at < request_.headers.size(); ++at) line += shown_header(request_.headers[at], is_own(at));
     if (!options_.target.user.empty()) line += shown_header("Authorization");
     options_.debug(line + " | " + std::to_string(request_.body.size()) + " bytes");
   }
 
   [[nodiscard]] std::string shown_body() const {
-    return repeats_ours() ? "(the answer repeats what was sent)" : printable(head_);
+    const bool is_cut = received_ > head_.size();
+    return masked(answer_in_utf8(head_, header("Content-Type"), is_cut), is_cut);
+  }
+
+  [[nodiscard]] bool is_own(std::size_t header) const {
+    return header + request_.own_headers >= request_.headers.size();
   }
 
   template <class Value>
@@ -201,9 +225,10 @@ class HttpClient::Transfer {
   }
   /// libcurl's list over our texts, without a copy of each.
   void link_headers() {
-    headers_.resize(request_.headers.size());
-    for (std::size_t at = 0; at < headers_.size(); ++at)
-      headers_[at] = {request_.headers[at].data(), at + 1 < headers_.size() ? &headers_[at + 1] : nullptr};
+    headers_.resize(request_.headers.size() + 1);
+    for (std::size_t at = 0; at < request_.headers.size(); ++at)
+      headers_[at] = {request_.headers[at].data(), &headers_[at + 1]};
+    headers_.back() = {no_expect_.data(), nullptr};
   }
 
   void set_up() {
@@ -267,43 +292,19 @@ class HttpClient::Transfer {
   }
 
   /// Neither payload nor secret may get into a reason, not even by way of the destination.
-  [[nodiscard]] bool repeats_ours() const {
-    const auto answer_has = [&](const std::string& sent) { return repeats(head_, sent); };
-    // libcurl encodes the login, so only its scheme tells of it.
-    const bool has_login = !options_.target.user.empty() && head_.find("Basic ") != std::string::npos;
-    const auto is_told = [&](const std::string& line) {
+  [[nodiscard]] std::string masked(std::string_view text, bool is_cut) const {
+    if (text.empty()) return {};
+    MaskedAnswer answer(text, is_cut);
+    answer.hide_body(request_.body);
+    for (const std::string& secret : secrets_) answer.hide_secret(secret);
+    for (std::size_t at = 0; at < request_.headers.size(); ++at) {
+      const std::string& line = request_.headers[at];
       const std::size_t colon = line.find(':');
-      return colon != std::string::npos && !is_harmless_header(line.substr(0, colon)) &&
-             answer_has(line.substr(colon + 1));
-    };
-    // A reason may name a producer's header, as the store has both; the log is read by others.
-    const bool has_hidden = options_.debug && std::any_of(request_.headers.begin(), request_.headers.end(), is_told);
-    return has_login || has_hidden || answer_has(request_.body) || answer_has(options_.token) ||
-           answer_has(options_.target.password.value_or("")) || repeats_address(head_) ||
-           std::any_of(options_.headers.begin(), options_.headers.end(),
-                       [&](const std::string& header) { return answer_has(header.substr(header.find(':') + 1)); });
-  }
-
-  /// Pages for 404 and redirects to https name the address that was asked for, with what is secret in it.
-  [[nodiscard]] bool repeats_address(const std::string& answer) const {
-    const std::string target = options_.target.to_string();
-    std::vector<std::string_view> secrets = secrets_of_url(target);
-    secrets.emplace_back(options_.query);
-    const std::string plain = percent_decode(answer).value_or(answer);
-    for (std::string_view secret : secrets)
-      while (!secret.empty()) {  // piece by piece, as {topic} and the like were filled in
-        const std::string_view piece = secret.substr(0, secret.find_first_of("{&"));
-        if (repeats(answer, piece) || repeats(plain, piece)) return true;
-        secret.remove_prefix(std::min(secret.find_first_of("}&"), secret.size() - 1) + 1);
-      }
-    return false;
-  }
-
-  [[nodiscard]] std::string location() const {
-    std::string address = header("Location");
-    if (!repeats_address(address)) return address;
-    const std::size_t path = address.find_first_of("/?", address.find("://") + 3);
-    return from_first_url(address) == address ? address.substr(0, path) + "/***" : "***";
+      // A reason may name a producer's header, as the store has both; the log is read by others.
+      if (colon != std::string::npos && (is_own(at) || (options_.debug && !is_harmless_header(line.substr(0, colon)))))
+        answer.hide_secret(std::string_view{line}.substr(colon + 1));
+    }
+    return answer.shown();
   }
 
   [[nodiscard]] std::string header(const char* name) const {
@@ -353,10 +354,12 @@ class HttpClient::Transfer {
   }
 
   const HttpOptions& options_;
+  const std::vector<std::string> secrets_;
   CURL* easy_;
   std::size_t tag_{0};
   unsigned number_{0};  ///< in the debug log
   Request request_;
+  std::string no_expect_{"Expect:"};  ///< which would cost a whole round trip for nothing
   std::vector<curl_slist> headers_;
   std::chrono::milliseconds timeout_{0};
   std::chrono::steady_clock::time_point begun_;

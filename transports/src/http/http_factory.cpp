@@ -1,5 +1,7 @@
 #include "http/http_factory.hpp"
 
+#include <strings.h>
+
 #include <filesystem>
 
 #include "common/store_origin.hpp"
@@ -10,6 +12,8 @@ namespace waybill::transports {
 namespace {
 
 namespace fs = std::filesystem;
+
+bool sets_host(const std::string& line) { return ::strncasecmp(line.c_str(), "Host:", 5) == 0; }
 
 /// Reads the files that its URL names again when they have changed: secrets, tokens and certificates are replaced
 /// without a restart.
@@ -53,6 +57,9 @@ class FreshHttpTransport final : public ITransport {
 
   [[nodiscard]] std::unique_ptr<ITransport> open() const {
     HttpOptions options = http_options(url_);
+    for (const std::string& line : options.headers)
+      if (const std::string conflict = conflict_of_header(line); log_ && !conflict.empty() && !sets_host(line))
+        log_(LogLevel::warning, url_.host + ": header_file: " + conflict + "; take it out, as header= would refuse it");
     options.origin = origin_;
     options.debug = debug_;
     options.sign_secrets.insert(options.sign_secrets.end(), sign_secrets_.begin(), sign_secrets_.end());
@@ -88,7 +95,11 @@ TransportRegistry::Entry entry(const std::string& scheme) {
 
 }  // namespace
 
-void check_http(const Url& url) { const RequestWriter writer(http_options(url)); }
+void check_confined_http(const Url& url) {
+  const HttpOptions options = http_options(url);
+  const RequestWriter writer(options);
+  require_confined_headers(options);
+}
 
 void register_http(TransportRegistry& registry) {
   registry.add("http", entry("http"));

@@ -6,7 +6,8 @@
 namespace waybill::transports {
 
 void register_http(TransportRegistry& registry);
-/// Throws the ConfigError that opening would, and reads the same files; sets up no client.
-void check_http(const Url& url);
+/// Throws the ConfigError that opening would, and reads the same files; sets up no client. Also refuses the headers
+/// that a confined destination may not have.
+void check_confined_http(const Url& url);
 
 }  // namespace waybill::transports

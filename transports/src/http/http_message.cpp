@@ -1,9 +1,6 @@
 #include "http/http_message.hpp"
 
-#include <strings.h>
-
 #include <algorithm>
-#include <array>
 
 #include "common/body_type.hpp"
 #include "common/climbing_path.hpp"
@@ -17,15 +14,6 @@ namespace {
 
 constexpr const char* kStructured = "Content-Type: application/cloudevents+json";
 constexpr const char* kBatch = "Content-Type: application/cloudevents-batch+json";
-
-/// A header's name and value (RFC 9110, 5.1 and 5.5).
-bool is_header(const std::string& line) {
-  const std::size_t colon = line.find(':');
-  if (colon == std::string::npos) return false;
-  const auto name_end = line.begin() + static_cast<std::ptrdiff_t>(colon);
-  return is_header_name({line.data(), colon}) &&
-         std::none_of(name_end, line.end(), [](char c) { return (c >= 0 && c < ' ' && c != '\t') || c == 127; });
-}
 
 bool is_printable(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~'; });
@@ -53,24 +41,17 @@ std::string header(std::string_view prefix, std::string_view name, std::string_v
 
 /// The attributes of binary mode. `further` are the route's own headers, which no extension repeats. Returns how many
 /// extensions found no room: common servers refuse a request with more than 8 KiB or 100 lines of headers.
-std::size_t put_binary(const std::vector<Attribute>& attributes, const std::vector<std::string>& further,
+std::size_t put_binary(const std::vector<Attribute>& attributes, const OwnHeaders& further,
                        std::vector<std::string>& headers) {
   constexpr std::size_t kMostBytes = 6U << 10;
   constexpr std::size_t kMostLines = 64;
-  constexpr std::array<std::string_view, 16> kAlwaysSent{
-      "specversion",  "id",    "source",     "type",    "subject",     "time",        "aggregatetype", "aggregateid",
-      "eventversion", "topic", "routingkey", "traceid", "eventsource", "traceparent", "tracestate",    "waybillorigin"};
   std::size_t bytes = 0;
   std::size_t omitted = 0;
   for (const auto& [name, value] : attributes) {
     const bool is_type = name == "datacontenttype";
     std::string line = is_type ? "Content-Type: " + value : header("ce-", name, value);
-    const auto same = [&line, size = name.size() + 3](const std::string& own) {
-      return ::strncasecmp(own.c_str(), line.c_str(), size) == 0 && own[size] == ':';
-    };
     const bool is_full = bytes + line.size() > kMostBytes || headers.size() >= kMostLines;
-    if (!is_type && (is_full || std::any_of(further.begin(), further.end(), same)) &&
-        std::find(kAlwaysSent.begin(), kAlwaysSent.end(), name) == kAlwaysSent.end()) {
+    if (!is_type && (is_full || further.has({line.data(), name.size() + 3})) && !is_fixed_attribute(name)) {
       if (is_full) ++omitted;
       continue;
     }
@@ -93,21 +74,17 @@ RequestWriter::RequestWriter(const HttpOptions& options)
       content_type_(options.content_type),
       sends_text_(body_type_of(content_type_) != BodyType::json),
       address_(options.target, options.query),
-      headers_(options.headers),
+      headers_(options),
       signer_(options.sign_secrets),
       origin_(options.origin),
       to_waybill_(options.target.path.ends_with("/api/v1/events") && !sends_text_),
       confined_(options.refuse_address) {
   if (mode_ == HttpMode::batch && !address_.is_fixed())
     throw ConfigError("mode=batch sends many events to one address: it can't have {topic} and the like in it");
+  if (mode_ == HttpMode::batch && !headers_.is_fixed())
+    throw ConfigError("mode=batch sends many events in one request: its headers can't have {topic} and the like");
   if (mode_ != HttpMode::binary && !content_type_.empty())
     throw ConfigError("content_type needs mode=binary: the other modes send CloudEvents as JSON");
-  for (std::size_t at = 0; at < headers_.size(); ++at)
-    if (!is_header(headers_[at]))
-      throw ConfigError("further header " + std::to_string(at + 1) + " is no 'Name: value'");
-  if (options.token.empty()) return;
-  headers_.push_back("Authorization: Bearer " + options.token);
-  if (!is_header(headers_.back())) throw ConfigError("the token holds what a header can't");
 }
 
 Request RequestWriter::write(const Event& event, Timestamp now) const {
@@ -131,7 +108,7 @@ Request RequestWriter::write(const Event& event, Timestamp now) const {
   }
   put_trace(attributes, event, request.headers);
   request.headers.push_back(header("", "Idempotency-Key", event.event_no));
-  finish(request, event.event_no, now);
+  finish(request, event, event.event_no, now);
   return request;
 }
 
@@ -143,15 +120,19 @@ Request RequestWriter::write_batch(const Event& first, std::span<const std::stri
   request.body += "]";
   request.headers.emplace_back(kBatch);
   // The same events have the same id when they are sent again, and others another: receivers may drop an id they know.
-  finish(request, signer_.empty() ? "" : "batch_" + digest_of(request.body), now);
+  finish(request, first, signer_.empty() ? "" : "batch_" + digest_of(request.body), now);
   return request;
 }
 
-void RequestWriter::finish(Request& request, std::string_view webhook_id, Timestamp now) const {
-  request.headers.insert(request.headers.end(), headers_.begin(), headers_.end());
+void RequestWriter::finish(Request& request, const Event& event, std::string_view webhook_id, Timestamp now) const {
   if (const std::string origin = origin_ ? origin_() : ""; !origin.empty())
     request.headers.push_back(header("", kOriginHeader, origin));
-  if (signer_.empty()) return;
+  if (!signer_.empty()) sign(request, webhook_id, now);
+  headers_.fill(event, request.headers);
+  request.own_headers = headers_.size();
+}
+
+void RequestWriter::sign(Request& request, std::string_view webhook_id, Timestamp now) const {
   std::string id;
   percent_encode(webhook_id, kInHeader, id);
   // Full stops part what is signed.

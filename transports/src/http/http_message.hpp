@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "http/own_headers.hpp"
 #include "http/url_template.hpp"
 #include "http/webhook_signature.hpp"
 #include "waybill/event.hpp"
@@ -18,6 +19,7 @@ struct Request {
   std::string url;
   std::vector<std::string> headers;  ///< "Name: value"
   std::string body;
+  std::size_t own_headers{0};  ///< so many of the last headers are the route's, whose values are secrets
 };
 
 /// Turns events into requests. Thread-compatible.
@@ -33,14 +35,15 @@ class RequestWriter {
   [[nodiscard]] Request write_batch(const Event& first, std::span<const std::string_view> objects, Timestamp now) const;
 
  private:
-  /// Further headers, and the signature when there is one.
-  void finish(Request& request, std::string_view webhook_id, Timestamp now) const;
+  /// The origin, the signature when there is one, and the route's own headers.
+  void finish(Request& request, const Event& event, std::string_view webhook_id, Timestamp now) const;
+  void sign(Request& request, std::string_view webhook_id, Timestamp now) const;
 
   HttpMode mode_;
   std::string content_type_;  ///< empty: the event's
   bool sends_text_;           ///< that type is not JSON
   UrlTemplate address_;
-  std::vector<std::string> headers_;
+  OwnHeaders headers_;
   WebhookSigner signer_;
   std::function<std::string()> origin_;
   bool to_waybill_;  ///< the path is that of `waybill serve`, which takes every mode

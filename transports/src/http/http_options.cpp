@@ -4,13 +4,14 @@
 #include <charconv>
 #include <sstream>
 
+#include "http/own_headers.hpp"
 #include "waybill/error.hpp"
 #include "waybill/text_file.hpp"
 
 namespace waybill::transports {
 namespace {
 
-constexpr std::array<OptionSpec, 25> kHttpOptions{{
+constexpr std::array<OptionSpec, 27> kHttpOptions{{
     {"mode", OptionType::choice, "binary",
      "CloudEvents: attributes in headers, one JSON object an event, or an array of them", "binary|structured|batch"},
     {"batch_events", OptionType::integer, "100", "mode=batch: at most so many events a request", "1..10000"},
@@ -23,7 +24,9 @@ constexpr std::array<OptionSpec, 25> kHttpOptions{{
      "what stands behind the address's own ?, as name=value&…; may hold {topic} and the like"},
     {"hide_path", OptionType::choice, "auto",
      "*** for the path in logs, metrics and pages; auto: for those parts that look like a secret", "auto|yes|no"},
+    {"header", OptionType::text, "", "a further header, as Name:value; may be repeated, and hold {topic} and the like"},
     {"header_file", OptionType::text, "", "file with further headers, one `Name: value` a line"},
+    {"bearer_token", OptionType::text, "", "sent as `Authorization: Bearer TOKEN`"},
     {"token_file", OptionType::text, "", "file with a bearer token"},
     {"sign_secret_file", OptionType::text, "",
      "file with Standard Webhooks secrets, one a line, each of which signs: whsec_… (HMAC-SHA256) or whsk_… (ed25519)"},
@@ -47,18 +50,8 @@ constexpr std::array<OptionSpec, 25> kHttpOptions{{
     {"response_limit", OptionType::bytes, "64KiB", "at most so much of an answer is read", "0..64MiB"},
 }};
 
-/// Lines without the blanks around them; empty ones and those that begin with # are left out.
 std::vector<std::string> lines_of(const std::string& path, const char* option) {
-  std::vector<std::string> lines;
-  if (path.empty()) return lines;
-  std::istringstream file(read_text_file(path, option));
-  for (std::string line; std::getline(file, line);) {
-    const std::size_t first = line.find_first_not_of(" \t\r");
-    if (first == std::string::npos || line[first] == '#') continue;
-    lines.push_back(line.substr(first, line.find_last_not_of(" \t\r") - first + 1));
-  }
-  if (lines.empty()) throw ConfigError(std::string(option) + ": '" + path + "' is empty");
-  return lines;
+  return path.empty() ? std::vector<std::string>{} : read_setting_lines(path, option);
 }
 
 /// Single statuses into `list`; returns the first status of each class.
@@ -97,6 +90,23 @@ void read_meanings(const Options& given, HttpOptions& options) {
       if (!single.contains(status)) list->insert(status);
 }
 
+/// A file may have headers that the transport sets, too: Host has its uses, and the others draw a warning.
+void read_headers(const Options& given, HttpOptions& options) {
+  options.headers = lines_of(given.text("header_file"), "header_file");
+  if (const auto lines = lines_of(given.text("token_file"), "token_file"); !lines.empty())
+    options.token = lines.front();
+  if (given.given("bearer_token")) {
+    if (!options.token.empty()) throw ConfigError("a bearer_token and a token_file; leave one out");
+    if (!options.target.user.empty()) throw ConfigError("a bearer_token and a user in the URL; leave one out");
+    if (OwnHeaders(options).has("Authorization"))
+      throw ConfigError("a bearer_token and an Authorization in header_file; leave one out");
+    options.token = given.text("bearer_token");
+    if (options.token.empty() || options.token.find(' ') != std::string::npos)
+      throw ConfigError("bearer_token: write the token alone, without blanks and without the word Bearer");
+  }
+  if (given.given("header")) add_checked_headers(given.text("header"), options);
+}
+
 HttpMode mode_of(const std::string& name) {
   if (name == "structured") return HttpMode::structured;
   return name == "batch" ? HttpMode::batch : HttpMode::binary;
@@ -117,9 +127,7 @@ HttpOptions http_options(const Url& url) {
   options.batch_bytes = given.bytes("batch_bytes");
   options.method = given.text("method");
   options.content_type = given.text("content_type");
-  options.headers = lines_of(given.text("header_file"), "header_file");
-  if (const auto lines = lines_of(given.text("token_file"), "token_file"); !lines.empty())
-    options.token = lines.front();
+  read_headers(given, options);
   options.sign_secrets = lines_of(given.text("sign_secret_file"), "sign_secret_file");
   options.concurrency = static_cast<std::size_t>(given.integer("concurrency"));
   options.timeout = given.duration("timeout");

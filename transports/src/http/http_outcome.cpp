@@ -48,15 +48,6 @@ StatusRange meaning_of(long status, const HttpOptions& options) {
                        [&](const StatusRange& range) { return status >= range.from && status <= range.to; });
 }
 
-/// Answers put the text they repeat into JSON of their own.
-std::string without_blanks_and_escapes(std::string_view text) {
-  std::string rest(text);
-  rest.erase(std::remove_if(rest.begin(), rest.end(),
-                            [](char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t' || c == '\\'; }),
-             rest.end());
-  return rest;
-}
-
 }  // namespace
 
 std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now) {
@@ -73,27 +64,6 @@ std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now)
   if (at == -1) return std::nullopt;
   const std::int64_t ahead = at - std::chrono::floor<std::chrono::seconds>(now).time_since_epoch().count();
   return std::chrono::seconds{std::clamp<std::int64_t>(ahead, 0, kMostSeconds)};
-}
-
-std::string printable(std::string text) {
-  std::replace_if(
-      text.begin(), text.end(), [](char c) { return c == '\n' || c == '\r' || c == '\t'; }, ' ');
-  std::replace_if(
-      text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
-  const std::size_t first = text.find_first_not_of(' ');
-  if (first == std::string::npos) return {};
-  return text.substr(first, text.find_last_not_of(' ') - first + 1);
-}
-
-bool repeats(std::string_view answer, std::string_view sent) {
-  constexpr std::size_t kShortest = 6;  // what is shorter stands in any text
-  constexpr std::size_t kPiece = 16;
-  const std::string ours = without_blanks_and_escapes(sent);
-  const std::string theirs = without_blanks_and_escapes(answer);
-  if (ours.size() < kPiece) return ours.size() >= kShortest && theirs.find(ours) != std::string::npos;
-  for (std::size_t at = 0; at + kPiece <= ours.size(); at += kPiece)
-    if (theirs.find(std::string_view(ours).substr(at, kPiece)) != std::string::npos) return true;
-  return false;
 }
 
 Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {

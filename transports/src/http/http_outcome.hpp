@@ -19,7 +19,7 @@ struct Ended {
   };
   std::size_t tag{0};  ///< as given to HttpClient::start()
   Kind kind{Kind::answered};
-  std::string reason{};       ///< not answered: why. Else the head of the answer's body, without what we had sent
+  std::string reason{};       ///< not answered: why. Else the start of the answer's body, as MaskedAnswer shows it
   long status{0};             ///< answered
   std::string retry_after{};  ///< answered; empty: none
   std::string location{};     ///< answered; empty: none
@@ -45,12 +45,5 @@ struct Verdict {
 /// `Retry-After` of RFC 9110: whole seconds or a date, as the time from `now` on, at least 0; nullopt for anything
 /// else.
 [[nodiscard]] std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now);
-
-/// So much of an answer's body is kept.
-inline constexpr std::size_t kHead = 200;
-/// A text on one line, with what can't be printed as '?'.
-[[nodiscard]] std::string printable(std::string text);
-/// True when a piece of what was sent, or all of it when it is short, stands in the answer.
-[[nodiscard]] bool repeats(std::string_view answer, std::string_view sent);
 
 }  // namespace waybill::transports

@@ -1,8 +1,6 @@
 #include "http/url_template.hpp"
 
 #include <algorithm>
-#include <array>
-#include <optional>
 
 #include "waybill/error.hpp"
 
@@ -32,15 +30,17 @@ std::string authority_of(const Url& target) {
   return text;
 }
 
-std::string_view text_of(const std::optional<std::string>& text) { return text ? *text : std::string_view{}; }
+/// Libraries that build URLs escape braces, so `%7Btopic%7D` is a placeholder, too. Other escaped braces are text.
+std::string with_plain_placeholders(std::string path) {
+  for (std::size_t open = path.find("%7"); open != std::string::npos; open = path.find("%7", open + 1)) {
+    const std::size_t size = std::min(path.find("%7", open + 1), path.size()) + 3 - open;
+    const HttpPlaceholder* found = placeholder_at(percent_decode(path.substr(open, size)).value_or(""));
+    if (found != nullptr && found->in_address != nullptr) path.replace(open, size, found->name);
+  }
+  return path;
+}
 
 }  // namespace
-
-struct UrlTemplate::Field {
-  std::string_view name;
-  bool EndpointFields::*flag;
-  std::string_view (*value)(const Event& event);
-};
 
 UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
   // `*` and port 0 mean "any", which only a listener can use.
@@ -48,7 +48,7 @@ UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
     throw ConfigError(target.scheme + ": names no host; write " + target.scheme + "://HOST/PATH, got '" +
                       target.redacted() + "'");
   parts_.push_back({authority_of(target)});
-  add(target.path.empty() ? "/" : target.path, kInPath);
+  add(target.path.empty() ? "/" : with_plain_placeholders(target.written_path()), kInPath);
   path_parts_ = parts_.size();
   if (query.empty()) return;
   parts_.push_back({"?"});
@@ -56,12 +56,6 @@ UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
 }
 
 void UrlTemplate::add(std::string_view text, const PlainCharacters& plain) {
-  static constexpr std::array<Field, 3> kFields{{
-      {"topic", &EndpointFields::topic, [](const Event& event) { return text_of(event.topic); }},
-      {"event_type", &EndpointFields::event_type,
-       [](const Event& event) -> std::string_view { return event.event_type; }},
-      {"routing_key", &EndpointFields::routing_key, [](const Event& event) { return text_of(event.routing_key); }},
-  }};
   while (!text.empty()) {
     const std::size_t brace = std::min(text.find_first_of("{}"), text.size());
     if (parts_.back().field != nullptr) parts_.push_back({});
@@ -69,13 +63,12 @@ void UrlTemplate::add(std::string_view text, const PlainCharacters& plain) {
     text.remove_prefix(brace);
     if (text.empty()) return;
     const std::string_view name = text.substr(0, std::min(text.find('}'), text.size() - 1) + 1);
-    const auto* found = std::find_if(kFields.begin(), kFields.end(),
-                                     [&](const Field& field) { return name == "{" + std::string(field.name) + "}"; });
-    if (found == kFields.end())
+    const HttpPlaceholder* found = placeholder_at(name);
+    if (found == nullptr || found->in_address == nullptr)
       throw ConfigError("'" + std::string(name) +
                         "' in the address is none of {topic}, {event_type} and {routing_key}");
     parts_.back().field = found;
-    fields_.*(found->flag) = true;
+    fields_.*(found->in_address) = true;
     text.remove_prefix(name.size());
   }
 }
@@ -84,15 +77,15 @@ std::string UrlTemplate::fill(const Event& event) const {
   std::string url;
   for (std::size_t at = 0; at < parts_.size(); ++at) {
     url += parts_[at].text;
-    const Field* field = parts_[at].field;
+    const HttpPlaceholder* field = parts_[at].field;
     if (field == nullptr) continue;
     const std::string_view value = field->value(event);
     percent_encode(value, kInValue, url);
     if (at >= path_parts_) continue;
-    const std::string segment = url.substr(url.rfind('/') + 1);
-    if (value.empty() || segment == "." || segment == "..")
-      throw InvalidEvent(std::string(field->name),
-                         "its address names " + std::string(field->name) + ", which is '" + std::string(value) + "'");
+    const std::string segment = percent_decode(url.substr(url.rfind('/') + 1)).value_or("");
+    if (!value.empty() && segment != "." && segment != "..") continue;
+    const std::string name{field->name.substr(1, field->name.size() - 2)};
+    throw InvalidEvent(name, "its address names " + name + ", which is '" + std::string(value) + "'");
   }
   return url;
 }

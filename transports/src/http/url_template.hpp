@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "http/placeholders.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event.hpp"
 #include "waybill/quoting.hpp"
@@ -27,10 +28,9 @@ class UrlTemplate {
   [[nodiscard]] EndpointFields fields() const noexcept { return fields_; }
 
  private:
-  struct Field;
   struct Part {
-    std::string text;             ///< escaped
-    const Field* field{nullptr};  ///< whose value stands behind the text; may be none
+    std::string text;                       ///< escaped
+    const HttpPlaceholder* field{nullptr};  ///< whose value stands behind the text; may be none
   };
   void add(std::string_view text, const PlainCharacters& plain);
 

@@ -51,6 +51,10 @@ void require(bool done) {
 
 }  // namespace
 
+std::string base64_of(std::string_view text) {
+  return to_base64(reinterpret_cast<const unsigned char*>(text.data()), text.size());
+}
+
 std::string digest_of(std::string_view text) {
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
   unsigned length = 0;

@@ -13,6 +13,8 @@ namespace waybill::transports {
 /// SHA-256, as 64 hexadecimal digits.
 [[nodiscard]] std::string digest_of(std::string_view text);
 
+[[nodiscard]] std::string base64_of(std::string_view text);
+
 /// Several secrets sign side by side while one replaces another. Immutable, thread-compatible.
 class WebhookSigner {
  public:

@@ -29,7 +29,9 @@ struct HttpOptions {
   std::size_t batch_events{100};
   std::size_t batch_bytes{1U << 20};
   std::string method{"POST"};
-  std::vector<std::string> headers;            ///< further ones, "Name: value"
+  /// Further ones, "Name: value". A value may hold the address's placeholders, {aggregate_type}, {aggregate_id} and
+  /// {event_no}, which are filled in percent-encoded. Values are secrets: neither reasons nor `debug` show them.
+  std::vector<std::string> headers;
   std::string token;                           ///< sent as bearer token
   std::vector<std::string> sign_secrets;       ///< whsec_… (HMAC-SHA256) or whsk_… (ed25519); each signs
   std::size_t concurrency{16};                 ///< requests in flight
@@ -68,6 +70,8 @@ struct HttpOptions {
 ///
 /// Where the address is made from the event, all this holds for each address alone (Outcome::endpoint), but for 407
 /// and a host that can't be found, reached or trusted.
+///
+/// The reason of each answer, a success too, is its status and the start of its body, with `***` for what was sent.
 ///
 /// Events of one aggregate are never in flight together. Throws ConfigError for options that contradict each other,
 /// files that can't be read and secrets that are none.

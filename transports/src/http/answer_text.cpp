@@ -1,0 +1,315 @@
+#include "http/answer_text.hpp"
+
+#include <iconv.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "waybill/json.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/quoting.hpp"
+
+namespace waybill::transports {
+namespace answer {
+namespace {
+
+constexpr std::size_t kShownCharacters = 200;
+constexpr std::size_t kRun = 16;          ///< so many bytes in a row are no coincidence
+constexpr std::size_t kShortestText = 6;  ///< what is shorter stands in any text, unless it is a word of its own
+constexpr std::size_t kShortestWord = 4;
+constexpr std::size_t kAbsent = std::string_view::npos;
+
+char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
+bool is_digit(char c) { return c >= '0' && c <= '9'; }
+bool is_alnum(char c) { return is_digit(c) || (lower(c) >= 'a' && lower(c) <= 'z'); }
+
+/// The number that so many hexadecimal digits at `at` stand for; -1: they are not there.
+int hex_at(std::string_view text, std::size_t at, std::size_t digits) {
+  if (at + digits > text.size()) return -1;
+  int value = 0;
+  for (const char c : text.substr(at, digits)) {
+    if (!is_digit(c) && (lower(c) < 'a' || lower(c) > 'f')) return -1;
+    value = value * 16 + (is_digit(c) ? c - '0' : lower(c) - 'a' + 10);
+  }
+  return value;
+}
+
+struct Escape {
+  std::size_t size;
+  std::string meaning;
+};
+
+Escape backslash_escape(std::string_view text) {
+  if (text.size() > 1 && (text[1] == 'n' || text[1] == 'r' || text[1] == 't')) return {2, {}};
+  const int code = text.starts_with("\\u") ? hex_at(text, 2, 4) : -1;
+  if (code < 0) return {1, {}};
+  const bool is_pair = code >> 10 == 0x36 && text.substr(6).starts_with("\\u") && hex_at(text, 8, 4) >= 0;
+  const std::size_t size = is_pair ? 12 : 6;
+  return {size, json_unquote('"' + std::string{text.substr(0, size)} + '"')};
+}
+
+/// Of the escape with which the text begins; a character that begins none stands for itself.
+Escape escape_at(std::string_view text) {
+  if (text.front() == '\\') return backslash_escape(text);
+  if (text.front() == '%') {
+    std::size_t at = 1;
+    while (hex_at(text, at, 2) == '%' && hex_at(text, at + 2, 2) >= 0) at += 2;  // it was escaped more than once
+    const int byte = hex_at(text, at, 2);
+    return byte < 0 ? Escape{1, "%"} : Escape{at + 2, std::string(1, static_cast<char>(byte))};
+  }
+  constexpr auto kEntities = std::to_array<std::pair<std::string_view, char>>({{"&amp;", '&'},
+                                                                               {"&quot;", '"'},
+                                                                               {"&#34;", '"'},
+                                                                               {"&apos;", '"'},
+                                                                               {"&#39;", '"'},
+                                                                               {"&#039;", '"'},
+                                                                               {"&#x27;", '"'},
+                                                                               {"&lt;", '<'},
+                                                                               {"&gt;", '>'},
+                                                                               {"&#x2F;", '/'},
+                                                                               {"&#x3D;", '='}});
+  for (const auto& [entity, meaning] : kEntities)
+    if (text.starts_with(entity)) return {entity.size(), std::string(1, meaning)};
+  return {1, "&"};
+}
+
+/// Calls `take(byte, begin, end)` with each byte of the text as it is compared, and with where that came from.
+template <class Take>
+void fold(std::string_view text, const Take& take) {
+  const auto put = [&](char c, std::size_t begin, std::size_t end) {
+    const bool is_blank = static_cast<unsigned char>(c) <= ' ' || c == '+';  // as forms write a blank
+    if (!is_blank && c != '\\') take(c == '\'' ? '"' : lower(c), begin, end);
+  };
+  for (std::size_t at = 0; at < text.size();) {
+    if (const char c = text[at]; c != '\\' && c != '%' && c != '&') {
+      put(c, at, at + 1);
+      ++at;
+      continue;
+    }
+    const Escape escape = escape_at(text.substr(at));
+    for (const char c : escape.meaning) put(c, at, at + escape.size);
+    at += escape.size;
+  }
+}
+
+std::string folded(std::string_view text) {
+  std::string all(text.size(), '\0');  // no escape is shorter than its meaning
+  char* end = all.data();
+  fold(text, [&end](char c, std::size_t, std::size_t) { *end++ = c; });
+  all.resize(static_cast<std::size_t>(end - all.data()));
+  return all;
+}
+
+/// The runs of kRun bytes in an answer, so that a body of any size is searched for all of them in one pass.
+class Runs {
+ public:
+  explicit Runs(std::string_view answer) : answer_(answer), slots_(std::bit_ceil(8 * answer.size())) {
+    for (std::size_t at = 0; at + kRun <= answer.size(); ++at)
+      slot_of(&answer[at]).end = static_cast<std::uint16_t>(at + kRun);
+  }
+
+  void mark_those_in(std::string_view sent, std::vector<bool>& marks) {
+    for (std::size_t at = 0; at + kRun <= sent.size(); ++at)
+      if (Slot& slot = slot_of(&sent[at]); slot.end != 0) slot.was_sent = true;
+    for (std::size_t at = 0; at + kRun <= answer_.size(); ++at)
+      if (slot_of(&answer_[at]).was_sent) std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), kRun, true);
+  }
+
+ private:
+  struct Slot {
+    std::uint16_t end{0};  ///< of its run in the answer; 0: the slot is free
+    bool was_sent{false};
+  };
+
+  /// That of an equal run, or else a free one.
+  Slot& slot_of(const char* run) {
+    std::array<std::uint64_t, 2> halves{};
+    std::memcpy(halves.data(), run, kRun);
+    const std::uint64_t hash = halves[0] * 0x9E3779B97F4A7C15U + halves[1] * 0xC2B2AE3D27D4EB4FU;
+    for (auto at = static_cast<std::size_t>(hash >> 48U);; ++at) {
+      Slot& slot = slots_[at & (slots_.size() - 1)];
+      if (slot.end == 0 || std::memcmp(&answer_[slot.end - kRun], run, kRun) == 0) return slot;
+    }
+  }
+
+  std::string_view answer_;
+  std::vector<Slot> slots_;
+};
+
+/// `shipping_address_line_2`, which tells what is wrong; not an id or an address that serves as a key.
+bool is_member_name(std::string_view text, std::string_view body) {
+  const auto fits = [](char c) { return is_alnum(c) || c == '_' || c == '-'; };
+  return std::all_of(text.begin(), text.end(), fits) && std::count_if(text.begin(), text.end(), is_digit) <= 2 &&
+         body.find('"' + std::string{text} + "\":") != kAbsent;
+}
+
+/// In lower case, without `-` and `_`; empty: the text has no such `key` with a value.
+std::string charset_after(std::string_view key, std::string_view text) {
+  const auto same = [](char c, char wanted) { return lower(c) == wanted; };
+  const auto* at = std::search(text.begin(), text.end(), key.begin(), key.end(), same);
+  std::string name;
+  if (at == text.end()) return name;
+  for (const char c : text.substr(static_cast<std::size_t>(at - text.begin()) + key.size())) {
+    if (is_alnum(c))
+      name += lower(c);
+    else if (c != '-' && c != '_' && !(name.empty() && (c == '"' || c == '\'')))
+      break;
+  }
+  return name;
+}
+
+/// The C library's name for it; empty: none to convert from. A receiver must not choose among all its converters.
+std::string converter_of(const std::string& charset) {
+  // Senders that name an older set often use the characters of its successor.
+  constexpr auto kNames = std::to_array<std::pair<std::string_view, const char*>>(
+      {{"gbk", "GB18030"},     {"gb2312", "GB18030"},        {"gb18030", "GB18030"}, {"cp936", "GB18030"},
+       {"big5", "BIG5"},       {"shiftjis", "CP932"},        {"sjis", "CP932"},      {"windows31j", "CP932"},
+       {"eucjp", "EUC-JP"},    {"iso2022jp", "ISO-2022-JP"}, {"euckr", "CP949"},     {"ksc56011987", "CP949"},
+       {"koi8r", "KOI8-R"},    {"koi8u", "KOI8-U"},          {"tis620", "CP874"},    {"windows874", "CP874"},
+       {"iso88591", "CP1252"}, {"latin1", "CP1252"},         {"utf16", "UTF-16LE"},  {"utf16le", "UTF-16LE"},
+       {"utf16be", "UTF-16BE"}});
+  for (const auto& [name, converter] : kNames)
+    if (charset == name) return converter;
+  const std::string number = charset.substr(charset.find_last_not_of("0123456789") + 1);
+  if (charset == "iso" + number && number.starts_with("8859")) return "ISO-8859-" + number.substr(4);
+  const bool is_windows = charset == "windows" + number || charset == "cp" + number;
+  return is_windows && number.starts_with("125") ? "CP" + number : "";
+}
+
+/// A character that the end cuts in two is left out.
+std::string converted(std::string bytes, const std::string& from) {
+  iconv_t converter = ::iconv_open("UTF-8", from.c_str());
+  if (reinterpret_cast<std::intptr_t>(converter) == -1) return bytes;
+  std::string text(4 * bytes.size(), '\0');
+  char* in = bytes.data();
+  char* out = text.data();
+  std::size_t left = bytes.size();
+  std::size_t room = text.size();
+  const std::size_t unit = from.starts_with("UTF-16") ? 2 : 1;
+  while (::iconv(converter, &in, &left, &out, &room) == kAbsent && errno == EILSEQ && left >= unit && room > 0) {
+    in += unit;
+    left -= unit;
+    *out++ = '?';
+    --room;
+  }
+  ::iconv_close(converter);
+  text.resize(text.size() - room);
+  return text;
+}
+
+}  // namespace
+}  // namespace answer
+
+std::string answer_in_utf8(std::string_view head, std::string_view content_type, bool is_cut) {
+  if (head.starts_with("\xFF\xFE")) return answer::converted(std::string{head.substr(2)}, "UTF-16LE");
+  if (head.starts_with("\xFE\xFF")) return answer::converted(std::string{head.substr(2)}, "UTF-16BE");
+  const bool is_marked = head.starts_with("\xEF\xBB\xBF");
+  if (is_marked) head.remove_prefix(3);
+  const std::string_view whole = is_cut ? whole_characters(head) : head;
+  const auto is_plain = [](char c) { return c != '\0' && c != '\x1B' && static_cast<unsigned char>(c) < 0x80; };
+  if (is_marked || std::all_of(head.begin(), head.end(), is_plain)) return std::string{whole};
+  const bool is_utf8 = utf8_length(whole).has_value();
+  std::string charset = answer::charset_after("charset=", content_type);
+  for (const char* key : {"encoding=", "charset="})
+    if (charset.empty() && !is_utf8) charset = answer::charset_after(key, head);
+  const std::string converter = answer::converter_of(charset);
+  // Servers name Latin-1 by default, whatever their program writes; real Latin-1 is next to never valid UTF-8.
+  if (converter.empty() || (converter == "CP1252" && is_utf8)) return std::string{whole};
+  return answer::converted(std::string{head}, converter);
+}
+
+MaskedAnswer::MaskedAnswer(std::string_view text, bool is_cut)
+    : text_(text.size() > kHead ? whole_characters(text.substr(0, kHead)) : text),
+      is_cut_(is_cut || text.size() > kHead) {
+  places_.reserve(text_.size());
+  answer::fold(text_, [this](char c, std::size_t begin, std::size_t end) {
+    folded_ += c;
+    places_.push_back({static_cast<std::uint16_t>(begin), static_cast<std::uint16_t>(end)});
+  });
+  hidden_.resize(folded_.size());
+}
+
+bool MaskedAnswer::stands_alone(std::size_t at, std::size_t size) const {
+  const std::size_t begin = places_[at].begin;
+  const std::size_t end = places_[at + size - 1].end;
+  return (begin == 0 || !answer::is_alnum(text_[begin - 1])) && (end == text_.size() || !answer::is_alnum(text_[end]));
+}
+
+std::vector<bool> MaskedAnswer::matches_of(std::string_view sent, std::size_t shortest) const {
+  std::vector<bool> marks(folded_.size());
+  if (sent.size() >= answer::kRun) {
+    if (folded_.size() >= answer::kRun) answer::Runs(folded_).mark_those_in(sent, marks);
+  } else if (sent.size() >= shortest) {
+    for (std::size_t at = folded_.find(sent); at != answer::kAbsent; at = folded_.find(sent, at + 1))
+      if (sent.size() >= answer::kShortestText || stands_alone(at, sent.size()))
+        std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), sent.size(), true);
+  }
+  return marks;
+}
+
+void MaskedAnswer::hide_piece(std::string_view piece, std::size_t shortest) {
+  const std::string sent = answer::folded(piece);
+  if (sent.size() < shortest) return;
+  const std::vector<bool> marks = matches_of(sent, shortest);
+  for (std::size_t at = 0; at < marks.size(); ++at)
+    if (marks[at]) hidden_[at] = true;
+  // The cut may have left too little of it to be found.
+  for (std::size_t size = 2; is_cut_ && size < std::min(sent.size(), answer::kRun); ++size)
+    if (folded_.ends_with(std::string_view{sent}.substr(0, size)))
+      std::fill(hidden_.end() - static_cast<std::ptrdiff_t>(size), hidden_.end(), true);
+}
+
+void MaskedAnswer::hide_secret(std::string_view secret) {
+  if (folded_.size() < answer::kShortestWord) return;
+  hide_piece(secret, answer::kShortestWord);
+  // A receiver names the KEY of `Bearer KEY`, `code=KEY` and `session=KEY; lang=en` by itself.
+  secret.remove_prefix(std::min(secret.find_first_not_of(' '), secret.size()));
+  for (std::size_t mark = secret.find_first_of(" ="); mark != answer::kAbsent; mark = secret.find_first_of(" =")) {
+    secret.remove_prefix(mark + 1);
+    hide_piece(secret.substr(0, secret.find_first_of(" ;,")), answer::kShortestText);
+  }
+}
+
+void MaskedAnswer::hide_body(std::string_view body) {
+  // Most answers to a success are too short to hold a run of a body, which then need not be read.
+  if (folded_.size() < (body.size() > kHead ? answer::kRun : answer::kShortestText)) return;
+  const std::string sent = answer::folded(body);
+  const std::vector<bool> marks = matches_of(sent, answer::kShortestText);
+  constexpr std::string_view kPunctuation = "{}[],:\"";
+  for (std::size_t begin = 0, end = 0; begin < marks.size(); begin = std::max(end, begin + 1)) {
+    for (end = begin; end < marks.size() && marks[end];) ++end;
+    std::string_view match = std::string_view{folded_}.substr(begin, end - begin);
+    match.remove_prefix(std::min(match.find_first_not_of(kPunctuation), match.size()));
+    match = match.substr(0, match.find_last_not_of(kPunctuation) + 1);
+    if (!match.empty() && !answer::is_member_name(match, sent))
+      std::fill_n(hidden_.begin() + (match.data() - folded_.data()), match.size(), true);
+  }
+}
+
+std::string MaskedAnswer::shown() const {
+  std::string text;
+  std::size_t done = 0;
+  const auto continues = [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) == 0x80; };
+  for (std::size_t at = 0; at < hidden_.size(); ++at) {
+    if (!hidden_[at]) continue;
+    // A match may begin and end within a character: it shares only some bytes with that which was sent.
+    std::size_t begin = std::max<std::size_t>(places_[at].begin, done);
+    while (begin > done && continues(text_[begin])) --begin;
+    if (at == 0 || !hidden_[at - 1]) text.append(text_, done, begin - done).append("***");
+    done = std::max<std::size_t>(done, places_[at].end);
+    while (done < text_.size() && continues(text_[done])) ++done;
+  }
+  text.append(text_, done);
+  std::replace_if(text.begin(), text.end(), is_json_blank, ' ');
+  text = printable_line(std::string_view{text}.substr(std::min(text.find_first_not_of(' '), text.size())));
+  std::size_t end = 0;
+  for (std::size_t count = 0; end < text.size() && (continues(text[end]) || count++ < answer::kShownCharacters);) ++end;
+  text.resize(end);
+  return text.erase(text.find_last_not_of(' ') + 1);
+}
+
+}  // namespace waybill::transports

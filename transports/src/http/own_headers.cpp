@@ -1,0 +1,155 @@
+#include "http/own_headers.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "common/header_text.hpp"
+#include "waybill/error.hpp"
+#include "waybill/routing.hpp"
+
+namespace waybill::transports {
+namespace {
+
+/// A header's name and value (RFC 9110, 5.1 and 5.5).
+bool is_header_line(std::string_view line) {
+  const std::size_t colon = line.find(':');
+  const auto is_control = [](char c) { return (static_cast<unsigned char>(c) < ' ' && c != '\t') || c == 127; };
+  return colon != std::string_view::npos && is_header_name(line.substr(0, colon)) &&
+         std::none_of(line.begin(), line.end(), is_control);
+}
+
+std::string name_in_line(std::string_view line) { return std::string{line.substr(0, line.find(':'))}; }
+
+std::string lower_name_in(std::string_view line) {
+  std::string name = name_in_line(line);
+  for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return name;
+}
+
+/// `globs` has a blank behind each. Servers that follow CGI take `_` in a name for `-`.
+bool is_named_by(std::string_view globs, std::string_view line) {
+  std::string name = lower_name_in(line);
+  std::replace(name.begin(), name.end(), '_', '-');
+  for (std::size_t end = 0; (end = globs.find(' ')) != std::string_view::npos; globs.remove_prefix(end + 1))
+    if (glob_match(globs.substr(0, end), name)) return true;
+  return false;
+}
+
+struct OwnedHeaders {
+  std::string_view globs;
+  const char* why;
+};
+
+constexpr auto kOwnedHeaders = std::to_array<OwnedHeaders>({
+    {"host ", "the URL's host"},
+    {"content-length content-encoding transfer-encoding trailer ", "set by the body that is sent"},
+    {"content-type ", "set by the options mode and content_type"},
+    {"connection keep-alive upgrade te expect ", "about the connection, which the transport keeps"},
+    {"proxy-* ", "for a proxy, whose login stands in the option proxy"},
+    {"idempotency-key ", "the event's number, by which a receiver knows a repetition"},
+    {"webhook-id webhook-timestamp webhook-signature ", "a part of the signature"},
+    {"traceparent tracestate ", "the event's trace"},
+    {"waybill-origin ", "the name of the store that sends"},
+});
+
+/// Other braces are text, as those of a JSON value.
+bool has_unknown_placeholder(std::string_view value) {
+  for (std::size_t open = value.find('{'); open != std::string_view::npos; open = value.find('{', open + 1)) {
+    const std::size_t close = value.find_first_not_of("abcdefghijklmnopqrstuvwxyz_.", open + 1);
+    if (close < value.size() && value[close] == '}' && close > open + 1 && !placeholder_at(value.substr(open)))
+      return true;
+  }
+  return false;
+}
+
+/// Empty: nothing speaks against adding it.
+std::string fault_of_header(std::string_view line, const HttpOptions& options) {
+  if (!is_header_line(line)) return "write each as 'Name: value', on one line and without control characters";
+  if (std::string conflict = conflict_of_header(line); !conflict.empty()) return conflict + "; leave it out";
+  const std::string name = name_in_line(line);
+  const std::string_view value = line.substr(name.size() + 1);
+  if (value.find_first_not_of(" \t") == std::string_view::npos) return name + " has no value";
+  const auto same = [lower = lower_name_in(line)](const std::string& other) { return lower_name_in(other) == lower; };
+  if (std::any_of(options.headers.begin(), options.headers.end(), same))
+    return name + " is given twice; write its values in one, with commas between them";
+  if (same("Authorization") && (!options.token.empty() || !options.target.user.empty()))
+    return name + " is set by the " + (options.token.empty() ? "URL's user" : "bearer token") + "; leave one out";
+  if (!has_unknown_placeholder(value)) return {};
+  std::string fault = name + " has a name in braces that is none of";
+  for (const HttpPlaceholder& one : kHttpPlaceholders) fault.append(" ").append(one.name);
+  return fault;
+}
+
+}  // namespace
+
+OwnHeaders::OwnHeaders(const HttpOptions& options) {
+  for (std::string_view line : options.headers) {
+    const std::string which = "further header " + std::to_string(lines_.size() + 1);
+    if (!is_header_line(line)) throw ConfigError(which + " is no 'Name: value'");
+    // With a wrong one, the rest of a body would be read as the next request.
+    if (lower_name_in(line) == "content-length") throw ConfigError(which + ": " + conflict_of_header(line));
+    std::vector<Part>& parts = lines_.emplace_back(1);
+    while (!line.empty()) {
+      const HttpPlaceholder* field = parts.back().field = placeholder_at(line);
+      if (field == nullptr) parts.back().text += line.front();
+      if (field != nullptr) parts.emplace_back();
+      line.remove_prefix(field == nullptr ? 1 : field->name.size());
+    }
+    is_fixed_ = is_fixed_ && parts.size() == 1;
+  }
+  if (options.token.empty()) return;
+  lines_.push_back({{"Authorization: Bearer " + options.token}});
+  if (!is_header_line(lines_.back().front().text)) throw ConfigError("the token holds what a header can't");
+}
+
+void OwnHeaders::fill(const Event& event, std::vector<std::string>& lines) const {
+  for (const std::vector<Part>& parts : lines_) {
+    std::string& line = lines.emplace_back();  // libcurl leaves it out if its value stays empty
+    for (const Part& part : parts) {
+      line += part.text;
+      if (part.field != nullptr) percent_encode(part.field->value(event), kInHeader, line);
+    }
+  }
+}
+
+bool OwnHeaders::has(std::string_view name) const {
+  return std::any_of(lines_.begin(), lines_.end(), [&](const std::vector<Part>& parts) {
+    const std::string& line = parts.front().text;
+    return line.find(':') == name.size() && lower_name_in(line) == lower_name_in(name);
+  });
+}
+
+bool is_fixed_attribute(std::string_view name) {
+  constexpr std::array<std::string_view, 16> kFixed{
+      "specversion",  "id",    "source",     "type",    "subject",     "time",        "aggregatetype", "aggregateid",
+      "eventversion", "topic", "routingkey", "traceid", "eventsource", "traceparent", "tracestate",    "waybillorigin"};
+  return std::find(kFixed.begin(), kFixed.end(), name) != kFixed.end();
+}
+
+std::string conflict_of_header(std::string_view line) {
+  for (const OwnedHeaders& owned : kOwnedHeaders)
+    if (is_named_by(owned.globs, line)) return name_in_line(line) + " is " + owned.why;
+  const bool is_attribute = is_named_by("ce-* ", line) && is_fixed_attribute(lower_name_in(line).substr(3));
+  return is_attribute ? name_in_line(line) + " is an attribute of the event" : "";
+}
+
+void add_checked_headers(std::string_view lines, HttpOptions& options) {
+  for (std::size_t begin = 0, end = 0; begin <= lines.size(); begin = end + 1) {
+    end = std::min(lines.find('\n', begin), lines.size());
+    const std::string_view line = lines.substr(begin, end - begin);
+    if (const std::string fault = fault_of_header(line, options); !fault.empty()) throw ConfigError("header: " + fault);
+    options.headers.emplace_back(line);
+  }
+}
+
+void require_confined_headers(const HttpOptions& options) {
+  constexpr std::string_view kRedirecting =
+      "forwarded x-forwarded-* x-real-ip x-original-* x-rewrite-url x-host x-http-method* x-method-override ";
+  for (const std::string& line : options.headers)
+    if (is_named_by(kRedirecting, line))
+      throw ConfigError("header: " + name_in_line(line) +
+                        " can make a server take a request for another one than was allowed, so it is for routes of "
+                        "the relay's own configuration only; leave it out");
+}
+
+}  // namespace waybill::transports

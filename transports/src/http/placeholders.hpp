@@ -1,0 +1,44 @@
+#pragma once
+// Names in braces that stand for fields of an event, in an address and in headers.
+
+#include <array>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "waybill/endpoint.hpp"
+#include "waybill/event.hpp"
+
+namespace waybill::transports {
+
+struct HttpPlaceholder {
+  std::string_view name;  ///< with its braces
+  std::string_view (*value)(const Event& event);
+  /// nullptr: it is for headers only. Each address has a breaker, so none may be made of what differs for each event.
+  bool EndpointFields::*in_address{nullptr};
+
+  template <auto kMember>
+  static std::string_view of(const Event& event) {
+    return text_of(event.*kMember);
+  }
+  static std::string_view text_of(const std::string& text) { return text; }
+  static std::string_view text_of(const std::optional<std::string>& text) { return text ? *text : std::string_view{}; }
+};
+
+inline constexpr auto kHttpPlaceholders = std::to_array<HttpPlaceholder>({
+    {"{topic}", HttpPlaceholder::of<&Event::topic>, &EndpointFields::topic},
+    {"{event_type}", HttpPlaceholder::of<&Event::event_type>, &EndpointFields::event_type},
+    {"{routing_key}", HttpPlaceholder::of<&Event::routing_key>, &EndpointFields::routing_key},
+    {"{aggregate_type}", HttpPlaceholder::of<&Event::aggregate_type>},
+    {"{aggregate_id}", HttpPlaceholder::of<&Event::aggregate_id>},
+    {"{event_no}", HttpPlaceholder::of<&Event::event_no>},
+});
+
+/// The one with which the text begins; nullptr: none.
+[[nodiscard]] inline const HttpPlaceholder* placeholder_at(std::string_view text) {
+  for (const HttpPlaceholder& one : kHttpPlaceholders)
+    if (text.starts_with(one.name)) return &one;
+  return nullptr;
+}
+
+}  // namespace waybill::transports
