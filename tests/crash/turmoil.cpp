@@ -31,6 +31,11 @@ std::uintmax_t size_of(const std::filesystem::path& path) {
   return ignored ? 0 : size;
 }
 
+bool is_of_last_claim(const Delivery& lost, const std::vector<Delivery>& deliveries) {
+  return std::none_of(deliveries.begin(), deliveries.end(),
+                      [&](const Delivery& one) { return one.owner == lost.owner && one.claimed_at > lost.claimed_at; });
+}
+
 }  // namespace
 
 Turmoil::Turmoil(TurmoilPlan plan, Chance& chance, Site& site, MortalServer server)
@@ -361,23 +366,13 @@ const Turmoil::Life& Turmoil::life_of(const std::string& owner) const {
   return *life;
 }
 
-bool Turmoil::is_of_last_claim(const Delivery& lost, const std::vector<Delivery>& deliveries) const {
-  const std::vector<Delivery> all_lost = unrecorded(deliveries);
-  const auto is_lost = [&](const Delivery& one) {
-    return std::any_of(all_lost.begin(), all_lost.end(),
-                       [&](const Delivery& other) { return other.id == one.id && other.version == one.version; });
-  };
-  return std::all_of(deliveries.begin(), deliveries.end(), [&](const Delivery& one) {
-    if (one.owner != lost.owner || one.claimed_at <= lost.claimed_at) return true;
-    return plan_.on_server && is_lost(one);
-  });
-}
-
 /// An event is delivered again only when its relay was killed between delivery and settling, which takes the last batch
 /// of each worker, or when it had lost the lease (frozen, short of CPU, or kept from the store) and says so. On a
 /// server the kill also takes earlier outcomes that were put off because another claim had their rows locked.
+/// That can befall a whole batch, and the next ones before the relay tries again.
 void Turmoil::audit_repeats(const std::vector<Delivery>& deliveries) {
-  std::map<std::pair<std::string, bool>, std::size_t> lost_by_kill;
+  const std::size_t most_lost = (plan_.on_server ? 5 : 1) * kRelayBatch;
+  std::map<std::string, std::size_t> lost_by_kill;
   for (const Delivery& delivery : unrecorded(deliveries)) {
     ++counts_.repeats;
     const Life& life = life_of(delivery.owner);
@@ -385,9 +380,8 @@ void Turmoil::audit_repeats(const std::vector<Delivery>& deliveries) {
     if (log.find("event " + std::to_string(delivery.id) + ": the lease was lost") != std::string::npos) continue;
     CAPTURE(delivery.event_no, delivery.owner, delivery.claimed_at, log);
     CHECK(life.killed);
-    const bool is_of_last = is_of_last_claim(delivery, deliveries);
-    CHECK((is_of_last || plan_.on_server));
-    CHECK(++lost_by_kill[{delivery.owner, is_of_last}] <= kRelayBatch);
+    CHECK((plan_.on_server || is_of_last_claim(delivery, deliveries)));
+    CHECK(++lost_by_kill[delivery.owner] <= most_lost);
   }
 }
 

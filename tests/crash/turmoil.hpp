@@ -100,7 +100,6 @@ class Turmoil {
   void audit_puts(const std::vector<Delivery>& deliveries);
   void audit_repeats(const std::vector<Delivery>& deliveries);
   void audit_books(std::size_t delivered);
-  [[nodiscard]] bool is_of_last_claim(const Delivery& lost, const std::vector<Delivery>& deliveries) const;
   [[nodiscard]] const Life& life_of(const std::string& owner) const;
 
   TurmoilPlan plan_;
