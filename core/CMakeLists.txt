@@ -43,8 +43,8 @@ waybill_library(core SOURCES
   src/url.cpp
   src/wait.cpp
   src/writer_findings.cpp)
-set(subscription_sources deliveries expiry intake lane ledger marks queue records scans subscription subscription_relay
-  subscription_runner subscriptions)
+set(subscription_sources deliveries expiry history intake lane ledger marks queue records scans subscription
+  subscription_relay subscription_runner subscriptions)
 list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")
 target_sources(waybill_core PRIVATE ${subscription_sources})
 target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)

@@ -217,6 +217,7 @@ std::size_t Courier::deliver_route(std::size_t at, std::span<const Event> events
   tell(route, route.gate->report(pass, admitted, outcomes, now));
   outcomes.resize(events.size(), Outcome::not_attempted("waits until its destination takes more"));
   measure(route, events, outcomes, now);
+  if (done.witness) done.witness(events, outcomes, now, attempted.took);
   for (std::size_t event = 0; event < events.size(); ++event) keep(attempted, events[event], outcomes[event], done);
   return rounds.shut_out();
 }

@@ -21,6 +21,8 @@ struct Outcomes {
   /// Freeing them takes the lock of the allocator that the store is using: the caller says when.
   std::vector<std::vector<Event>> events{};
   StepResult counts{};  ///< delivered, retried, rejected and released
+  /// If set, it is shown the events of each route with their outcomes, when their batch ended and how long it took.
+  std::function<void(std::span<const Event>, std::span<const Outcome>, Timestamp, Duration)> witness{};
 
   void add(Settlement settlement, std::size_t route, const std::string& event_type);
 };

@@ -146,7 +146,11 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   std::size_t purge(Timestamp before, std::size_t limit) override {
     if (limit == 0) return 0;
     ages_.start_ages();
-    return purge_events(store_, before, limit, manner_);
+    const std::size_t purged = purge_events(store_, before, limit, manner_);
+#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
+    if (purged < limit) purge_history(*this, before);
+#endif
+    return purged;
   }
   RollupResult rollup(std::size_t limit) override {
     if (limit == 0) return {};
@@ -210,6 +214,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }
+    bool keeps_history() override { return store_.keeps_attempts(); }
     void wait(Duration timeout) override { store_.wait_for_commit(timeout); }
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
       std::vector<Event> events = list_events(store_, filter, page);

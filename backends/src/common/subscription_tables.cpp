@@ -5,6 +5,7 @@
 
 #include "common/books.hpp"
 #include "common/subscription_changes.hpp"
+#include "waybill/subscriptions.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -35,6 +36,10 @@ template <class Key>
 Statement& walk_of(Statements& statements, std::string_view name, const Key& key, const SubscriptionRows::Walk& walk) {
   return add_walk(for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
 }
+
+/// The pages of a history are kept as the marks of a table of this name, so they need no table or right of their own,
+/// and earlier releases pass over them. No real table has a quote in its name: require_valid().
+std::string history_table(SubscriptionRows::Id subscription) { return "'" + std::to_string(subscription); }
 
 constexpr std::string_view kOwnId = "biz_outbox_event.id";
 
@@ -97,6 +102,16 @@ Statement& unless_owed(Statements& statements, std::string_view text, const std:
       text, table, {{"unowed", condition.empty() ? "" : " AND " + condition}, {"table", table == nullptr ? "" : table}},
       condition.empty() ? 0 : 1);
 }
+
+#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
+void purge_history(IEventRepository& store, Timestamp before) {
+  try {
+    Subscriptions(store).forget_history(before);
+  } catch (const StorageError&) {
+    // The events are purged, and the caller must learn how many. The next purge forgets the rest of the history.
+  }
+}
+#endif
 
 template <class Key, class Visit>
 void SqlSubscriptionTables::among(std::string_view name, const Key& key, IdList ids, Visit visit) {
@@ -299,6 +314,24 @@ void SqlSubscriptionTables::free_held(Id subscription, Timestamp now) {
 
 std::size_t SqlSubscriptionTables::restart_held(Id subscription, Timestamp ahead, Timestamp now) {
   return named("held_restart").add(micros(now), micros(now), subscription, micros(Held::kNever), micros(ahead)).run();
+}
+
+std::vector<SubscriptionRows::HistoryPage> SqlSubscriptionTables::history_pages(Id subscription, IdList numbers) {
+  std::vector<HistoryPage> pages;
+  among("marks_among", history_table(subscription), numbers, [&](Statement& look) {
+    for (const Query row(look); row->next();) pages.push_back({row->integer(0), std::string(row->text(1))});
+  });
+  return pages;
+}
+
+void SqlSubscriptionTables::put_history_pages(Id subscription, std::span<const HistoryPage> pages) {
+  const std::string table = history_table(subscription);
+  put_rows(open_.rows(), "marks_put", "(?, ?, ?)", pages,
+           [&](Statement& row, const HistoryPage& page) { row.add(table).add_id(page.number).add(page.text); });
+}
+
+void SqlSubscriptionTables::erase_history_pages(Id subscription, IdList numbers) {
+  among("marks_erase", history_table(subscription), numbers, std::mem_fn(&Statement::run));
 }
 
 }  // namespace waybill::backends

@@ -19,6 +19,9 @@ void lock_subscriptions(Table& table);
 [[nodiscard]] Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition,
                                      const char* table = nullptr);
 
+/// Subscriptions::forget_history(), after the last batch of a purge.
+void purge_history(IEventRepository& store, Timestamp before);
+
 /// Adds the places of `id >= ? … LIMIT ?`, or of `<=` for a walk backwards.
 Statement& add_walk(Statement& statement, const ISubscriptionTables::Walk& walk, bool with_sign);
 [[nodiscard]] bool has_signed_ids(const Statements& statements);
@@ -66,6 +69,9 @@ class SqlSubscriptionTables : public ISubscriptionTables {
   void erase_held(Id subscription, IdList events) final;
   void free_held(Id subscription, Timestamp now) final;
   std::size_t restart_held(Id subscription, Timestamp ahead, Timestamp now) final;
+  std::vector<HistoryPage> history_pages(Id subscription, IdList numbers) final;
+  void put_history_pages(Id subscription, std::span<const HistoryPage> pages) final;
+  void erase_history_pages(Id subscription, IdList numbers) final;
 
  private:
   [[nodiscard]] const std::string& event_table() { return open_.table().traits().name; }

@@ -11,6 +11,7 @@
 #include "memory_subscriptions.hpp"
 #include "memory_waits.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/subscriptions.hpp"
 
 namespace waybill {
 namespace {
@@ -439,7 +440,7 @@ std::size_t MemoryRepository::archive(Timestamp before, std::size_t limit) {
 
 std::size_t MemoryRepository::purge(Timestamp before, std::size_t limit) {
   start_ages();
-  const std::lock_guard lock(db_->mutex);
+  std::unique_lock lock(db_->mutex);
   // Archived ones first, and of those the ones that rest longest.
   IdsByTime archived;
   for (const auto& [id, event] : db_->archive)
@@ -458,7 +459,12 @@ std::size_t MemoryRepository::purge(Timestamp before, std::size_t limit) {
     ++count;
   }
   db_->purged += count;
-  if (count < limit) std::erase_if(db_->attempts, [&](const auto& attempt) { return attempt.second.time < before; });
+  if (count == limit) return count;
+  std::erase_if(db_->attempts, [&](const auto& attempt) { return attempt.second.time < before; });
+#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
+  lock.unlock();
+  Subscriptions(*this).forget_history(before);
+#endif
   return count;
 }
 

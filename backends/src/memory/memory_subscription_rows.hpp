@@ -42,6 +42,7 @@ struct MemorySubscriptionRows {
   Id last_id{0};
   std::map<Id, std::string> marks;
   std::map<Id, Deliveries> deliveries;
+  std::map<Id, std::map<Id, std::string>> history;  ///< The pages of each subscription.
 };
 
 }  // namespace waybill

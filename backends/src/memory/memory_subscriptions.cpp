@@ -112,6 +112,23 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     for (const Id event : events) rows_.marks.erase(event);
   }
 
+  bool keeps_history() override { return db_.options.attempts != 0; }
+  std::vector<HistoryPage> history_pages(Id subscription, IdList numbers) override {
+    const auto pages = rows_.history.find(subscription);
+    if (pages == rows_.history.end()) return {};
+    return among<HistoryPage>(pages->second, numbers, [](const auto& one) {
+      return HistoryPage{one.first, one.second};
+    });
+  }
+  void put_history_pages(Id subscription, std::span<const HistoryPage> pages) override {
+    for (const HistoryPage& page : pages) rows_.history[subscription][page.number] = page.text;
+  }
+  void erase_history_pages(Id subscription, IdList numbers) override {
+    std::map<Id, std::string>& pages = rows_.history[subscription];
+    for (const Id number : numbers) pages.erase(number);
+    if (pages.empty()) rows_.history.erase(subscription);
+  }
+
   std::vector<Queued> queued(Id subscription, const Walk& walk) override {
     return along<Queued>(of(subscription).queued, walk, [](const auto& one) { return Queued{one.first, one.second}; });
   }

@@ -192,7 +192,7 @@ bool stands_settled(const Standing& row, const Settlement& settlement) {
 
 // One statement for all that failed in the same way.
 void remember(Store& store, std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
-  if (store.options().attempts == 0) return;
+  if (!store.keeps_attempts()) return;
   struct Failure {
     Command command;
     std::string_view route;

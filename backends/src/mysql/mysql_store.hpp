@@ -41,6 +41,7 @@ class Store final : public backends::OpenStore {
   explicit Store(MysqlOptions options);
 
   [[nodiscard]] const MysqlOptions& options() const noexcept { return options_; }
+  [[nodiscard]] bool keeps_attempts() const noexcept { return options_.attempts != 0; }
   [[nodiscard]] Memory& memory() noexcept { return memory_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
   [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }

@@ -177,8 +177,7 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
   if (settlement.command == Command::expire) mend_books(store.rows(), token.id);  // or no token would ever fit
   if (row.run() == 0) return SettleStatus::fenced;
-  if (is_failure(settlement.command) && store.options().attempts != 0 && !store.reserve().is_scarce())
-    remember(store, settlement, now);
+  if (is_failure(settlement.command) && store.keeps_attempts()) remember(store, settlement, now);
   if (settlement.cancel_if_dead) store.rows().get(texts::cancel_dead).add(token.id, now).run();
   store.scanner().hint(token.id);
   return SettleStatus::applied;

@@ -43,6 +43,8 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] Session& session() { return *session_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
   [[nodiscard]] Reserve& reserve() { return session_->reserve; }
+  /// Whether attempts are recorded now. On a disk that is nearly full, delivering needs the room.
+  [[nodiscard]] bool keeps_attempts() { return options_.attempts != 0 && !reserve().is_scarce(); }
   [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }
   backends::Table& table() override { return *session_->table; }
   void start_over() override;

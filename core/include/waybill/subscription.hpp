@@ -106,6 +106,28 @@ struct Delivery {
 };
 [[nodiscard]] std::string_view to_string(Delivery::State state) noexcept;
 
+/// One attempt to deliver an event to a subscription, as its history keeps it.
+struct DeliveryAttempt {
+  /// The numbers are stored, so they must never change.
+  enum class Result : std::uint8_t {
+    delivered = 0,
+    failed = 1,
+    rejected = 2,
+    unavailable = 3,    ///< The destination was down, which spends none of the delivery's attempts.
+    lease_expired = 4,  ///< Its relay died or stood still, so nobody knows whether the event arrived.
+  };
+  std::string subscription{};
+  Timestamp time{};  ///< When its batch ended.
+  Duration took{0};  ///< How long its batch took.
+  Result result{Result::delivered};
+  std::string answer{};  ///< The first 200 bytes of Outcome::reason, such as `HTTP 200: thanks`.
+
+  /// The status with which `answer` begins, if it came over HTTP.
+  [[nodiscard]] std::optional<int> http_status() const noexcept;
+  bool operator==(const DeliveryAttempt&) const = default;
+};
+[[nodiscard]] std::string_view to_string(DeliveryAttempt::Result result) noexcept;
+
 /// A subscription with its figures.
 struct SubscriptionStats {
   Subscription subscription{};

@@ -56,6 +56,11 @@ class ISubscriptionTables {
     Id event{0};
     Timestamp since{};
   };
+  /// A piece of a subscription's history of attempts.
+  struct HistoryPage {
+    Id number{0};  ///< From 0.
+    std::string text{};
+  };
   /// Of one subscription, what is queued and held.
   struct Counts {
     std::uint64_t waiting{0};
@@ -177,6 +182,16 @@ class ISubscriptionTables {
   virtual void free_held(Id subscription, Timestamp now) = 0;
   /// Deliveries whose wait began after `ahead` begin it again now. How many.
   virtual std::size_t restart_held(Id subscription, Timestamp ahead, Timestamp now) = 0;
+
+  // Its history of attempts. The defaults suit a store that keeps none.
+
+  /// Whether attempts are to be recorded now. Called within write().
+  [[nodiscard]] virtual bool keeps_history() { return false; }
+  /// Those of the pages that are there, in any order.
+  [[nodiscard]] virtual std::vector<HistoryPage> history_pages(Id /*subscription*/, IdList /*numbers*/) { return {}; }
+  /// A page replaces the one with its number.
+  virtual void put_history_pages(Id /*subscription*/, std::span<const HistoryPage> /*pages*/) {}
+  virtual void erase_history_pages(Id /*subscription*/, IdList /*numbers*/) {}
 };
 
 }  // namespace waybill

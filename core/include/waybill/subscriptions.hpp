@@ -34,11 +34,14 @@ class Subscriptions {
   [[nodiscard]] bool add(const Subscription& subscription, SubscriptionStart start = {});
   /// `edit` may be called more than once, and can't change the name. What is queued stays. False: there is none.
   [[nodiscard]] bool change(std::string_view name, const std::function<void(Subscription&)>& edit);
-  /// With all that it has not delivered. False: there is none.
+  /// With its history, and all that it has not delivered. False: there is none.
   [[nodiscard]] bool remove(std::string_view name);
 
   /// One for each subscription that wants the event, by name.
   [[nodiscard]] std::vector<Delivery> deliveries_of(const Event& event);
+  /// The attempts to deliver the event that the subscriptions still remember, successes included: by subscription, the
+  /// first one first, and of each the newest 50. See docs/subscriptions.md for how far a history reaches.
+  [[nodiscard]] std::vector<DeliveryAttempt> history_of(const Event& event);
   /// As IEventQueries::query(), of the events that the subscription was given; each has the DeliveryState of that
   /// delivery in place of its own. Expired ones are cancelled, and their fail_reason says so.
   [[nodiscard]] std::vector<Event> query(std::string_view name, const EventFilter& filter, const Page& page);
@@ -55,6 +58,8 @@ class Subscriptions {
   void update();
   /// What has waited longer than its subscription's `max_age`. Relays do it once a minute.
   std::size_t expire();
+  /// Forgets the attempts that were made before then. IEventUpkeep::purge() does so with its last batch.
+  void forget_history(Timestamp before);
 
  private:
   IEventRepository& store_;

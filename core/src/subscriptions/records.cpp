@@ -133,6 +133,12 @@ void progress_members(Member& member, Record& progress) {
   member("down_since", progress.down_since);
   member("error_time", progress.error_time);
   member("error", progress.error);
+  member("arrived", progress.history[0].lines);
+  member("arrived_page", progress.history[0].next_page);
+  member("arrived_oldest", progress.history[0].oldest);
+  member("failed", progress.history[1].lines);
+  member("failed_page", progress.history[1].next_page);
+  member("failed_oldest", progress.history[1].oldest);
 }
 
 // The state is written with each batch, so its ids are kept short: each as its distance from the one before.

@@ -1,6 +1,7 @@
 #pragma once
 // What the texts in ISubscriptionTables say. Readers pass over members that they do not know.
 
+#include <array>
 #include <optional>
 #include <string>
 #include <vector>
@@ -57,6 +58,14 @@ struct Definition {
   [[nodiscard]] std::string text() const;
 };
 
+/// Where one ring of a subscription's history stands: see history.hpp.
+struct HistoryRing {
+  std::string lines{};  ///< The newest ones, which fill no page yet.
+  Id next_page{0};
+  std::optional<Timestamp> oldest{};  ///< No line is older.
+};
+inline constexpr std::size_t kHistoryRings = 2;
+
 /// Of one subscription, what changes with deliveries.
 struct Progress {
   std::int64_t version{0};  ///< the fencing token: one more with each lease
@@ -76,6 +85,7 @@ struct Progress {
   std::optional<Timestamp> down_since{};
   std::optional<Timestamp> error_time{};
   std::string error{};
+  std::array<HistoryRing, kHistoryRings> history{};  ///< Of deliveries that arrived, and of all other attempts.
 
   [[nodiscard]] bool is_leased(Timestamp now) const noexcept { return !owner.empty() && now < lease_end; }
   void end_lease() noexcept;

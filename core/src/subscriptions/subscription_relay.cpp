@@ -5,6 +5,7 @@
 
 #include "../running.hpp"
 #include "expiry.hpp"
+#include "history.hpp"
 #include "intake.hpp"
 #include "lane.hpp"
 #include "pacing.hpp"
@@ -28,6 +29,7 @@ struct Batch {
   Courier::Passes passes{};
   Claim claim{};
   Outcomes done{};
+  BatchHistory history{};
 };
 using Batches = std::vector<std::shared_ptr<Batch>>;
 
@@ -260,6 +262,7 @@ void SubscriptionRelay::Impl::settle(Ledger& ledger, const Batch& batch, Exchang
   for (const std::size_t place :
        subscribed::Queue(ledger, batch.subscription).settle(batch.claim, batch.done.settlements))
     done.died.emplace_back(&batch, place);
+  batch.history.record(ledger, batch.subscription);
   subscribed::Progress& progress = ledger.change_progress(batch.subscription);
   progress.end_lease();
   if (is_ahead(batch.claim.time, ledger.now)) chore_timer_.ring();
@@ -294,6 +297,9 @@ bool SubscriptionRelay::Impl::take_over(Ledger& ledger, Id id, Lane& lane, Excha
                           ledger.now, batch.done);
   for (const std::size_t place : queue.settle(batch.claim, batch.done.settlements))
     done.died.emplace_back(&batch, place);
+  batch.history.add_expired({known->version, ledger.now, {}, ledger.tables.has_fixed_create_time()},
+                            batch.claim.events);
+  batch.history.record(ledger, id);
   ledger.change_progress(id).end_lease();
   return true;
 }
@@ -316,6 +322,11 @@ void SubscriptionRelay::Impl::claim(Ledger& ledger, Id id, Lane& lane, subscribe
   progress.batch = subscribed::events_of(batch->claim.rows);
   progress.leased = ledger.now;
   progress.lease_end = ledger.now + own.lease;
+  batch->done.witness =
+      [&history = batch->history, lease = batch->version, with_time = ledger.tables.has_fixed_create_time()](
+          std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp ended, Duration took) {
+        history.add({lease, ended, took, with_time}, events, outcomes);
+      };
   done.claimed.push_back(std::move(batch));
 }
 

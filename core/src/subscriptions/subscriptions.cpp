@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "deliveries.hpp"
+#include "history.hpp"
 #include "intake.hpp"
 #include "queue.hpp"
 #include "scans.hpp"
@@ -179,6 +180,7 @@ bool Subscriptions::remove(std::string_view name) {
     removed.reset();
     if (definition == nullptr) return;
     ledger.tables.erase(removed.emplace(definition->id));
+    erase_history(ledger.tables, definition->id);
     ++ledger.head.revision;
     ledger.changed = true;
     ledger.emptied = catalog.all().size() == 1;

@@ -4,7 +4,8 @@
 -- name: create_subscription_tables
 -- No migration: a store without them is current, and gets them from `init` or with its first subscription.
 -- event_table is empty for biz_outbox_event, else a table of the user's. A queue whose number is 0 or negative belongs
--- to no subscription: it lists the changed events of one table.
+-- to no subscription: it lists the changed events of one table. The marks of a table whose name is a quote and a
+-- subscription's id are the pages of that one's history of attempts.
 CREATE TABLE IF NOT EXISTS waybill_subscription (
     id BIGINT NOT NULL AUTO_INCREMENT,
     event_table VARCHAR(64) COLLATE {exact} NOT NULL,

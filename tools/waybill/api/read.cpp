@@ -43,7 +43,7 @@ std::string attempts_json(const std::vector<Attempt>& attempts) {
 
 HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
-  std::vector<Delivery> deliveries;
+  EventDeliveries deliveries;
   const auto event = context.stores.use([&](IEventRepository& store) {
     auto found = store.find(event_no);
     if (!found) return found;

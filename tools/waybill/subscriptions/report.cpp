@@ -117,10 +117,35 @@ std::string delivery_outlook(const Delivery& delivery, const std::string& down, 
   return "it waited longer than the subscription's max_age" + why;
 }
 
+Reported reported_history(const std::vector<DeliveryAttempt>& history, const std::string& subscription) {
+  Reported list = Reported::array();
+  for (const DeliveryAttempt& attempt : history) {
+    if (attempt.subscription != subscription) continue;
+    const std::optional<int> status = attempt.http_status();
+    list.push_back({{"time", format_time(attempt.time)},
+                    {"outcome", to_string(attempt.result)},
+                    {"status", status ? Reported(*status) : Reported()},
+                    {"took_ms", attempt.took / std::chrono::milliseconds{1}},
+                    {"answer", reported_text(attempt.answer)}});
+  }
+  return list;
+}
+
+void print_history(const std::vector<DeliveryAttempt>& history) {
+  if (history.empty()) return;
+  print_line("");
+  Table table{{{"SUBSCRIPTION", 0}, {"ATTEMPT", 0}, {"OUTCOME", 0}, {"TOOK", 0, true}, {"ANSWER", 0}}};
+  for (const DeliveryAttempt& attempt : history)
+    table.add({attempt.subscription, format_short(attempt.time), std::string{to_string(attempt.result)},
+               std::to_string(attempt.took / std::chrono::milliseconds{1}) + "ms", attempt.answer});
+  table.print();
+}
+
 }  // namespace
 
-std::vector<Delivery> deliveries_of_event(IEventRepository& store, const Event& event) {
-  return server::shows_subscriptions(store) ? Subscriptions{store}.deliveries_of(event) : std::vector<Delivery>{};
+EventDeliveries deliveries_of_event(IEventRepository& store, const Event& event) {
+  if (!server::shows_subscriptions(store)) return {};
+  return {Subscriptions{store}.deliveries_of(event), Subscriptions{store}.history_of(event)};
 }
 
 std::optional<std::size_t> expire_deliveries(IEventRepository& store) {
@@ -149,15 +174,14 @@ nlohmann::ordered_json subscription_counts_json(const std::vector<SubscriptionSt
 }
 
 void add_deliveries(IEventRepository& store, const Event& event, std::string& event_json) {
-  const std::vector<Delivery> deliveries = deliveries_of_event(store, event);
-  add_deliveries(deliveries, stats_if_on_the_way(store, deliveries), event_json);
+  const EventDeliveries known = deliveries_of_event(store, event);
+  add_deliveries(known, stats_if_on_the_way(store, known.deliveries), event_json);
 }
 
-void add_deliveries(const std::vector<Delivery>& deliveries, const std::vector<SubscriptionStats>& all,
-                    std::string& event_json) {
-  if (deliveries.empty()) return;
+void add_deliveries(const EventDeliveries& known, const std::vector<SubscriptionStats>& all, std::string& event_json) {
+  if (known.deliveries.empty()) return;
   Reported list = Reported::array();
-  for (const Delivery& one : deliveries)
+  for (const Delivery& one : known.deliveries)
     list.push_back({{"subscription", one.subscription},
                     {"state", to_string(one.state)},
                     {"attempts", one.attempts},
@@ -165,7 +189,8 @@ void add_deliveries(const std::vector<Delivery>& deliveries, const std::vector<S
                     {"next_try", reported_time(one.next_try)},
                     {"reason", reported_text(one.reason)},
                     {"paused", one.paused},
-                    {"down", reported_text(why_down(one, all))}});
+                    {"down", reported_text(why_down(one, all))},
+                    {"history", reported_history(known.history, one.subscription)}});
   event_json.back() = ',';
   event_json += R"("deliveries":)" + list.dump(-1, ' ', false, Reported::error_handler_t::replace) + '}';
 }
@@ -218,7 +243,7 @@ void print_subscription_counts(const std::vector<SubscriptionStats>& all, Timest
 }
 
 void print_deliveries(IEventRepository& store, const Event& event, const Session& session) {
-  const std::vector<Delivery> deliveries = deliveries_of_event(store, event);
+  const auto [deliveries, history] = deliveries_of_event(store, event);
   if (deliveries.empty()) return;
   const std::vector<SubscriptionStats> all = stats_if_on_the_way(store, deliveries);
   const Timestamp now = store.now();
@@ -228,6 +253,7 @@ void print_deliveries(IEventRepository& store, const Event& event, const Session
     table.add({one.subscription, std::string{to_string(one.state)},
                delivery_outlook(one, why_down(one, all), event, now, session)});
   table.print();
+  print_history(history);
 }
 
 void add_subscription_troubles(const std::vector<SubscriptionStats>& all, Timestamp now, const Session& session,

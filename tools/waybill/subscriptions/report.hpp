@@ -13,8 +13,14 @@
 
 namespace waybill::cli {
 
+/// What the subscriptions know of one event.
+struct EventDeliveries {
+  std::vector<Delivery> deliveries{};
+  std::vector<DeliveryAttempt> history{};
+};
+
 // For verbs that do other work, too. They find none where the store's user may not read them.
-[[nodiscard]] std::vector<Delivery> deliveries_of_event(IEventRepository& store, const Event& event);
+[[nodiscard]] EventDeliveries deliveries_of_event(IEventRepository& store, const Event& event);
 /// Lets what is too old expire, which frees its events. How many; nullopt: the store has no subscriptions.
 [[nodiscard]] std::optional<std::size_t> expire_deliveries(IEventRepository& store);
 
@@ -28,14 +34,13 @@ namespace waybill::cli {
 void add_deliveries(IEventRepository& store, const Event& event, std::string& event_json);
 /// Gives an event's JSON object the member `deliveries`, if there are any. Its payload stays as it was written.
 /// `all` tells whose destination is down.
-void add_deliveries(const std::vector<Delivery>& deliveries, const std::vector<SubscriptionStats>& all,
-                    std::string& event_json);
+void add_deliveries(const EventDeliveries& known, const std::vector<SubscriptionStats>& all, std::string& event_json);
 
 void print_subscriptions(const std::vector<SubscriptionStats>& all);
 /// Field by field.
 void print_subscription(const SubscriptionStats& one, Timestamp now);
 void print_subscription_counts(const std::vector<SubscriptionStats>& all, Timestamp now);
-/// What happened and what comes next, a line each.
+/// What happened and what comes next, a line each, and then the history of attempts.
 void print_deliveries(IEventRepository& store, const Event& event, const Session& session);
 
 /// Those that are paused or down.

@@ -1,0 +1,301 @@
+#include "history.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <numeric>
+
+#include "../utf8.hpp"
+#include "marks.hpp"
+#include "waybill/subscriptions.hpp"
+
+// A line is `LEASE TIME TOOK RESULT EVENTS|ANSWER`, with numbers in decimal and times in microseconds. Each event is
+// the distance of its id from the one before, and two letters of a fingerprint: a later event may get the same id.
+
+namespace waybill::subscribed {
+namespace {
+
+using AttemptResult = DeliveryAttempt::Result;
+
+constexpr std::size_t kAnswerBytes = 200;
+constexpr std::size_t kLongestEntry = 22;  // A distance of 20 digits, and the fingerprint.
+constexpr std::size_t kMostAttemptsShown = 50;
+
+std::array<char, 2> history_fingerprint(const Event& event, bool with_time) {
+  const auto time = static_cast<std::uint64_t>(with_time ? event.create_time.time_since_epoch().count() : 0);
+  const std::uint64_t hash = (hash_of({event.event_no}) ^ time) * 0x9E3779B97F4A7C15U;
+  // The 52 characters from `A` to `u` that need no escape in JSON.
+  const auto letter = [](std::uint64_t bits) {
+    const auto code = static_cast<char>('A' + bits % 52);
+    return code == '\\' ? 'u' : code;
+  };
+  return {letter(hash >> 48U), letter(hash >> 32U)};
+}
+
+/// Valid UTF-8 on one line, cut between two characters.
+std::string start_of_answer(std::string_view answer) {
+  std::string start(answer.substr(0, kAnswerBytes + 4));
+  std::replace_if(
+      start.begin(), start.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
+  start = utf8::clip(start, kAnswerBytes, [](char) { return false; });
+  std::size_t end = std::min(start.size(), kAnswerBytes);
+  while (end < start.size() && utf8::character_at(start, end) == 0) --end;
+  start.resize(end);
+  return start;
+}
+
+std::optional<AttemptResult> attempt_result(Outcome::Kind kind) {
+  switch (kind) {
+    case Outcome::Kind::delivered:
+      return AttemptResult::delivered;
+    case Outcome::Kind::retry:
+      return AttemptResult::failed;
+    case Outcome::Kind::rejected:
+      return AttemptResult::rejected;
+    case Outcome::Kind::unavailable:
+      return AttemptResult::unavailable;
+    case Outcome::Kind::not_attempted:
+      break;
+  }
+  return std::nullopt;
+}
+
+struct HistoryLine {
+  std::int64_t lease{0};
+  Timestamp time{};
+  Duration took{0};
+  AttemptResult result{};
+  std::string_view events{};
+  std::string_view answer{};
+
+  /// nullopt: somebody has changed it by hand. The history is for people, so no delivery may fail for that.
+  [[nodiscard]] static std::optional<HistoryLine> parse(std::string_view text) {
+    std::array<std::int64_t, 4> numbers{};
+    for (std::int64_t& number : numbers) {
+      const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+      const auto length = static_cast<std::size_t>(end - text.data());
+      if (error != std::errc{} || length == text.size()) return std::nullopt;
+      text.remove_prefix(length + 1);
+    }
+    const auto [lease, time, took, result] = numbers;
+    const std::size_t bar = text.find('|');
+    if (bar == std::string_view::npos || result < 0 || result > static_cast<int>(AttemptResult::lease_expired))
+      return std::nullopt;
+    return HistoryLine{lease,
+                       Timestamp{Duration{time}},
+                       Duration{took},
+                       static_cast<AttemptResult>(result),
+                       text.substr(0, bar),
+                       text.substr(bar + 1)};
+  }
+
+  [[nodiscard]] bool names(Id event, std::array<char, 2> fingerprint) const {
+    std::uint64_t id = 0;
+    const char* const end = events.data() + events.size();
+    for (const char* at = events.data(); at < end; at += fingerprint.size()) {
+      std::uint64_t distance = 0;
+      at = std::from_chars(at, end, distance).ptr;
+      if (end - at < std::ssize(fingerprint)) break;
+      id += distance;
+      if (static_cast<Id>(id) == event) return std::equal(fingerprint.begin(), fingerprint.end(), at);
+    }
+    return false;
+  }
+};
+
+/// `visit` gets each line that can be read, and its text.
+template <class Visit>
+void for_each_history_line(std::string_view page, Visit visit) {
+  for (std::size_t end = 0; (end = page.find('\n')) != std::string_view::npos; page.remove_prefix(end + 1))
+    if (const auto line = HistoryLine::parse(page.substr(0, end))) visit(*line, page.substr(0, end + 1));
+}
+
+Ids pages_of_ring(std::size_t ring) {
+  Ids numbers(kPagesOfRing);
+  std::iota(numbers.begin(), numbers.end(), static_cast<Id>(ring) * kPagesOfRing);
+  return numbers;
+}
+
+/// Takes the lines out that are older than `before`, and lowers `oldest` to the times of the others.
+bool drop_old_lines(std::string& page, Timestamp before, std::optional<Timestamp>& oldest) {
+  std::string kept;
+  for_each_history_line(page, [&](const HistoryLine& line, std::string_view text) {
+    if (line.time < before) return;
+    kept += text;
+    oldest = std::min(line.time, oldest.value_or(line.time));
+  });
+  return std::exchange(page, kept).size() != kept.size();
+}
+
+/// Whether the ring may have a line that is older than `before`.
+bool reaches_before(Ledger& ledger, Id subscription, std::size_t ring, Timestamp before) {
+  const Progress* progress = ledger.progress(subscription);
+  if (progress == nullptr) return false;
+  if (const std::optional<Timestamp>& oldest = progress->history[ring].oldest) return *oldest < before;
+  // An earlier release that saves the state leaves out what it does not know, but the pages stay.
+  return !ledger.tables.history_pages(subscription, pages_of_ring(ring)).empty();
+}
+
+void forget_in_ring(Ledger& ledger, Id subscription, std::size_t ring, Timestamp before) {
+  if (ledger.progress(subscription) == nullptr) return;
+  HistoryRing& state = ledger.change_progress(subscription).history[ring];
+  state.oldest.reset();
+  drop_old_lines(state.lines, before, state.oldest);
+  std::vector<Tables::HistoryPage> shortened;
+  Ids emptied;
+  for (Tables::HistoryPage& page : ledger.tables.history_pages(subscription, pages_of_ring(ring))) {
+    const bool is_shorter = drop_old_lines(page.text, before, state.oldest);
+    if (page.text.empty())
+      emptied.push_back(page.number);
+    else if (is_shorter)
+      shortened.push_back(std::move(page));
+  }
+  ledger.tables.erase_history_pages(subscription, emptied);
+  ledger.tables.put_history_pages(subscription, shortened);
+}
+
+}  // namespace
+
+void BatchHistory::add(const Attempts& attempts, std::span<const Event> events, std::span<const Outcome> outcomes) {
+  std::map<std::pair<Outcome::Kind, std::string_view>, std::vector<const Event*>> alike;
+  auto group = alike.end();
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    const std::pair<Outcome::Kind, std::string_view> key{outcomes[at].kind, outcomes[at].reason};
+    if (group == alike.end() || group->first != key) group = alike.try_emplace(key).first;
+    group->second.push_back(&events[at]);
+  }
+  for (const auto& [key, members] : alike)
+    if (const auto result = attempt_result(key.first)) add_lines(attempts, *result, key.second, members);
+}
+
+void BatchHistory::add_expired(const Attempts& attempts, std::span<const Event> events) {
+  std::vector<const Event*> all;
+  all.reserve(events.size());
+  for (const Event& event : events) all.push_back(&event);
+  add_lines(attempts, AttemptResult::lease_expired, {}, all);
+}
+
+void BatchHistory::add_lines(const Attempts& attempts, AttemptResult result, std::string_view answer,
+                             std::span<const Event* const> events) {
+  time_ = attempts.time;
+  std::string start;
+  for (const std::int64_t number : std::array<std::int64_t, 4>{attempts.lease, attempts.time.time_since_epoch().count(),
+                                                               attempts.took.count(), static_cast<int>(result)})
+    start.append(std::to_string(number)) += ' ';
+  const std::string end = '|' + start_of_answer(answer) + '\n';
+  std::array<char, kHistoryPageBytes> line{};
+  char* const first = std::copy(start.begin(), start.end(), line.data());
+  const char* const last = line.data() + line.size() - end.size() - kLongestEntry;
+  while (!events.empty()) {
+    char* at = first;
+    for (std::uint64_t before = 0; !events.empty() && at <= last; events = events.subspan(1)) {
+      const auto id = static_cast<std::uint64_t>(events.front()->id);
+      at = std::to_chars(at, at + kLongestEntry, id - std::exchange(before, id)).ptr;
+      for (const char letter : history_fingerprint(*events.front(), attempts.with_time)) *at++ = letter;
+    }
+    lines_[result == AttemptResult::delivered ? 0 : 1].emplace_back(line.data(), std::copy(end.begin(), end.end(), at));
+  }
+}
+
+void BatchHistory::record(Ledger& ledger, Id subscription) const {
+  if (!ledger.tables.keeps_history()) return;
+  std::map<Id, std::string> filled;  // A large batch may go round the ring.
+  for (std::size_t ring = 0; ring < lines_.size(); ++ring) {
+    if (lines_[ring].empty()) continue;
+    HistoryRing& state = ledger.change_progress(subscription).history[ring];
+    state.oldest = std::min(time_, state.oldest.value_or(time_));
+    for (const std::string& line : lines_[ring]) {
+      if (state.lines.size() + line.size() > kHistoryPageBytes) {
+        const Id place = state.next_page & (kPagesOfRing - 1);
+        filled[static_cast<Id>(ring) * kPagesOfRing + place] = std::exchange(state.lines, {});
+        state.next_page = place + 1;
+      }
+      state.lines += line;
+    }
+  }
+  std::vector<Tables::HistoryPage> pages;
+  pages.reserve(filled.size());
+  for (auto& [number, text] : filled) pages.push_back({number, std::move(text)});
+  ledger.tables.put_history_pages(subscription, pages);
+}
+
+std::vector<DeliveryAttempt> read_history(Ledger& ledger, const Definition& definition, const Event& event) {
+  // The state first: on a server its lines may move to a page between two questions, and are then seen twice.
+  const Progress* progress = ledger.progress(definition.id);
+  if (progress == nullptr) return {};
+  const std::array<char, 2> fingerprint = history_fingerprint(event, ledger.tables.has_fixed_create_time());
+  std::map<std::int64_t, DeliveryAttempt> by_lease;
+  const auto look_at = [&](const HistoryLine& line, std::string_view /*text*/) {
+    if (!line.names(event.id, fingerprint)) return;
+    by_lease[line.lease] = {definition.subscription.name, line.time, line.took, line.result, std::string(line.answer)};
+    if (by_lease.size() > kMostAttemptsShown) by_lease.erase(by_lease.begin());
+  };
+  for (std::size_t ring = 0; ring < progress->history.size(); ++ring) {
+    for_each_history_line(progress->history[ring].lines, look_at);
+    for (const Tables::HistoryPage& page : ledger.tables.history_pages(definition.id, pages_of_ring(ring)))
+      for_each_history_line(page.text, look_at);
+  }
+  std::vector<DeliveryAttempt> attempts;
+  attempts.reserve(by_lease.size());
+  for (auto& [lease, attempt] : by_lease) attempts.push_back(std::move(attempt));
+  return attempts;
+}
+
+void erase_history(Tables& tables, Id subscription) {
+  for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
+    tables.erase_history_pages(subscription, pages_of_ring(ring));
+}
+
+}  // namespace waybill::subscribed
+
+namespace waybill {
+
+std::optional<int> DeliveryAttempt::http_status() const noexcept {
+  constexpr std::string_view kStart = "HTTP ";
+  if (!answer.starts_with(kStart)) return std::nullopt;
+  int status = 0;
+  const char* const digits = answer.data() + kStart.size();
+  const char* const end = std::from_chars(digits, answer.data() + answer.size(), status).ptr;
+  return end - digits == 3 && status >= 100 ? std::optional(status) : std::nullopt;
+}
+
+std::string_view to_string(DeliveryAttempt::Result result) noexcept {
+  constexpr std::array<std::string_view, 5> kNames{"delivered", "failed", "rejected", "unavailable", "lease_expired"};
+  return kNames[static_cast<std::size_t>(result)];
+}
+
+std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
+  using namespace subscribed;
+  Catalog catalog;
+  std::vector<DeliveryAttempt> attempts;
+  if (event.archived) return attempts;
+  read_ledger(store_, catalog, [&](Ledger& ledger) {
+    attempts.clear();
+    Marks marks = marks_among(ledger.tables, std::span(&event.id, 1));
+    for (const Definition& one : catalog.all())
+      if (Takers(marks[event.id]).find(one.id))
+        for (DeliveryAttempt& attempt : read_history(ledger, one, event)) attempts.push_back(std::move(attempt));
+  });
+  return attempts;
+}
+
+void Subscriptions::forget_history(Timestamp before) {
+  using namespace subscribed;
+  if (!any()) return;
+  Catalog catalog;
+  std::vector<std::pair<Id, std::size_t>> rings;
+  // Searched without the lock, and written only where something is so old.
+  read_ledger(store_, catalog, [&](Ledger& ledger) {
+    rings.clear();
+    for (const Definition& one : catalog.all())
+      for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
+        if (reaches_before(ledger, one.id, ring, before)) rings.emplace_back(one.id, ring);
+  });
+  constexpr std::size_t kRingsAtOnce = 8;
+  for (std::size_t first = 0; first < rings.size(); first += kRingsAtOnce)
+    write_ledger(store_, catalog, [&](Ledger& ledger) {
+      for (std::size_t at = first; at < std::min(first + kRingsAtOnce, rings.size()); ++at)
+        forget_in_ring(ledger, rings[at].first, rings[at].second, before);
+    });
+}
+
+}  // namespace waybill

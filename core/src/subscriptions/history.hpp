@@ -1,0 +1,49 @@
+#pragma once
+// The history of a subscription's attempts: lines of text in two rings of pages, one for deliveries that arrived and
+// one for all others, so that no number of successes pushes a failure out.
+//
+// A line stands for the events of one batch that had the same answer. The newest lines ride in the subscription's
+// state, which each batch writes anyway, and become a page when they fill one. So the history costs no commit and few
+// rows.
+
+#include "ledger.hpp"
+#include "waybill/transport.hpp"
+
+namespace waybill::subscribed {
+
+/// SQLite keeps a row of this size within its page; a longer one would take a page of its own.
+inline constexpr std::size_t kHistoryPageBytes = 900;
+inline constexpr Id kPagesOfRing = 256;  ///< A power of two.
+
+/// The lines for the attempts of one batch. It knows no store, so the thread that delivers can fill it.
+class BatchHistory {
+ public:
+  struct Attempts {
+    std::int64_t lease{0};  ///< Progress::version. It orders attempts whatever the clock does.
+    Timestamp time{};
+    Duration took{0};
+    bool with_time{false};  ///< ISubscriptionTables::has_fixed_create_time()
+  };
+
+  /// `outcomes` are those of the events. One that was not attempted is left out.
+  void add(const Attempts& attempts, std::span<const Event> events, std::span<const Outcome> outcomes);
+  /// The lease under which the events were being delivered has run out.
+  void add_expired(const Attempts& attempts, std::span<const Event> events);
+  /// Appends the lines to the subscription's history, whose oldest pages make room.
+  void record(Ledger& ledger, Id subscription) const;
+
+ private:
+  void add_lines(const Attempts& attempts, DeliveryAttempt::Result result, std::string_view answer,
+                 std::span<const Event* const> events);
+
+  std::array<std::vector<std::string>, kHistoryRings> lines_;
+  Timestamp time_{};
+};
+
+/// The newest attempts to deliver the event, the first one first.
+[[nodiscard]] std::vector<DeliveryAttempt> read_history(Ledger& ledger, const Definition& definition,
+                                                        const Event& event);
+/// Erases all pages of a subscription that is being removed.
+void erase_history(Tables& tables, Id subscription);
+
+}  // namespace waybill::subscribed
