@@ -21,6 +21,8 @@ waybill_library(core SOURCES
   src/memory_budget.cpp
   src/options.cpp
   src/origin.cpp
+  src/outage_note.cpp
+  src/outage_watch.cpp
   src/owner.cpp
   src/partition_lease.cpp
   src/partitions.cpp

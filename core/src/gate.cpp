@@ -8,6 +8,7 @@ namespace {
 constexpr Duration kLongestTrial = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
 constexpr Duration kTrialLook = std::chrono::milliseconds{100};
 constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
+constexpr std::size_t kFailedEventsOfAnOutage = 3;
 
 }  // namespace
 
@@ -23,6 +24,9 @@ struct Gate::Shared {
   Timestamp trial_until{};   ///< somebody tries whether it takes events again; others wait, but not for ever
   Timestamp latest{};
   DestinationState state;
+  Tally tally;
+  std::vector<std::int64_t> failed_events;  ///< The first few different ones since the last success.
+  std::optional<Timestamp> tried_in_vain;   ///< From then a probe interval counts.
 };
 
 Gate::Gate(BreakerOptions breaker, RateLimit rate) : shared_(std::make_shared<Shared>(breaker, rate)) {}
@@ -54,7 +58,8 @@ Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
   if (paused_) return {};
   now = steadied(now);
   Pass pass;
-  const std::size_t allowance = shared_->breaker.allowance(now);
+  std::size_t allowance = shared_->breaker.allowance(now);
+  if (probe_interval() > Duration{0}) allowance = std::min<std::size_t>(allowance, held_until(now) ? 0 : 1);
   pass.trial_ = allowance != Breaker::kAll;
   if (pass.trial_ && on_trial(now)) return {};
   pass.events_ = std::min({most, allowance, shared_->rate.available(now)});
@@ -87,7 +92,46 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
     shared_->state.last_error_time = now;
   }
   if (down_for || report.endpoints.answered) report.destination = conclude(pass, down_for, now);
+  add_to_tally(down_for.has_value(), events, outcomes, now);
   return report;
+}
+
+// Unlike the breaker, it takes no failed attempt for a sign of life: a proxy that answers 500 or 503 to everything has
+// no receiver behind it. The failure of one endpoint says nothing against the others, which a pause would hold up too.
+void Gate::add_to_tally(bool is_down, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now) {
+  std::vector<std::int64_t>& failed = shared_->failed_events;
+  bool is_tried = false;
+  for (std::size_t at = 0; at < outcomes.size(); ++at) {
+    const Outcome& outcome = outcomes[at];
+    if (outcome.kind == Outcome::Kind::not_attempted) continue;
+    is_tried = true;
+    if (outcome.kind == Outcome::Kind::delivered || (outcome.endpoint.any() && !outcome.maybe_all)) {
+      shared_->tally = {shared_->tally.successes + 1, shared_->tally.failures, false};
+      shared_->tried_in_vain.reset();
+      failed.clear();
+      return;
+    }
+    if (at < events.size() && !outcome.endpoint.any() && failed.size() < kFailedEventsOfAnOutage &&
+        std::find(failed.begin(), failed.end(), events[at].id) == failed.end())
+      failed.push_back(events[at].id);
+  }
+  if (!is_tried) return;
+  shared_->tried_in_vain = now;
+  if (is_down || failed.size() == kFailedEventsOfAnOutage)
+    shared_->tally = {shared_->tally.successes, shared_->tally.failures + 1, true};
+}
+
+std::optional<Timestamp> Gate::held_until(Timestamp now) const noexcept {
+  const std::optional<Timestamp>& tried = shared_->tried_in_vain;
+  // A clock that stepped back must not keep the destination shut for longer than one interval.
+  if (!tried || *tried - now > kWorkersDiffer || probe_interval() == Duration{0}) return std::nullopt;
+  const Timestamp end = *tried + probe_interval();
+  return now < end ? std::optional(end) : std::nullopt;
+}
+
+Gate::Tally Gate::tally() const {
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->tally;
 }
 
 Gate::News Gate::conclude(Pass& pass, std::optional<Duration> down_for, Timestamp now) {
@@ -136,6 +180,7 @@ void Gate::try_now(Timestamp now) {
   now = steadied(now);
   shared_->breaker.end_pause(now);
   shared_->endpoints.end_pauses(now);
+  shared_->tried_in_vain.reset();
   if (shared_->state.next_try) shared_->state.next_try = shared_->breaker.probe_time();
 }
 
@@ -143,7 +188,9 @@ Timestamp Gate::next_time(Timestamp now) {
   const std::lock_guard lock(shared_->mutex);
   if (paused_) return now;
   if (shared_->breaker.state(now) == Breaker::State::open) return shared_->breaker.probe_time();
-  if (shared_->breaker.allowance(now) != Breaker::kAll && on_trial(now)) return now + kTrialLook;
+  if (const std::optional<Timestamp> end = held_until(now)) return *end;
+  if (on_trial(now) && (shared_->breaker.allowance(now) != Breaker::kAll || probe_interval() > Duration{0}))
+    return now + kTrialLook;
   return shared_->rate.next_time(now);
 }
 
@@ -151,12 +198,13 @@ DestinationState Gate::state() const {
   const std::lock_guard lock(shared_->mutex);
   DestinationState state = shared_->state;
   shared_->endpoints.describe(state);
+  state.next_try = std::max(state.next_try, held_until(shared_->latest));
   return state;
 }
 
 bool Gate::is_down() const {
   const std::lock_guard lock(shared_->mutex);
-  return shared_->state.down_since.has_value();
+  return shared_->state.down_since || probe_interval() > Duration{0};
 }
 
 std::vector<std::size_t> Gate::screen(std::span<const Event> events, Timestamp now) {

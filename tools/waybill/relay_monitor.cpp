@@ -87,10 +87,13 @@ void StoreMonitor::write_routes(MetricsPage& page) const {
   const auto& gates = store_.plan.gates;
   page.metric("waybill_destination_up", Type::gauge, "0 while a route's breaker is open.");
   for (std::size_t at = 0; at < gates.size(); ++at)
-    page.sample(gates[at]->state().down_since ? 0 : 1, {{"route", routes_[at].name}});
+    page.sample(gates[at]->state().down_since || gates[at]->is_down() ? 0 : 1, {{"route", routes_[at].name}});
   page.metric("waybill_destination_paused", Type::gauge, "1 while an operator has paused a route.");
   for (std::size_t at = 0; at < gates.size(); ++at)
     page.sample(gates[at]->is_paused() ? 1 : 0, {{"route", routes_[at].name}});
+  page.metric("waybill_destination_auto_paused", Type::gauge, "1 while a route is paused because of its pause_after.");
+  for (std::size_t at = 0; at < gates.size(); ++at)
+    page.sample(gates[at]->probe_interval() > Duration{0} ? 1 : 0, {{"route", routes_[at].name}});
   page.metric("waybill_endpoints_paused", Type::gauge, "Addresses of a route that take nothing now.");
   for (std::size_t at = 0; at < gates.size(); ++at)
     page.sample(static_cast<double>(gates[at]->state().endpoints_paused), {{"route", routes_[at].name}});

@@ -93,6 +93,9 @@ std::vector<OrderedRoute> give_order(IEventRepository& store, std::vector<RouteS
   edit_json_note(store, kOrdersNote, [&](nlohmann::json& orders) {
     for (OrderedRoute& one : routes) enter_order(order, now, orders, one);
   });
+  if (order.kind == RouteOrder::Kind::resume)
+    for (OrderedRoute& one : routes)
+      one.changed = resume_destination(store, Outage::key_of_route(one.route.pattern), order.by) || one.changed;
   if (order.kind == RouteOrder::Kind::pause) std::this_thread::sleep_for(kOrdersHold);
   return routes;
 }
@@ -103,19 +106,33 @@ nlohmann::ordered_json to_json(const std::vector<OrderedRoute>& routes) {
     list.push_back({{"route", one.route.name},
                     {"pattern", one.route.pattern.to_string()},
                     {"changed", one.changed},
-                    {"paused", pause_json(one.route)}});
+                    {"paused", pause_json(one.route.paused)}});
   return {{"changed", std::count_if(routes.begin(), routes.end(), [](const OrderedRoute& one) { return one.changed; })},
           {"routes", std::move(list)}};
 }
 
-void add_pauses(IEventQueries& store, std::vector<RouteState>& routes) {
-  const nlohmann::json orders = read_json_note(store, kOrdersNote);
-  for (RouteState& route : routes) route.paused = pause_in(member_at(orders, route.pattern.to_string()));
+RoutePause pause_of(const Outage& outage) {
+  return {outage.paused.value_or(outage.since), "waybill",
+          "down since " + format_short(outage.since) + ", probed every " + format_duration(outage.probe_interval) +
+              " (" + outage.error + ")",
+          outage.since};
 }
 
-nlohmann::ordered_json pause_json(const RouteState& route) {
-  if (!route.paused) return nullptr;
-  return {{"since", format_time(route.paused->since)}, {"by", route.paused->by}, {"reason", route.paused->reason}};
+void add_pauses(IEventQueries& store, std::vector<RouteState>& routes) {
+  const nlohmann::json orders = read_json_note(store, kOrdersNote);
+  const std::map<std::string, Outage> outages = paused_destinations(store);
+  for (RouteState& route : routes) {
+    route.paused = pause_in(member_at(orders, route.pattern.to_string()));
+    const auto outage = outages.find(Outage::key_of_route(route.pattern));
+    if (!route.paused && outage != outages.end()) route.paused = pause_of(outage->second);
+  }
+}
+
+nlohmann::ordered_json pause_json(const std::optional<RoutePause>& pause) {
+  if (!pause) return nullptr;
+  nlohmann::ordered_json object{{"since", format_time(pause->since)}, {"by", pause->by}, {"reason", pause->reason}};
+  if (pause->down_since) object["down_since"] = format_time(*pause->down_since);
+  return object;
 }
 
 std::string pause_text(const RoutePause& pause) {

@@ -13,6 +13,7 @@
 
 #include "routes.hpp"
 #include "waybill/gate.hpp"
+#include "waybill/outage.hpp"
 
 namespace waybill::cli {
 
@@ -28,7 +29,7 @@ struct RouteOrder {
 
 struct OrderedRoute {
   RouteState route;     ///< afterwards
-  bool changed{false};  ///< false: it was so before; try: it is paused
+  bool changed{false};  ///< false: it was so before; try: an operator has paused it
 };
 
 /// For all its routes or none. Once a pause has returned, no relay begins another step for them. Throws ConfigError
@@ -37,9 +38,11 @@ struct OrderedRoute {
                                                    const RouteOrder& order);
 [[nodiscard]] nlohmann::ordered_json to_json(const std::vector<OrderedRoute>& routes);
 
-/// Sets RouteState::paused.
+/// How the pause of a destination that stays down is shown.
+[[nodiscard]] RoutePause pause_of(const Outage& outage);
+/// Sets RouteState::paused. An operator's pause hides Waybill's own.
 void add_pauses(IEventQueries& store, std::vector<RouteState>& routes);
-[[nodiscard]] nlohmann::ordered_json pause_json(const RouteState& route);
+[[nodiscard]] nlohmann::ordered_json pause_json(const std::optional<RoutePause>& pause);
 /// `paused by alice since 2026-11-30 17:38:00: maintenance`
 [[nodiscard]] std::string pause_text(const RoutePause& pause);
 

@@ -41,9 +41,7 @@ RouteTrouble trouble_of(const RouteState& route, Timestamp now, const Session& s
   const auto command = [&](std::string_view verb) {
     return "`" + command_for(session, verb) + " " + shell_operand(route.pattern.to_string()) + "`";
   };
-  if (route.paused)
-    return {route.name, true, age_of(route.paused->since, now), route.name + " is " + pause_text(*route.paused),
-            command("resume") + " lets it deliver again"};
+  if (route.paused) return trouble_of_pause(route.name, *route.paused, now, command("resume"));
   const DestinationState& state = route.destination;
   PausedEndpoint worst{route.name, state.down_since.value_or(now), {}, state.last_error};
   if (!state.down_since) {
@@ -66,6 +64,14 @@ std::string_view cure_for(std::string_view error) {
     for (const std::string_view sign : cure.signs)
       if (!sign.empty() && reason.find(sign) != std::string::npos) return cure.text;
   return "check that the destination runs, and see its log";
+}
+
+RouteTrouble trouble_of_pause(const std::string& name, const RoutePause& pause, Timestamp now,
+                              const std::string& resume) {
+  return {name, !pause.down_since, age_of(pause.down_since.value_or(pause.since), now),
+          name + " is " + pause_text(pause),
+          pause.down_since ? "mend the destination; a probe that gets through resumes it, and so does " + resume
+                           : resume + " lets it deliver again"};
 }
 
 std::vector<RouteTrouble> route_troubles(IEventRepository& store, const Session& session) {

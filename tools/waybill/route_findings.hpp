@@ -14,11 +14,16 @@ namespace waybill::cli {
 
 struct RouteTrouble {
   std::string route;
-  bool paused{false};  ///< by an operator; else it is down, or some of its endpoints are
+  bool paused{false};  ///< by an operator; else it is down, paused for that or not, or some of its endpoints are
   Duration lasts{0};
   std::string detail{};  ///< names the route and the cause
   std::string advice{};
 };
+
+/// Of a route or subscription that is paused; `resume` is the command that lifts that. One that is paused for being
+/// down counts as down, so that `pause_after` silences no check.
+[[nodiscard]] RouteTrouble trouble_of_pause(const std::string& name, const RoutePause& pause, Timestamp now,
+                                            const std::string& resume);
 
 /// As the relays have noted them.
 [[nodiscard]] std::vector<RouteTrouble> route_troubles(IEventRepository& store, const Session& session);

@@ -32,11 +32,12 @@ namespace waybill::cli {
 
 [[nodiscard]] RouteFilter filter_of(const std::vector<RouteArgument>& routes);
 
-/// An operator's.
+/// An operator's, or one that Waybill has made because of `pause_after`.
 struct RoutePause {
   Timestamp since{};
   std::string by;
   std::string reason;
+  std::optional<Timestamp> down_since{};  ///< Set when the pause is Waybill's own.
   bool operator==(const RoutePause&) const = default;
 };
 

@@ -36,6 +36,7 @@ struct RouteArgument {
   std::optional<unsigned> workers{};
   bool cancel_dead{false};
   std::string rate_text{};  ///< as it was written, to tell whether two routes are the same
+  std::optional<Duration> pause_after{};
 };
 
 /// One [[store]]. What it has not is the file's.

@@ -19,7 +19,7 @@ StoreCounts count_store(const Stats& stats, Timestamp now, const std::vector<Rou
   counts.routes = routes;
   for (RouteState& route : counts.routes) {
     estimate_next_tries(route, now);
-    if (route.paused) route.destination.next_try.reset();
+    if (route.paused && !route.paused->down_since) route.destination.next_try.reset();
   }
   if (!routes.empty()) counts.by_route = count_by_route(by_channel, filter_of(routes));
   return counts;
@@ -57,7 +57,7 @@ nlohmann::ordered_json to_json(const StoreCounts& counts) {
          {"last_error", state.last_error_time ? ordered_json(state.last_error) : ordered_json(nullptr)},
          {"last_error_time", time(state.last_error_time)},
          {"pattern", route.pattern.to_string()},
-         {"paused", pause_json(route)},
+         {"paused", pause_json(route.paused)},
          {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json(nullptr)}});
     if (state.endpoints_paused == 0) continue;
     object["routes"].back()["endpoints_paused"] = state.endpoints_paused;

@@ -47,6 +47,16 @@ std::unique_ptr<BesideRoutes> beside_routes(const StorePlan& plan, Observer& obs
   return std::make_unique<BesideRoutes>();
 }
 
+std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
+  std::vector<OutageWatch::Destination> destinations;
+  destinations.reserve(plan.routes.size());
+  for (std::size_t at = 0; at < plan.routes.size(); ++at) {
+    const RouteArgument& route = plan.routes[at];
+    destinations.push_back({Outage::key_of_route(route.pattern), name_of(route), plan.gates[at], route.pause_after});
+  }
+  return destinations;
+}
+
 ListedRelay roster_line(const StorePlan& plan, const std::string& owner) {
   ListedRelay relay{owner, plan.arguments.lease};
   for (std::size_t at = 0; at < plan.routes.size(); ++at)
@@ -65,6 +75,7 @@ StoreDelivery::StoreDelivery(const StorePlan& plan, Observer& observer, ITelemet
       routes_(states_of(plan.routes)),
       tally_(routes_, metrics),
       steering_(routes_, plan.gates, log_),
+      outages_(watched_routes(plan), log_),
       share_(plan),
       entry_(roster_line(plan, options_.relay.claim.owner), store_file(plan.session.store_url()).path),
       board_({routes_, plan.gates, steering_, tally_, entry_, spares_flash(plan.session.store_url()),
@@ -80,7 +91,9 @@ RunnerOptions StoreDelivery::steered(RunnerOptions options) {
   options.steer = [this](IEventRepository& own) {
     subscriptions_->notice(own);
     const bool has_news = share_.has_news();
-    return steering_.follow(own) || has_news;
+    const auto stopwatch = std::chrono::floor<Duration>(std::chrono::steady_clock::now().time_since_epoch());
+    const bool has_work = outages_.look(own, stopwatch);
+    return steering_.follow(own) || has_news || has_work;
   };
   options.on_activity = [this] { chores_.stir(); };
   return options;
@@ -129,6 +142,7 @@ StoreReport StoreDelivery::close(const RunSummary& summary) {
   std::unique_ptr<BackgroundUpkeep> upkeep = std::move(upkeep_);
   lock.unlock();  // its end may wait for the store
   upkeep.reset();
+  outages_.last_look(*store_);
   board_.close(*store_);
   if (progress_) DrainProgress::clear();
   try {

@@ -13,6 +13,7 @@
 #include "route_share.hpp"
 #include "store_plan.hpp"
 #include "subscriptions/serving.hpp"
+#include "waybill/outage.hpp"
 
 namespace waybill::cli {
 
@@ -53,6 +54,7 @@ class StoreDelivery {
   const std::vector<RouteState> routes_;
   RouteTally tally_;
   Steering steering_;
+  OutageWatch outages_;
   RouteShare share_;
   RosterEntry entry_;
   RouteBoard board_;

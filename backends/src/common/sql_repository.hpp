@@ -28,9 +28,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   explicit SqlRepository(const typename Store::Options& options)
       : store_(options), times_(times_of(store_, options.mode)) {}
 
-  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
-    require_valid(events, store_.options().limits);
-    return events.empty() ? std::vector<AppendResult>{} : append_events(store_, Batch{events});
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override { return append_batch({events}); }
+  std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override {
+    return append_batch({.events = events, .may_drop = false});
   }
   ClaimResult claim(const ClaimRequest& request) override {
     require_sensible(request);
@@ -199,6 +199,11 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   }
   TrueTime true_time() {
     return [this](std::optional<Timestamp> created) { return zone_watch_.true_time(created); };
+  }
+
+  std::vector<AppendResult> append_batch(Batch batch) {
+    require_valid(batch.events, store_.options().limits);
+    return batch.events.empty() ? std::vector<AppendResult>{} : append_events(store_, std::move(batch));
   }
 
   std::size_t change(const EventFilter& filter, Command command, std::string_view reason, std::size_t limit) {

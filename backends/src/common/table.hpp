@@ -20,6 +20,7 @@ struct Batch {
   std::span<const NewEvent> events;
   std::vector<std::int64_t> given_ids{};  ///< by the last try that inserted the event; 0: by none
   std::uint64_t dropped{0};               ///< by a full buffer, to make room
+  bool may_drop{true};                    ///< If not, a full buffer refuses the batch whatever its `on_full` says.
 };
 
 /// Tied to one connection; thread-confined. Its methods run within the store's transactions.

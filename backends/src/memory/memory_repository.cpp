@@ -52,7 +52,8 @@ class MemoryRepository final : public IEventRepository {
     wrong_times_.learn(db_->latest_change());
   }
 
-  std::vector<AppendResult> append(std::span<const NewEvent> events) override;
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override { return add(events, true); }
+  std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override { return add(events, false); }
   ClaimResult claim(const ClaimRequest& request) override;
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override;
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override;
@@ -86,7 +87,8 @@ class MemoryRepository final : public IEventRepository {
 #endif
 
  private:
-  void insert(std::vector<Event> rows);
+  std::vector<AppendResult> add(std::span<const NewEvent> events, bool may_drop);
+  void insert(std::vector<Event> rows, bool may_drop);
   bool settle_one(const Settlement& settlement, Timestamp now);
   std::size_t run_on(const EventFilter& filter, const CommandInput& input, std::size_t limit);
   /// Before a finished event leaves the table.
@@ -105,7 +107,7 @@ class MemoryRepository final : public IEventRepository {
 #endif
 };
 
-std::vector<AppendResult> MemoryRepository::append(std::span<const NewEvent> events) {
+std::vector<AppendResult> MemoryRepository::add(std::span<const NewEvent> events, bool may_drop) {
   waybill::require_valid(events, db_->options.limits);
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
@@ -125,18 +127,18 @@ std::vector<AppendResult> MemoryRepository::append(std::span<const NewEvent> eve
     rows.push_back(make_event(event, id, at));
     results.push_back({AppendStatus::inserted, id, {}});
   }
-  insert(std::move(rows));
+  insert(std::move(rows), may_drop);
   return results;
 }
 
 /// Inserts all, or throws `full` and inserts none.
-void MemoryRepository::insert(std::vector<Event> rows) {
+void MemoryRepository::insert(std::vector<Event> rows, bool may_drop) {
   if (rows.empty()) return;
   MemoryTable& table = db_->table;
   const std::size_t max = db_->options.max_events;
   const std::size_t total = table.unsettled() + rows.size();
   const std::size_t excess = max == 0 || total <= max ? 0 : total - max;
-  const std::size_t droppable = db_->options.drop_oldest ? table.waiting().size() + rows.size() : 0;
+  const std::size_t droppable = db_->options.drop_oldest && may_drop ? table.waiting().size() + rows.size() : 0;
   if (excess > droppable)
     throw StorageError(ErrorCode::full, "the buffer is full: it holds " + std::to_string(table.unsettled()) +
                                             " unsettled events and may hold " + std::to_string(max) +

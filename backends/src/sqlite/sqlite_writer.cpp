@@ -43,9 +43,10 @@ std::uint64_t wal_bytes_needed(std::span<const NewEvent> events) { return 3 * by
 
 std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch& batch, const Bounds& bounds,
                                         const std::function<std::vector<AppendResult>()>& insert) {
-  batch.dropped = make_byte_room(statements, bounds, bytes_of(batch.events));
+  const Bounds kept{bounds.max_events, bounds.max_bytes, batch.may_drop ? bounds.on_full : OnFull::reject};
+  batch.dropped = make_byte_room(statements, kept, bytes_of(batch.events));
   std::vector<AppendResult> results = insert();
-  batch.dropped += enforce_max_events(statements, bounds);
+  batch.dropped += enforce_max_events(statements, kept);
   return results;
 }
 

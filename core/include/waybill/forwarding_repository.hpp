@@ -13,6 +13,9 @@ class ForwardingRepository : public IEventRepository {
   explicit ForwardingRepository(std::unique_ptr<IEventRepository> inner) : inner_(std::move(inner)) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override { return inner_->append(events); }
+  std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override {
+    return inner_->append_if_room(events);
+  }
   ClaimResult claim(const ClaimRequest& request) override { return inner_->claim(request); }
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
     return inner_->settle(settlements);

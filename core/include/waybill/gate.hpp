@@ -50,6 +50,15 @@ class Gate {
     EndpointBreakers::News endpoints;
   };
 
+  /// What the batches so far say about the destination as a whole, for an OutageWatch.
+  struct Tally {
+    std::uint64_t successes{0};  ///< Batches of which an event arrived, or for which an endpoint answered by itself.
+    /// Batches without a success that found it down, or that brought the third different event in a row to fail. Fewer
+    /// may be the fault of those events.
+    std::uint64_t failures{0};
+    bool is_failing{false};  ///< No success came after the last failure.
+  };
+
   explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {});
   /// Another gate to the same destination, for another store: it has this one's breakers and rate, and is paused apart.
   [[nodiscard]] std::shared_ptr<Gate> with_own_pause() const;
@@ -65,13 +74,18 @@ class Gate {
   /// By an operator: nothing is admitted until it is taken back. Passes that were given stay good.
   void set_paused(bool paused);
   [[nodiscard]] bool is_paused() const;
+  /// For a destination that is paused because it stays down: after each failure nothing is admitted for so long, and
+  /// then one event. 0 takes that back. Like an operator's pause, it holds for this gate alone.
+  void set_probe_interval(Duration interval) noexcept { probe_interval_ = interval; }
+  [[nodiscard]] Duration probe_interval() const noexcept { return probe_interval_; }
+  [[nodiscard]] Tally tally() const;
   /// A destination that is down, and each such endpoint, may be probed now.
   void try_now(Timestamp now);
 
   /// When admit() may have more to give; `now`: at once, or it is paused and time changes nothing.
   [[nodiscard]] Timestamp next_time(Timestamp now);
   [[nodiscard]] DestinationState state() const;
-  /// As a whole, whatever its endpoints are.
+  /// As a whole, whatever its endpoints are; also while it has a probe interval.
   [[nodiscard]] bool is_down() const;
 
   // As in EndpointBreakers.
@@ -81,6 +95,9 @@ class Gate {
 
  private:
   [[nodiscard]] News conclude(Pass& pass, std::optional<Duration> down_for, Timestamp now);
+  void add_to_tally(bool is_down, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
+  /// When the probe interval ends; nullopt when there is none, or it is over.
+  [[nodiscard]] std::optional<Timestamp> held_until(Timestamp now) const noexcept;
   void give_back(const Pass& pass, std::size_t events) noexcept;
   /// Workers read the clock before they get here: a time just before the latest is no clock that was set back.
   [[nodiscard]] Timestamp steadied(Timestamp now) noexcept;
@@ -89,6 +106,7 @@ class Gate {
   struct Shared;
   std::shared_ptr<Shared> shared_;
   std::atomic<bool> paused_{false};
+  std::atomic<Duration> probe_interval_{Duration{0}};
 };
 
 }  // namespace waybill

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "waybill/event_repository.hpp"
+#include "waybill/outage.hpp"
 
 namespace waybill {
 
@@ -65,7 +66,9 @@ struct Subscription {
   Timestamp old_secret_until{};
   /// It stands in the configuration of relays, and only they serve it: `to` is for people, and has no secrets.
   bool configured{false};
-  std::optional<Pause> paused{};
+  std::optional<Pause> paused{};  ///< By an operator.
+  /// A destination that has been down for so long is paused until it is back (outage.hpp). Not set: it never is.
+  std::optional<Duration> pause_after{};
 
   [[nodiscard]] bool is_webhook() const noexcept;
   /// Those that sign at that time.
@@ -147,7 +150,8 @@ struct SubscriptionStats {
   std::optional<Timestamp> down_since{};
   std::string last_error{};
   std::optional<Timestamp> last_error_time{};
-  std::string served_by{};  ///< the relay that is delivering just now
+  std::string served_by{};         ///< the relay that is delivering just now
+  std::optional<Outage> outage{};  ///< Set while it is paused because of its `pause_after`.
 };
 
 }  // namespace waybill

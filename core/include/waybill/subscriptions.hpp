@@ -34,6 +34,8 @@ class Subscriptions {
   [[nodiscard]] bool add(const Subscription& subscription, SubscriptionStart start = {});
   /// `edit` may be called more than once, and can't change the name. What is queued stays. False: there is none.
   [[nodiscard]] bool change(std::string_view name, const std::function<void(Subscription&)>& edit);
+  /// Lifts an operator's pause, and that of `pause_after`, whose event names `by`. Returns whether there was either.
+  bool resume(std::string_view name, std::string_view by);
   /// With its history, and all that it has not delivered. False: there is none.
   [[nodiscard]] bool remove(std::string_view name);
 

@@ -88,6 +88,11 @@ void Lane::follow(const Subscription& stored, Timestamp now) {
   gate_->set_paused(!served_);
 }
 
+OutageWatch::Destination Lane::destination() const {
+  const std::string key = Outage::key_of_subscription(subscription_.name);
+  return {key, key, gate_, subscription_.pause_after};
+}
+
 void Lane::open(Timestamp now) { make_courier(setting_.options.open(subscription_, now), now); }
 
 void Lane::close_if_unused() {

@@ -35,6 +35,7 @@ class Lane {
   [[nodiscard]] bool is_served() const noexcept { return served_; }
   [[nodiscard]] const Subscription& subscription() const noexcept { return subscription_; }
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
+  [[nodiscard]] OutageWatch::Destination destination() const;
   [[nodiscard]] const std::shared_ptr<Courier>& courier(Timestamp now);
 
   static constexpr Timestamp kNoWork = Timestamp::max();

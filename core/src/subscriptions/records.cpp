@@ -107,6 +107,7 @@ void definition_members(Member& member, Record& definition, Texts& where, Pause&
   member("dead_head", one.dead_head);
   member("cancel_dead", one.cancel_dead);
   member("max_age", one.max_age);
+  member("pause_after", one.pause_after);
   member("secret", one.secret);
   member("old_secret", one.old_secret);
   member("old_secret_until", one.old_secret_until);

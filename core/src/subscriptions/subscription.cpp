@@ -144,6 +144,7 @@ void require_valid(const Subscription& subscription) {
   require_parsed("rate", subscription.rate, RateLimit::parse);
   require_field(subscription.deadline.value_or(Duration{1}) > Duration{0}, "deadline", "must be longer than 0");
   require_field(subscription.max_age.value_or(Duration{1}) > Duration{0}, "max_age", "must be longer than 0");
+  require_field(subscription.pause_after.value_or(Duration{1}) > Duration{0}, "pause_after", "must be longer than 0");
   require_field(subscription.attempts.value_or(1) > 0, "attempts", "must be at least 1");
 }
 

@@ -67,7 +67,8 @@ class SubscriptionRelay::Impl {
   using Exchange = subscribed::Exchange;
 
  public:
-  Impl(IEventRepository& store, subscribed::LaneSetting setting) : store_(store), setting_(std::move(setting)) {}
+  Impl(IEventRepository& store, subscribed::LaneSetting setting)
+      : store_(store), setting_(std::move(setting)), outages_({}, setting_.log) {}
 
   void open();
   Step step(std::size_t room, bool works);
@@ -107,6 +108,7 @@ class SubscriptionRelay::Impl {
 
   IEventRepository& store_;
   subscribed::LaneSetting setting_;
+  OutageWatch outages_;
   subscribed::Catalog catalog_;
   std::optional<std::int64_t> followed_;  ///< the revision that the lanes are of
   std::map<Id, Lane> lanes_;
@@ -158,11 +160,15 @@ void SubscriptionRelay::Impl::follow(Ledger& ledger) {
   turn_ = ledger.head.turn;
   if (std::exchange(followed_, ledger.head.revision) == ledger.head.revision) return;
   std::set<Id> known;
+  std::vector<OutageWatch::Destination> destinations;
   for (const subscribed::Definition& one : catalog_.all()) {
-    lanes_.try_emplace(one.id, setting_).first->second.follow(one.subscription, ledger.now);
+    Lane& lane = lanes_.try_emplace(one.id, setting_).first->second;
+    lane.follow(one.subscription, ledger.now);
+    destinations.push_back(lane.destination());
     known.insert(one.id);
   }
   std::erase_if(lanes_, [&](const auto& one) { return !known.contains(one.first); });
+  outages_.follow(std::move(destinations));
 }
 
 // What this relay has done itself, its lanes know. Not what others have queued, or given back.
@@ -199,6 +205,9 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     returned_.clear();
   }
   follow_clock();
+  // This comes before the outcomes are recorded, so that a crash can't leave a destination paused that has all.
+  if (has_any_ && works) outages_.look(store_, time());
+  if (has_any_ && !works) outages_.last_look(store_);
   if (works && has_any_) {
     do_chores();
     scan();
@@ -410,8 +419,10 @@ void SubscriptionRelay::Impl::do_chores() {
 
 void SubscriptionRelay::Impl::say_when(StepResult& result, std::size_t room) {
   const Timestamp now = store_.now();
-  Timestamp next = now + chore_timer_.left(time());
+  const Duration at = time();
+  Timestamp next = now + chore_timer_.left(at);
   if (is_stale_) next = std::min(next, now + survey_timer_.left(time()));
+  if (const auto look = outages_.next_look()) next = std::min(next, now + (std::max(*look, at) - at));
   result.more = more_events_;
   for_each_scan([&](const auto& scan) {
     const std::optional<Duration> left = scan.left(commits_, time());

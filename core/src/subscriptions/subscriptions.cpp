@@ -109,6 +109,11 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
                      progress->is_leased(ledger.now) ? progress->owner : std::string{}});
     }
   });
+  if (all.empty()) return all;
+  const std::map<std::string, Outage> paused = paused_destinations(store_);
+  for (SubscriptionStats& one : all)
+    if (const auto outage = paused.find(Outage::key_of_subscription(one.subscription.name)); outage != paused.end())
+      one.outage = outage->second;
   return all;
 }
 
@@ -185,8 +190,19 @@ bool Subscriptions::remove(std::string_view name) {
     ledger.changed = true;
     ledger.emptied = catalog.all().size() == 1;
   });
-  if (removed) clear_away(tables_of(store_), *removed);
-  return removed.has_value();
+  if (!removed) return false;
+  forget_destination(store_, Outage::key_of_subscription(std::string(name)));
+  clear_away(tables_of(store_), *removed);
+  return true;
+}
+
+bool Subscriptions::resume(std::string_view name, std::string_view by) {
+  bool was_paused = false;
+  subscribed::Catalog catalog;
+  (void)subscribed::existing(store_, catalog, name);
+  const bool was_down = resume_destination(store_, Outage::key_of_subscription(std::string(name)), by);
+  (void)change(name, [&](Subscription& one) { was_paused = std::exchange(one.paused, std::nullopt).has_value(); });
+  return was_paused || was_down;
 }
 
 std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {

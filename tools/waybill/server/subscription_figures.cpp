@@ -46,9 +46,11 @@ void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp ti
           return std::max(0.0, std::chrono::duration<double>(time - one.oldest.value_or(time)).count());
         });
   gauge("waybill_subscription_up", "0 while its destination is down, as its last relay has noted it.",
-        [](const SubscriptionStats& one) { return one.down_since ? 0 : 1; });
+        [](const SubscriptionStats& one) { return one.down_since || one.outage ? 0 : 1; });
   gauge("waybill_subscription_paused", "1 while somebody has paused it.",
         [](const SubscriptionStats& one) { return one.subscription.paused ? 1 : 0; });
+  gauge("waybill_subscription_auto_paused", "1 while it is paused because of its pause_after.",
+        [](const SubscriptionStats& one) { return one.outage ? 1 : 0; });
 }
 
 }  // namespace waybill::server

@@ -21,11 +21,13 @@ Reported reported_time(const std::optional<Timestamp>& time) {
 
 Reported reported_text(const std::string& text) { return text.empty() ? Reported() : Reported(text); }
 
-Reported reported_pause(const Subscription& subscription) {
-  const auto& pause = subscription.paused;
-  if (!pause) return {};
-  return {{"since", format_time(pause->since)}, {"by", pause->by}, {"reason", pause->reason}};
+/// An operator's pause hides the one for being down, which only the figures know.
+std::optional<RoutePause> shown_pause(const Subscription& subscription, const SubscriptionStats* figures) {
+  if (const auto& pause = subscription.paused) return RoutePause{pause->since, pause->by, pause->reason};
+  return figures != nullptr && figures->outage ? std::optional(pause_of(*figures->outage)) : std::nullopt;
 }
+
+std::optional<RoutePause> shown_pause(const SubscriptionStats& one) { return shown_pause(one.subscription, &one); }
 
 Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
   return {{"created", format_time(one.created)},
@@ -44,12 +46,8 @@ Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
           {"served_by", reported_text(one.served_by)}};
 }
 
-std::string subscription_pause_text(const Subscription::Pause& pause) {
-  return pause_text({pause.since, pause.by, pause.reason});
-}
-
 std::string subscription_state(const SubscriptionStats& one) {
-  if (one.subscription.paused) return subscription_pause_text(*one.subscription.paused);
+  if (const std::optional<RoutePause> pause = shown_pause(one)) return pause_text(*pause);
   return one.down_since ? "down since " + format_short(*one.down_since) : "up";
 }
 
@@ -83,9 +81,11 @@ std::vector<SubscriptionStats> stats_if_on_the_way(IEventRepository& store, cons
 
 /// Why the destination takes nothing now; empty: it does, or the delivery does not wait for it.
 std::string why_down(const Delivery& delivery, const std::vector<SubscriptionStats>& all) {
-  for (const SubscriptionStats& one : all)
-    if (one.subscription.name == delivery.subscription && one.down_since && is_on_its_way(delivery))
-      return one.last_error;
+  for (const SubscriptionStats& one : all) {
+    if (one.subscription.name != delivery.subscription || !is_on_its_way(delivery)) continue;
+    if (one.outage) return one.last_error + "; paused since " + format_short(pause_of(*one.outage).since);
+    if (one.down_since) return one.last_error;
+  }
   return {};
 }
 
@@ -159,7 +159,7 @@ nlohmann::ordered_json subscription_json(const Subscription& subscription, const
   object["signed"] = !subscription.secret.empty();
   const bool overlaps = !subscription.old_secret.empty() && subscription.old_secret_until > now;
   object["old_secret_until"] = overlaps ? reported_time(subscription.old_secret_until) : Reported();
-  object["paused"] = reported_pause(subscription);
+  object["paused"] = pause_json(shown_pause(subscription, figures));
   object["figures"] = figures != nullptr ? reported_figures(*figures, now) : Reported();
   return object;
 }
@@ -168,7 +168,7 @@ nlohmann::ordered_json subscription_counts_json(const std::vector<SubscriptionSt
   Reported list = Reported::array();
   for (const SubscriptionStats& one : all)
     list.push_back({{"name", one.subscription.name},
-                    {"paused", reported_pause(one.subscription)},
+                    {"paused", pause_json(shown_pause(one))},
                     {"figures", reported_figures(one, now)}});
   return list;
 }
@@ -206,7 +206,7 @@ void print_subscriptions(const std::vector<SubscriptionStats>& all) {
   for (const SubscriptionStats& one : all) {
     const Subscription& subscription = one.subscription;
     const char* health = one.down_since ? "down" : "up";
-    table.add({subscription.name, subscription.paused ? "paused" : health, std::to_string(one.waiting + one.retrying),
+    table.add({subscription.name, shown_pause(one) ? "paused" : health, std::to_string(one.waiting + one.retrying),
                std::to_string(one.dead), std::to_string(one.delivered), wants_text(subscription),
                shown_destination(subscription) + (subscription.configured ? " (configured)" : "")});
   }
@@ -263,9 +263,8 @@ void add_subscription_troubles(const std::vector<SubscriptionStats>& all, Timest
     const auto command = [&](const char* action) {
       return "`" + command_for(session, "subscriptions") + " " + action + " " + one.subscription.name + "`";
     };
-    if (const auto& pause = one.subscription.paused) {
-      troubles.push_back({name, true, age_of(pause->since, now), name + " is " + subscription_pause_text(*pause),
-                          command("resume") + " lets it deliver again"});
+    if (const std::optional<RoutePause> pause = shown_pause(one)) {
+      troubles.push_back(trouble_of_pause(name, *pause, now, command("resume")));
     } else if (one.down_since) {
       const Duration lasts = age_of(*one.down_since, now);
       troubles.push_back({name, false, lasts, name + " is down for " + format_age(lasts) + ": " + one.last_error,

@@ -27,7 +27,8 @@ Examples:
   waybill pause --store sqlite:events.db --all)";
 
 constexpr const char* kResumeExamples =
-    R"(Running relays deliver again within seconds, and try a destination that was down at once.
+    R"(Running relays deliver again within seconds, and try a destination that was down at once. It also lifts
+the pause of a route that has been down for its pause_after.
 
 Examples:
   waybill resume --store sqlite:events.db 'order.*'
@@ -37,7 +38,7 @@ constexpr const char* kTryExamples =
     R"(Running relays send the next waiting event without waiting for their breaker or a Retry-After; `waybill stats`
 shows what came of it. Events that have failed keep their retry time: `waybill retry` is for those.
 
-Exit status: 1 when a route that was named is paused.
+Exit status: 1 when an operator has paused a route that was named.
 
 Examples:
   waybill try --store sqlite:events.db 'order.*')";
@@ -59,8 +60,8 @@ std::string order_result(RouteOrder::Kind kind, const OrderedRoute& one) {
   if (one.route.paused) return one.changed ? "is paused" : "stays " + pause_text(*one.route.paused);
   if (kind == RouteOrder::Kind::resume) return one.changed ? "is resumed" : "was not paused";
   const DestinationState& state = one.route.destination;
-  return state.down_since || state.endpoints_paused > 0 ? "is tried now by the relays that run"
-                                                        : "is not known to be down";
+  return state.down_since || state.next_try || state.endpoints_paused > 0 ? "is tried now by the relays that run"
+                                                                          : "is not known to be down";
 }
 
 int run_order(OrderOptions options, const Session& session) {
