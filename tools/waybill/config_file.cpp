@@ -273,11 +273,12 @@ bool cancels(const std::string& text) {
   return text == "cancel";
 }
 
-constexpr std::array<RouteKey, 8> kRouteKeys{{
+constexpr std::array<RouteKey, 9> kRouteKeys{{
     {"match", [](RouteArgument& r, const std::string& v) { r.pattern = RoutePattern::parse(v); }},
     {"to", [](RouteArgument& r, const std::string& v) { r.url = v; }},
     {"retry", [](RouteArgument& r, const std::string& v) { r.retry = RetryPolicy::parse(v); }},
     {"breaker", [](RouteArgument& r, const std::string& v) { r.breaker = BreakerOptions::parse(v); }},
+    {"pause_after", [](RouteArgument& r, const std::string& v) { r.pause_after = positive_duration(v); }},
     {"rate", [](RouteArgument& r, const std::string& v) { r.rate = RateLimit::parse(r.rate_text = v); }},
     {"deadline", [](RouteArgument& r, const std::string& v) { r.deadline = positive_duration(v); }},
     {"workers", [](RouteArgument& r, const std::string& v) { r.workers = worker_count(v); }},

@@ -161,7 +161,7 @@ HttpResponse pause_subscription(const Context& context, const Call& call) {
 HttpResponse resume_subscription(const Context& context, const Call& call) {
   (void)subscription_parameters(call, {});
   return answer_saved(context, call, "subscriptions resume", with_manager(context, [&](SubscriptionManager& manager) {
-                        return manager.resume(call.arguments.front());
+                        return manager.resume(call.arguments.front(), call.caller.name);
                       }));
 }
 

@@ -24,12 +24,13 @@ const kExamples = {
   breaker: "1s,30s",
   deadline: "10s",
   max_age: "7d",
+  pause_after: "1h",
 };
 /** @type {Record<string, string[]>} */
 const kChoices = { order: ["", "none", "aggregate"], dead_head: ["", "block", "skip"], on_dead: ["keep", "cancel"] };
 const kLong = ["where", "template"];
 const kRare = ["channel", "aggregate_type", "where", "fields", "template", "retry", "attempts", "rate", "max_age"];
-const kRarest = ["order", "dead_head", "on_dead", "breaker", "deadline"];
+const kRarest = ["order", "dead_head", "on_dead", "breaker", "pause_after", "deadline"];
 
 /**
  * A glob of `where` may hold commas, so each has a line.

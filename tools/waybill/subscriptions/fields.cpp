@@ -189,6 +189,7 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
      },
      [](const Subscription& one) { return ShownField(one.cancel_dead ? "cancel" : "keep"); }},
     duration_field<&Subscription::max_age>("max_age"),
+    duration_field<&Subscription::pause_after>("pause_after"),
 });
 
 }  // namespace

@@ -10,7 +10,7 @@
 namespace waybill::cli {
 
 /// name, to, from, channel, topic, type, aggregate_type, where, fields, template, retry, rate, breaker, deadline,
-/// attempts, order, dead_head, on_dead, max_age.
+/// attempts, order, dead_head, on_dead, max_age, pause_after.
 [[nodiscard]] std::vector<std::string> subscription_keys();
 
 /// Sets the fields that the object names, but `from`, and leaves the others; null, "" and [] unset one. A text stands

@@ -160,8 +160,11 @@ SubscriptionManager::Saved SubscriptionManager::pause(const std::string& name, c
   });
 }
 
-SubscriptionManager::Saved SubscriptionManager::resume(const std::string& name) {
-  return edit(name, [](Subscription& subscription) { subscription.paused.reset(); });
+SubscriptionManager::Saved SubscriptionManager::resume(const std::string& name, const std::string& by) {
+  Saved saved{subscription_named(store_, name)};
+  saved.subscription.paused.reset();
+  saved.changed = Subscriptions{store_}.resume(name, by);
+  return saved;
 }
 
 SubscriptionManager::Saved SubscriptionManager::remove(const std::string& name) {

@@ -53,7 +53,7 @@ class SubscriptionManager {
   Saved rotate(const std::string& name, Duration overlap, const Secret& secret);
   /// One that is paused keeps its pause.
   Saved pause(const std::string& name, const std::string& by, const std::string& reason);
-  Saved resume(const std::string& name);
+  Saved resume(const std::string& name, const std::string& by);
   Saved remove(const std::string& name);
 
  private:

@@ -75,6 +75,7 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
     {"dead-head", "RULE:{block,skip}", kSaving, "with --order aggregate: what a dead delivery does to those behind"},
     {"on-dead", "RULE:{keep,cancel}", kSaving, "what becomes of a dead delivery; default: keep"},
     {"max-age", "DURATION", kSaving, "what has waited so long expires; default: never"},
+    {"pause-after", "DURATION", kSaving, "pause a destination that is down so long, until it is back; default: never"},
     {"from", "START", "add", "now (the default), start (the oldest event kept), or a time"},
     {"unset", "FIELD", "change", "gives a field its default again, as in --unset where", true},
     {"secret-file", "FILE", "add change rotate", "sign with the whsec_ secret in this file; none is made"},
@@ -237,7 +238,7 @@ int SubscriptionsJob::run() {
     return report(saved, saved.changed ? "is paused" : "was paused already");
   }
   if (action == "resume") {
-    const Saved saved = manager_.resume(name);
+    const Saved saved = manager_.resume(name, operator_name());
     return report(saved, saved.changed ? "is resumed" : "was not paused");
   }
   const Saved saved = manager_.remove(name);
