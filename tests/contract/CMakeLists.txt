@@ -17,6 +17,7 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   lease_test.cpp
   ordering_test.cpp
   origin_model_test.cpp
+  outage_test.cpp
   partition_test.cpp
   published_test.cpp
   query_test.cpp
@@ -29,6 +30,7 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   shares_test.cpp
   stats_test.cpp
   store_under_test.cpp
+  subscription_attempts_test.cpp
   subscription_history_test.cpp
   subscription_rules_test.cpp
   subscription_test.cpp

@@ -1,8 +1,10 @@
 // A subscription's whole life on the dashboard.
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { createServer } from "node:http";
-import { close, event, inspect, kTokens, open, picture, put, see, waybill } from "./world.mjs";
+import { close, event, folder, inspect, kTokens, open, picture, put, see, waybill } from "./world.mjs";
 
 const click = (page, name) => page.getByRole("button", { name, exact: true }).click();
 
@@ -84,5 +86,34 @@ export async function subscriptionLife(context) {
   await click(page, "Remove");
   await see(page, "main p", "There are none.");
   assert.equal(waybill("subscriptions", ["list", "--json"]), "");
+  await close(page);
+}
+
+/** @param {import("node:test").TestContext} context */
+export async function receiverThatStaysDown(context) {
+  let status = 429;
+  const receiver = createServer((request, response) => response.writeHead(status).end(`<i>said ${status}</i>`));
+  context.after(() => receiver.close());
+  await new Promise((resolve) => receiver.listen(0, "127.0.0.1", resolve));
+  const to = `http://127.0.0.1:${receiver.address().port}/hook`;
+  const policy = ["--breaker", "200ms", "--pause-after", "1s"];
+  waybill("subscriptions", ["add", "audit", "--to", to, "--topic", "audit.*", ...policy]);
+  put([event(901, { topic: "audit.due" })]);
+  const words = ["relay", "--store", "sqlite:events.db", "--to", "audit.*=subscriptions:", "--allow-destination", to];
+  const relay = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: "ignore" });
+  const ended = once(relay, "exit");
+  context.after(() => relay.kill() && ended);
+
+  const page = await open("#/subscriptions", { token: kTokens.manage });
+  await see(page, ".subscriptions tr", /paused.*down.*resumes by itself.*HTTP 429/);
+  await inspect(page, "subscription-stays-down");
+  status = 200;
+  await see(page, ".subscriptions tr", /audit.*✓up/);
+  await page.evaluate(() => (location.hash = "#/event/E901"));
+  await see(page, ".delivery-attempts tbody tr:first-child", /delivered.*HTTP 200: <i>said 200<\/i>/);
+  await see(page, ".delivery-attempts tbody tr:last-child", /down.*HTTP 429/);
+  await inspect(page, "delivery-attempts");
+  await page.setViewportSize({ width: 390, height: 800 });
+  await picture(page, "delivery-attempts-phone");
   await close(page);
 }

@@ -215,7 +215,9 @@ class Monitoring(Watched):
             return next(answers), {}
 
         relay = self.start("relay", "--retry", "10ms", "--to", self.destination(answer), store=store)
+        self.world.waybill("subscriptions", "add", "nobody", "--to", "stdout:", "--type", "none")
         server = self.start("serve", store=store)
+        eventually(lambda: "waybill_subscription_up" in get(server, "/metrics")[1])
         counted = {f"waybill_{name}_total" for name in ("events_dead", "events_delivered", "events_failed",
                                                         "events_fenced", "events_rejected", "leases_recovered")}
         eventually(lambda: counted <= {name for name, _, _ in samples(get(relay, "/metrics")[1])})

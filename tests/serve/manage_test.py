@@ -33,7 +33,7 @@ class Case(unittest.TestCase):
 class FieldsTest(Case):
     def test_every_field_is_kept_changed_and_unset(self):
         texts = {"retry": "1m,5m", "rate": "100/s", "breaker": "1s,30s", "deadline": "10s", "order": "aggregate",
-                 "dead_head": "skip", "on_dead": "cancel", "max_age": "7d", "fields": "sum",
+                 "dead_head": "skip", "on_dead": "cancel", "max_age": "7d", "pause_after": "1h", "fields": "sum",
                  "template": '{"text":"{{event_type}} & #1"}'}
         lists = {"topic": ["a.*", "[b,c]"], "type": ["T?"], "channel": ["MQ"], "aggregate_type": ["ORDER"],
                  "where": ["payload.a.b=x,y", "headers.tenant=eu-*"]}

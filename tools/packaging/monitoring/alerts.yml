@@ -52,6 +52,24 @@ groups:
           action: "`waybill resume` lets its events go."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationpaused
 
+      - alert: WaybillRouteStaysDown
+        # Its pause_after has passed, so this needs no time of its own.
+        expr: max without (instance) (waybill_destination_auto_paused) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.route }} is paused, because it stays down"
+          action: Look after the destination; it resumes by itself. `waybill stats` has its last error.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillroutestaysdown
+
+      - alert: WaybillSubscriptionStaysDown
+        # A warning only: the receiver of a subscription is often somebody else's.
+        expr: max without (instance) (waybill_subscription_auto_paused) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "The subscription {{ $labels.subscription }} is paused, because it stays down"
+          action: Tell the receiver's owner; it resumes by itself. `waybill stats` has its last error.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsubscriptionstaysdown
+
       - alert: WaybillTableAltered
         # Such rows are in no backlog, so no other alert sees them.
         expr: max without (instance) (waybill_table_findings{level="error"}) > 0

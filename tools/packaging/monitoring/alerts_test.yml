@@ -69,6 +69,32 @@ tests:
               action: "Look after the destination; `waybill stats` has its last error."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationdown
 
+  - name: a route and a subscription that stay down, and come back
+    interval: 1m
+    input_series:
+      - { series: 'waybill_destination_auto_paused{instance="a",route="hook"}', values: 0x10 1x10 0x10 }
+      - { series: 'waybill_destination_auto_paused{instance="b",route="hook"}', values: 0x30 }
+      - { series: 'waybill_subscription_auto_paused{instance="a",subscription="billing"}', values: 0x10 1x10 0x10 }
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: WaybillRouteStaysDown
+        exp_alerts:
+          - exp_labels: { severity: critical, route: hook }
+            exp_annotations:
+              summary: "hook is paused, because it stays down"
+              action: "Look after the destination; it resumes by itself. `waybill stats` has its last error."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillroutestaysdown
+      - eval_time: 12m
+        alertname: WaybillSubscriptionStaysDown
+        exp_alerts:
+          - exp_labels: { severity: warning, subscription: billing }
+            exp_annotations:
+              summary: "The subscription billing is paused, because it stays down"
+              action: "Tell the receiver's owner; it resumes by itself. `waybill stats` has its last error."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsubscriptionstaysdown
+      - { eval_time: 25m, alertname: WaybillRouteStaysDown }
+      - { eval_time: 25m, alertname: WaybillSubscriptionStaysDown }
+
   - name: a table that an ORM has altered
     interval: 1m
     input_series:

@@ -1,17 +1,18 @@
-// On an event's page: what became of it for each subscription, and what comes next.
+// On an event's page: what became of it for each subscription, what comes next, and the attempts so far.
 
 import { session } from "./api.js";
 import { confirmChange } from "./change.js";
 import { h } from "./dom.js";
 import { alike } from "./filter.js";
-import { relative, serverTime } from "./format.js";
+import { relative, serverTime, span } from "./format.js";
 import { badge } from "./status.js";
 import { liveTable, section } from "./table.js";
 import { t } from "./texts.js";
 
 /**
+ * @typedef {{time: string, outcome: string, took_ms: number, answer: ?string}} Attempt
  * @typedef {{subscription: string, state: string, attempts: number, last_try: ?string, next_try: ?string,
- *   reason: ?string, paused: boolean, down: ?string}} Delivery
+ *   reason: ?string, paused: boolean, down: ?string, history: Attempt[]}} Delivery
  * @typedef {import("./subscriptions.js").Done} Done
  */
 
@@ -31,6 +32,26 @@ function outlook(/** @type {Delivery} */ { state, attempts, last_try, next_try, 
     (last_try || reason) &&
       h("div", { class: "faint" }, last_try && relative(last_try), last_try && reason && ": ", reason),
   ];
+}
+
+/** @type {Record<string, string>} */
+const kBadgeOfOutcome = { delivered: "arrived", failed: "not_taken", unavailable: "down" };
+
+/** Those of each subscription, the newest first. */
+function attemptsTable(/** @type {Delivery[]} */ deliveries) {
+  /** @type {[string, string, (attempt: Attempt & {subscription: string}) => unknown][]} */
+  const columns = [
+    ["subscription", "wrap", ({ subscription }) => subscription],
+    ["attempt_time", "", ({ time }) => relative(time)],
+    ["attempt_outcome", "", ({ outcome }) => badge(kBadgeOfOutcome[outcome] ?? outcome)],
+    ["attempt_took", "number", ({ took_ms }) => span(took_ms)],
+    ["attempt_answer", "code wrap", ({ answer }) => answer ?? "–"],
+  ];
+  const table = liveTable("delivery-attempts", columns);
+  table.set(
+    deliveries.flatMap(({ subscription, history }) => history.map((one) => ({ subscription, ...one })).reverse()),
+  );
+  return table.element;
 }
 
 /** @type {(event: {event_no: string, deliveries: Delivery[]}, done: Done) => HTMLElement} */
@@ -54,5 +75,7 @@ export function deliveriesSection({ event_no, deliveries }, done) {
   if (session.role === "operate") columns.push(["actions", "actions", controls]);
   const table = liveTable("deliveries", columns);
   table.set(deliveries);
-  return section("subscriptions", table.element);
+  const isTried = deliveries.some(({ history }) => history.length > 0);
+  const attempts = isTried && section("delivery_attempts", attemptsTable(deliveries));
+  return h("div", {}, section("subscriptions", table.element), attempts);
 }

@@ -11,9 +11,10 @@ import { liveTable } from "./table.js";
 import { count, t } from "./texts.js";
 
 /**
+ * @typedef {{since: string, by: string, reason: string, down_since?: string}} Pause
  * @typedef {{route: string, pattern: string, backlog: number, destination: string, since: ?string, next_try: ?string,
  *   last_error: ?string, last_error_time: ?string, advice: ?string, endpoints_paused?: number,
- *   paused: ?{since: string, by: string, reason: string}}} Route
+ *   paused: ?Pause}} Route
  * @typedef {(text: string) => void} Done
  */
 
@@ -25,9 +26,16 @@ const link = (href, text) => h("a", { href, "data-key": href }, text);
 
 const note = (/** @type {unknown[]} */ ...children) => h("div", { class: "faint" }, children);
 
+/** Of a route or a subscription. A pause with `down_since` is Waybill's own, and ends by itself. */
+export function pauseState(/** @type {Pause} */ { since, by, reason, down_since }) {
+  const why = down_since
+    ? [h("div", {}, badge("down"), " ", lasting(down_since)), note(t("paused_while_down"))]
+    : note([by, reason].filter(Boolean).join(": "));
+  return [badge("paused"), " ", lasting(since), why];
+}
+
 function state(/** @type {Route} */ { paused, destination, since, next_try, endpoints_paused }) {
-  if (paused)
-    return [badge("paused"), " ", lasting(paused.since), note([paused.by, paused.reason].filter(Boolean).join(": "))];
+  if (paused) return pauseState(paused);
   return [
     badge(destination),
     " ",
@@ -66,7 +74,7 @@ function controls({ pattern, paused, destination, endpoints_paused }, done) {
       t(verb),
     );
   return [
-    !paused && (destination === "down" || endpoints_paused) && button("try", atOnce("try")),
+    (paused ? paused.down_since : destination === "down" || endpoints_paused) && button("try", atOnce("try")),
     paused ? button("resume", atOnce("resume"), "pause") : button("pause", pause),
     button("test", () => sendTest(pattern)),
   ];

@@ -22,6 +22,9 @@ const kMarks = {
   retrying: "↻",
   arrived: "✓",
   expired: "–",
+  not_taken: "↻",
+  rejected: "✕",
+  lease_expired: "?",
 };
 
 /** A dead event is a failed one that nobody tries again by itself. */

@@ -4,6 +4,7 @@ import { ask, session } from "./api.js";
 import { h } from "./dom.js";
 import { toAddress } from "./filter.js";
 import { duration, lasting, relative } from "./format.js";
+import { pauseState } from "./routes.js";
 import { badge } from "./status.js";
 import { subscriptionActions } from "./subscription_actions.js";
 import { editSubscription, kWants } from "./subscription_form.js";
@@ -14,7 +15,7 @@ import { count, t } from "./texts.js";
  * @typedef {{waiting: number, retrying: number, dead: number, oldest_age_s: ?number, delivered: number,
  *   expired: number, lost: number, down_since: ?string, last_error: ?string, last_error_time: ?string}} Figures
  * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures,
- *   paused: ?{since: string, by: string, reason: string}} & Record<string, unknown>} Subscription
+ *   paused: ?import("./routes.js").Pause} & Record<string, unknown>} Subscription
  * @typedef {(text: string) => void} Done
  */
 
@@ -31,14 +32,11 @@ function wanted(/** @type {Subscription} */ subscription) {
 }
 
 function state(/** @type {Subscription} */ { paused, figures }) {
-  if (paused)
-    return [badge("paused"), " ", lasting(paused.since), note([paused.by, paused.reason].filter(Boolean).join(": "))];
+  if (paused && !paused.down_since) return pauseState(paused);
   if (!figures) return "–";
   const { down_since, last_error, last_error_time } = figures;
   return [
-    badge(down_since ? "down" : "up"),
-    " ",
-    down_since && lasting(down_since),
+    paused ? pauseState(paused) : [badge(down_since ? "down" : "up"), " ", down_since && lasting(down_since)],
     last_error_time && note(relative(last_error_time), ": ", last_error),
   ];
 }

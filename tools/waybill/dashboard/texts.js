@@ -277,6 +277,7 @@ const kTexts = {
     "恢复之前，所有 relay 都不再投递此路由的事件。事件保持等待，不消耗重试次数。",
   ],
   pause_go: ["Pause", "暂停"],
+  paused_while_down: ["It resumes by itself when a probe gets through.", "探测成功后将自动恢复。"],
   pause_done: ["{name} is paused.", "已暂停 {name}。"],
   resume: ["Resume", "恢复"],
   resume_done: ["{name} is resumed.", "已恢复 {name}。"],
