@@ -6,6 +6,8 @@
 
 namespace waybill {
 
+std::vector<AppendResult> IDeliveryStore::append_if_room(std::span<const NewEvent> events) { return append(events); }
+
 ExchangeResult IDeliveryStore::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   ExchangeResult result;
   result.settled = settle(settlements);

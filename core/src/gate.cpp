@@ -187,8 +187,10 @@ void Gate::try_now(Timestamp now) {
 Timestamp Gate::next_time(Timestamp now) {
   const std::lock_guard lock(shared_->mutex);
   if (paused_) return now;
-  if (shared_->breaker.state(now) == Breaker::State::open) return shared_->breaker.probe_time();
-  if (const std::optional<Timestamp> end = held_until(now)) return *end;
+  const std::optional<Timestamp> held = held_until(now);
+  if (shared_->breaker.state(now) == Breaker::State::open)
+    return std::max(shared_->breaker.probe_time(), held.value_or(now));
+  if (held) return *held;
   if (on_trial(now) && (shared_->breaker.allowance(now) != Breaker::kAll || probe_interval() > Duration{0}))
     return now + kTrialLook;
   return shared_->rate.next_time(now);

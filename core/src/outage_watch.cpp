@@ -126,7 +126,8 @@ void OutageWatch::Impl::warn(const StorageError& error) {
 }
 
 bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
-  if (!is_due(at_once ? Duration::max() : stopwatch)) return false;
+  // The end of a run waits for the store only if there is an outage to write about.
+  if (!is_due(at_once && !outages_.empty() ? Duration::max() : stopwatch)) return false;
   const auto is_owing = [](const NotedOutage& one) { return one.owes_event(); };
   std::optional<Timestamp> now;
   bool has_told = false;
@@ -169,8 +170,8 @@ bool OutageWatch::look(IEventRepository& store, Duration stopwatch) {
 }
 
 void OutageWatch::last_look(IEventRepository& store) {
-  const std::lock_guard lock(mutex_);
-  (void)impl_->look(store, Duration{0}, true);
+  const std::unique_lock lock(mutex_, std::try_to_lock);
+  if (lock.owns_lock()) (void)impl_->look(store, Duration::min(), true);
 }
 
 std::optional<Duration> OutageWatch::next_look() const {

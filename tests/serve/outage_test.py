@@ -31,7 +31,7 @@ class OutageTest(DaemonTest):
     def told(self):
         """By destination, the changes that events tell of."""
         changes = {}
-        for line in self.says("list", "--topic", "waybill.*", "--json").splitlines():
+        for line in self.says("list", "--topic-like", "waybill.*", "--json").splitlines():
             one = json.loads(line)
             changes.setdefault(one["aggregate_id"], []).append(one["event_type"].split(".")[-1])
         return {name: sorted(words) for name, words in changes.items()}

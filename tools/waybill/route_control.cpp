@@ -112,9 +112,10 @@ nlohmann::ordered_json to_json(const std::vector<OrderedRoute>& routes) {
 }
 
 RoutePause pause_of(const Outage& outage) {
-  return {outage.paused.value_or(outage.since), "waybill",
-          "down since " + format_short(outage.since) + ", probed every " + format_duration(outage.probe_interval) +
-              " (" + outage.error + ")",
+  const Timestamp paused = outage.paused.value_or(outage.since);
+  return {paused, "waybill",
+          "after " + format_age(age_of(outage.since, paused)) + " down, probed every " +
+              format_duration(outage.probe_interval) + " (" + outage.error + ")",
           outage.since};
 }
 

@@ -131,9 +131,7 @@ class IDeliveryStore {
   /// Throws `full` when the bounded buffer or the disk has no room: nothing was inserted.
   [[nodiscard]] virtual std::vector<AppendResult> append(std::span<const NewEvent> events) = 0;
   /// As append(), but a buffer that would drop undelivered events to make room throws `full` too.
-  [[nodiscard]] virtual std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) {
-    return append(events);
-  }
+  [[nodiscard]] virtual std::vector<AppendResult> append_if_room(std::span<const NewEvent> events);
   /// Takes due events for an owner, oldest first, in one short write transaction.
   [[nodiscard]] virtual ClaimResult claim(const ClaimRequest& request) = 0;
   /// One status per settlement, in order. A fenced one changes nothing and does not disturb the others.
