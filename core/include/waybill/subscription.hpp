@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "waybill/event_repository.hpp"
+#include "waybill/outage.hpp"
 
 namespace waybill {
 
@@ -65,7 +66,9 @@ struct Subscription {
   Timestamp old_secret_until{};
   /// It stands in the configuration of relays, and only they serve it: `to` is for people, and has no secrets.
   bool configured{false};
-  std::optional<Pause> paused{};
+  std::optional<Pause> paused{};  ///< By an operator.
+  /// A destination that has been down for so long is paused until it is back (outage.hpp). Not set: it never is.
+  std::optional<Duration> pause_after{};
 
   [[nodiscard]] bool is_webhook() const noexcept;
   /// Those that sign at that time.
@@ -106,6 +109,28 @@ struct Delivery {
 };
 [[nodiscard]] std::string_view to_string(Delivery::State state) noexcept;
 
+/// One attempt to deliver an event to a subscription, as its history keeps it.
+struct DeliveryAttempt {
+  /// The numbers are stored, so they must never change.
+  enum class Result : std::uint8_t {
+    delivered = 0,
+    failed = 1,
+    rejected = 2,
+    unavailable = 3,    ///< The destination was down, which spends none of the delivery's attempts.
+    lease_expired = 4,  ///< Its relay died or stood still, so nobody knows whether the event arrived.
+  };
+  std::string subscription{};
+  Timestamp time{};  ///< When its batch ended.
+  Duration took{0};  ///< How long its batch took.
+  Result result{Result::delivered};
+  std::string answer{};  ///< The first 200 bytes of Outcome::reason, such as `HTTP 200: thanks`.
+
+  /// The status with which `answer` begins, if it came over HTTP.
+  [[nodiscard]] std::optional<int> http_status() const noexcept;
+  bool operator==(const DeliveryAttempt&) const = default;
+};
+[[nodiscard]] std::string_view to_string(DeliveryAttempt::Result result) noexcept;
+
 /// A subscription with its figures.
 struct SubscriptionStats {
   Subscription subscription{};
@@ -125,7 +150,8 @@ struct SubscriptionStats {
   std::optional<Timestamp> down_since{};
   std::string last_error{};
   std::optional<Timestamp> last_error_time{};
-  std::string served_by{};  ///< the relay that is delivering just now
+  std::string served_by{};         ///< the relay that is delivering just now
+  std::optional<Outage> outage{};  ///< Set while it is paused because of its `pause_after`.
 };
 
 }  // namespace waybill

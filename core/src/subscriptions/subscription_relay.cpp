@@ -5,6 +5,7 @@
 
 #include "../running.hpp"
 #include "expiry.hpp"
+#include "history.hpp"
 #include "intake.hpp"
 #include "lane.hpp"
 #include "pacing.hpp"
@@ -28,6 +29,7 @@ struct Batch {
   Courier::Passes passes{};
   Claim claim{};
   Outcomes done{};
+  BatchHistory history{};
 };
 using Batches = std::vector<std::shared_ptr<Batch>>;
 
@@ -65,7 +67,8 @@ class SubscriptionRelay::Impl {
   using Exchange = subscribed::Exchange;
 
  public:
-  Impl(IEventRepository& store, subscribed::LaneSetting setting) : store_(store), setting_(std::move(setting)) {}
+  Impl(IEventRepository& store, subscribed::LaneSetting setting)
+      : store_(store), setting_(std::move(setting)), outages_({}, setting_.log) {}
 
   void open();
   Step step(std::size_t room, bool works);
@@ -105,6 +108,7 @@ class SubscriptionRelay::Impl {
 
   IEventRepository& store_;
   subscribed::LaneSetting setting_;
+  OutageWatch outages_;
   subscribed::Catalog catalog_;
   std::optional<std::int64_t> followed_;  ///< the revision that the lanes are of
   std::map<Id, Lane> lanes_;
@@ -156,11 +160,15 @@ void SubscriptionRelay::Impl::follow(Ledger& ledger) {
   turn_ = ledger.head.turn;
   if (std::exchange(followed_, ledger.head.revision) == ledger.head.revision) return;
   std::set<Id> known;
+  std::vector<OutageWatch::Destination> destinations;
   for (const subscribed::Definition& one : catalog_.all()) {
-    lanes_.try_emplace(one.id, setting_).first->second.follow(one.subscription, ledger.now);
+    Lane& lane = lanes_.try_emplace(one.id, setting_).first->second;
+    lane.follow(one.subscription, ledger.now);
+    destinations.push_back(lane.destination());
     known.insert(one.id);
   }
   std::erase_if(lanes_, [&](const auto& one) { return !known.contains(one.first); });
+  outages_.follow(std::move(destinations));
 }
 
 // What this relay has done itself, its lanes know. Not what others have queued, or given back.
@@ -197,6 +205,9 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     returned_.clear();
   }
   follow_clock();
+  // This comes before the outcomes are recorded, so that a crash can't leave a destination paused that has all.
+  if (has_any_ && works) outages_.look(store_, time());
+  if (has_any_ && !works) outages_.last_look(store_);
   if (works && has_any_) {
     do_chores();
     scan();
@@ -260,6 +271,7 @@ void SubscriptionRelay::Impl::settle(Ledger& ledger, const Batch& batch, Exchang
   for (const std::size_t place :
        subscribed::Queue(ledger, batch.subscription).settle(batch.claim, batch.done.settlements))
     done.died.emplace_back(&batch, place);
+  batch.history.record(ledger, batch.subscription);
   subscribed::Progress& progress = ledger.change_progress(batch.subscription);
   progress.end_lease();
   if (is_ahead(batch.claim.time, ledger.now)) chore_timer_.ring();
@@ -294,6 +306,9 @@ bool SubscriptionRelay::Impl::take_over(Ledger& ledger, Id id, Lane& lane, Excha
                           ledger.now, batch.done);
   for (const std::size_t place : queue.settle(batch.claim, batch.done.settlements))
     done.died.emplace_back(&batch, place);
+  batch.history.add_expired({known->version, ledger.now, {}, ledger.tables.has_fixed_create_time()},
+                            batch.claim.events);
+  batch.history.record(ledger, id);
   ledger.change_progress(id).end_lease();
   return true;
 }
@@ -316,6 +331,11 @@ void SubscriptionRelay::Impl::claim(Ledger& ledger, Id id, Lane& lane, subscribe
   progress.batch = subscribed::events_of(batch->claim.rows);
   progress.leased = ledger.now;
   progress.lease_end = ledger.now + own.lease;
+  batch->done.witness =
+      [&history = batch->history, lease = batch->version, with_time = ledger.tables.has_fixed_create_time()](
+          std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp ended, Duration took) {
+        history.add({lease, ended, took, with_time}, events, outcomes);
+      };
   done.claimed.push_back(std::move(batch));
 }
 
@@ -399,8 +419,10 @@ void SubscriptionRelay::Impl::do_chores() {
 
 void SubscriptionRelay::Impl::say_when(StepResult& result, std::size_t room) {
   const Timestamp now = store_.now();
-  Timestamp next = now + chore_timer_.left(time());
+  const Duration at = time();
+  Timestamp next = now + chore_timer_.left(at);
   if (is_stale_) next = std::min(next, now + survey_timer_.left(time()));
+  if (const auto look = outages_.next_look()) next = std::min(next, now + (std::max(*look, at) - at));
   result.more = more_events_;
   for_each_scan([&](const auto& scan) {
     const std::optional<Duration> left = scan.left(commits_, time());
