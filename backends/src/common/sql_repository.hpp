@@ -28,9 +28,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   explicit SqlRepository(const typename Store::Options& options)
       : store_(options), times_(times_of(store_, options.mode)) {}
 
-  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
-    require_valid(events, store_.options().limits);
-    return events.empty() ? std::vector<AppendResult>{} : append_events(store_, Batch{events});
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override { return append_batch({events}); }
+  std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override {
+    return append_batch({.events = events, .may_drop = false});
   }
   ClaimResult claim(const ClaimRequest& request) override {
     require_sensible(request);
@@ -146,7 +146,11 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   std::size_t purge(Timestamp before, std::size_t limit) override {
     if (limit == 0) return 0;
     ages_.start_ages();
-    return purge_events(store_, before, limit, manner_);
+    const std::size_t purged = purge_events(store_, before, limit, manner_);
+#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
+    if (purged < limit) purge_history(*this, before);
+#endif
+    return purged;
   }
   RollupResult rollup(std::size_t limit) override {
     if (limit == 0) return {};
@@ -187,6 +191,12 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   void mark_consumed(std::string_view consumer, std::span<const std::string> numbers) override {
     add_to_inbox(store_, consumer, numbers);
   }
+  std::size_t room(std::size_t payload_bytes) override {
+    if constexpr (requires { room_for_events(store_, payload_bytes); })
+      return room_for_events(store_, payload_bytes);
+    else
+      return IConsumingStore::room(payload_bytes);
+  }
 
  private:
   std::vector<Event> in_units(std::vector<Event> events) {
@@ -195,6 +205,11 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   }
   TrueTime true_time() {
     return [this](std::optional<Timestamp> created) { return zone_watch_.true_time(created); };
+  }
+
+  std::vector<AppendResult> append_batch(Batch batch) {
+    require_valid(batch.events, store_.options().limits);
+    return batch.events.empty() ? std::vector<AppendResult>{} : append_events(store_, std::move(batch));
   }
 
   std::size_t change(const EventFilter& filter, Command command, std::string_view reason, std::size_t limit) {
@@ -210,6 +225,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }
+    bool keeps_history() override { return store_.keeps_attempts(); }
     void wait(Duration timeout) override { store_.wait_for_commit(timeout); }
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
       std::vector<Event> events = list_events(store_, filter, page);

@@ -177,8 +177,7 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
   if (settlement.command == Command::expire) mend_books(store.rows(), token.id);  // or no token would ever fit
   if (row.run() == 0) return SettleStatus::fenced;
-  if (is_failure(settlement.command) && store.options().attempts != 0 && !store.reserve().is_scarce())
-    remember(store, settlement, now);
+  if (is_failure(settlement.command) && store.keeps_attempts()) remember(store, settlement, now);
   if (settlement.cancel_if_dead) store.rows().get(texts::cancel_dead).add(token.id, now).run();
   store.scanner().hint(token.id);
   return SettleStatus::applied;
@@ -294,6 +293,14 @@ std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
     options.log(LogLevel::warning, "the buffer is full: " + std::to_string(batch.dropped) +
                                        " undelivered events were dropped, oldest first");
   return results;
+}
+
+std::size_t room_for_events(Store& store, std::size_t payload_bytes) {
+  const SqliteOptions& options = store.options();
+  return store.guarded("append", [&] {
+    if (!store.table().traits().bounded) return SIZE_MAX;
+    return room_within(store.rows(), {options.max_events, options.max_bytes, options.on_full}, payload_bytes);
+  });
 }
 
 ClaimResult claim_events(Store& store, const ClaimRequest& request) {

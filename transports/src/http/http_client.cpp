@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "http/answer_text.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
 
@@ -98,7 +99,7 @@ std::string shown_header(const std::string& line, bool is_own = false) {
 std::vector<std::string> secrets_in_requests(const HttpOptions& options) {
   const std::string password = options.target.password.value_or("");
   std::vector<std::string> secrets{options.token, password};
-  if (!options.target.user.empty()) secrets.push_back(base64_of(options.target.user + ":" + password));
+  if (!options.target.user.empty()) secrets.push_back(base64_encode(options.target.user + ":" + password));
   const std::string target = options.target.to_string();
   std::vector<std::string_view> of_address = secrets_of_url(target);
   of_address.emplace_back(options.query);
