@@ -107,7 +107,7 @@ TEST_CASE("shaping: no text changes the structure of a body") {
     std::string text;
     for (int count = *rc::gen::inRange(0, 12); count > 0; --count) text += *piece;
     const std::vector events{sample_event("E1", "A", nlohmann::json(text).dump())};
-    RC_ASSERT(transport->deliver(events, kBudget).front().reason == "");
+    RC_ASSERT(transport->deliver(events, kBudget).front().reason == "HTTP 204");
     const nlohmann::json wanted{{"in", "<" + text + ">"}, {"out", nlohmann::json::array({text})}};
     RC_ASSERT(bed.server.requests().back().body == wanted.dump());
   });

@@ -104,25 +104,30 @@ std::string folded(std::string_view text) {
   return all;
 }
 
-/// The runs of kRun bytes in an answer, so that a body of any size is searched for all of them in one pass.
+/// The runs of kRun bytes in a text of at most kHead, so that another is searched for all of them in one pass.
 class Runs {
  public:
-  explicit Runs(std::string_view answer) : answer_(answer), slots_(std::bit_ceil(8 * answer.size())) {
-    for (std::size_t at = 0; at + kRun <= answer.size(); ++at)
-      slot_of(&answer[at]).end = static_cast<std::uint16_t>(at + kRun);
+  explicit Runs(std::string_view text)
+      : text_(text), slots_(std::bit_ceil(std::max<std::size_t>(8 * text.size(), 1024))) {
+    for (std::size_t at = 0; at + kRun <= text.size(); ++at)
+      slot_of(&text[at]).end = static_cast<std::uint16_t>(at + kRun);
   }
 
-  void mark_those_in(std::string_view sent, std::vector<bool>& marks) {
-    for (std::size_t at = 0; at + kRun <= sent.size(); ++at)
-      if (Slot& slot = slot_of(&sent[at]); slot.end != 0) slot.was_sent = true;
-    for (std::size_t at = 0; at + kRun <= answer_.size(); ++at)
-      if (slot_of(&answer_[at]).was_sent) std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), kRun, true);
+  /// Forgets those that the other text does not have.
+  void keep_those_in(std::string_view other) {
+    for (Slot& slot : slots_) slot.is_kept = false;
+    for (std::size_t at = 0; at + kRun <= other.size(); ++at) slot_of(&other[at]).is_kept = true;
+  }
+
+  [[nodiscard]] bool has(const char* run) {
+    const Slot& slot = slot_of(run);
+    return slot.end != 0 && slot.is_kept;
   }
 
  private:
   struct Slot {
-    std::uint16_t end{0};  ///< of its run in the answer; 0: the slot is free
-    bool was_sent{false};
+    std::uint16_t end{0};  ///< of its run in the text; 0: the slot is free
+    bool is_kept{true};
   };
 
   /// That of an equal run, or else a free one.
@@ -132,11 +137,11 @@ class Runs {
     const std::uint64_t hash = halves[0] * 0x9E3779B97F4A7C15U + halves[1] * 0xC2B2AE3D27D4EB4FU;
     for (auto at = static_cast<std::size_t>(hash >> 48U);; ++at) {
       Slot& slot = slots_[at & (slots_.size() - 1)];
-      if (slot.end == 0 || std::memcmp(&answer_[slot.end - kRun], run, kRun) == 0) return slot;
+      if (slot.end == 0 || std::memcmp(&text_[slot.end - kRun], run, kRun) == 0) return slot;
     }
   }
 
-  std::string_view answer_;
+  std::string_view text_;
   std::vector<Slot> slots_;
 };
 
@@ -241,8 +246,12 @@ bool MaskedAnswer::stands_alone(std::size_t at, std::size_t size) const {
 
 std::vector<bool> MaskedAnswer::matches_of(std::string_view sent, std::size_t shortest) const {
   std::vector<bool> marks(folded_.size());
-  if (sent.size() >= answer::kRun) {
-    if (folded_.size() >= answer::kRun) answer::Runs(folded_).mark_those_in(sent, marks);
+  if (sent.size() >= answer::kRun && folded_.size() >= answer::kRun) {
+    const bool is_longer = sent.size() > folded_.size();  // a body may have any size
+    answer::Runs runs(is_longer ? std::string_view{folded_} : sent);
+    if (is_longer) runs.keep_those_in(sent);
+    for (std::size_t at = 0; at + answer::kRun <= folded_.size(); ++at)
+      if (runs.has(&folded_[at])) std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), answer::kRun, true);
   } else if (sent.size() >= shortest) {
     for (std::size_t at = folded_.find(sent); at != answer::kAbsent; at = folded_.find(sent, at + 1))
       if (sent.size() >= answer::kShortestText || stands_alone(at, sent.size()))
@@ -305,7 +314,8 @@ std::string MaskedAnswer::shown() const {
   }
   text.append(text_, done);
   std::replace_if(text.begin(), text.end(), is_json_blank, ' ');
-  text = printable_line(std::string_view{text}.substr(std::min(text.find_first_not_of(' '), text.size())));
+  const std::size_t first = std::min(text.find_first_not_of(' '), text.size());
+  text = printable_line(std::string_view{text}.substr(first, 4 * answer::kShownCharacters));
   std::size_t end = 0;
   for (std::size_t count = 0; end < text.size() && (continues(text[end]) || count++ < answer::kShownCharacters);) ++end;
   text.resize(end);
