@@ -268,3 +268,17 @@ test("a server that goes away is told calmly and found again; another version br
   await page.context().close();
   await old.context().close();
 });
+
+test("a body that is not JSON and a source's lost messages are told in words", async () => {
+  put([event(950, { event_payload: { "waybill:datacontenttype": "application/x-protobuf", data_base64: "CJYBAA==" } })]);
+  const loss = { messages: 10, last_time: "2026-11-30T17:38:00Z", last_reason: "retention removed them from <b>" };
+  const note = JSON.stringify({ "kafka://broker/orders": loss });
+  run("sqlite3", ["-cmd", ".timeout 20000", "events.db", `INSERT INTO waybill_note VALUES ('waybill.source_losses', '${note}')`]);
+  const page = await open("#/event/E950");
+  await see(page, "section p", "4 bytes of application/x-protobuf");
+  await picture(page, "binary-body");
+  await page.evaluate(() => (location.hash = "#/now"));
+  await see(page, "section li", /^kafka:.*: 10 messages lost\. .*from <b>$/);
+  await inspect(page, "source-losses");
+  await close(page);
+});

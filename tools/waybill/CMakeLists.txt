@@ -17,7 +17,6 @@ add_executable(waybill_command
   environment.cpp
   failure_groups.cpp
   filter.cpp
-  json_note.cpp
   main.cpp
   manual_change.cpp
   many_stores.cpp
@@ -37,7 +36,6 @@ add_executable(waybill_command
   search.cpp
   session.cpp
   sources/message_sink.cpp
-  sources/source_records.cpp
   sources/unreadable.cpp
   stat_after_2038.cpp
   store_counts.cpp

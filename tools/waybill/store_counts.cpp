@@ -63,6 +63,12 @@ nlohmann::ordered_json to_json(const StoreCounts& counts) {
     object["routes"].back()["endpoints_paused"] = state.endpoints_paused;
     object["routes"].back()["endpoints"] = endpoints_json(state);
   }
+  for (const SourceLosses& one : counts.losses)
+    object["source_losses"].push_back({{"source", one.source},
+                                       {"messages", one.messages},
+                                       {"uncounted", one.uncounted},
+                                       {"last_time", format_time(one.last_time)},
+                                       {"last_reason", one.last_reason}});
   if constexpr (kWithSubscriptions) {
     if (!counts.subscriptions.empty())
       object["subscriptions"] = subscription_counts_json(counts.subscriptions, counts.time);

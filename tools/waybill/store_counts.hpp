@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "routes.hpp"
+#include "sources/source_notes.hpp"
 #include "waybill/subscription.hpp"
 
 namespace waybill::cli {
@@ -17,6 +18,7 @@ struct StoreCounts {
   std::vector<RouteState> routes;          ///< empty: none are known
   std::vector<std::uint64_t> by_route;     ///< unsettled events of each; the last number is of no route
   std::vector<SubscriptionStats> subscriptions;
+  std::vector<SourceLosses> losses;
   Timestamp time{};
 };
 

@@ -172,3 +172,11 @@ groups:
           summary: "A full buffer dropped {{ $value | humanize }} events"
           action: Raise the bound, or bring the destination back.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsdropped
+
+      - alert: WaybillSourceLostMessages
+        expr: max without (instance) (increase(waybill_source_lost_messages_total[10m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A broker could no longer give messages that were not consumed yet
+          action: "`waybill stats` names the source and the cause."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcelostmessages

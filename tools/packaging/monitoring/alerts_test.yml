@@ -260,6 +260,22 @@ tests:
               action: "Raise the bound, or bring the destination back."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsdropped
 
+  - name: a source that lost messages just now, not long ago
+    interval: 1m
+    input_series:
+      - { series: 'waybill_source_lost_messages_total{instance="a"}', values: 0x20 10x30 }
+    alert_rule_test:
+      - { eval_time: 20m, alertname: WaybillSourceLostMessages }
+      - { eval_time: 40m, alertname: WaybillSourceLostMessages }
+      - eval_time: 25m
+        alertname: WaybillSourceLostMessages
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: A broker could no longer give messages that were not consumed yet
+              action: "`waybill stats` names the source and the cause."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcelostmessages
+
   - name: a pause that was forgotten
     interval: 1m
     input_series:

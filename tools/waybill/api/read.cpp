@@ -141,6 +141,7 @@ HttpResponse stats(const Context& context, const Call& call) {
   StoreCounts counts =
       count_store(figures->stats, figures->time, routes.value_or(std::vector<RouteState>{}), figures->by_channel);
   counts.subscriptions = figures->subscriptions;
+  counts.losses = figures->losses;
   Json object = to_json(counts);
   object["counted_at"] = format_time(figures->time);
   return json_response(object.dump(-1, ' ', false, Json::error_handler_t::replace));

@@ -121,13 +121,20 @@ function tools(event, done) {
   );
 }
 
+/** A body that is not JSON is stored as an object of two members. */
+function payloadView(payload) {
+  if (payload === undefined) return h("p", { class: "faint" }, t("payload_hidden"));
+  const { "waybill:datacontenttype": type, data_base64: base64, ...rest } = Object(payload);
+  if (typeof type !== "string" || typeof base64 !== "string" || Object.keys(rest).length > 0) return jsonTree(payload);
+  const n = Math.floor((base64.replace(/[=\r\n]/g, "").length * 3) / 4);
+  return h("div", {}, h("p", {}, t("binary_body", { n, type })), jsonTree(base64));
+}
+
 function content(event, done) {
-  const payload =
-    event.event_payload === undefined ? h("p", { class: "faint" }, t("payload_hidden")) : jsonTree(event.event_payload);
   const story = [
     event.fail_reason && section("reason", h("pre", {}, event.fail_reason)),
     section("life", lifeLine(event)),
-    section("payload", payload),
+    section("payload", payloadView(event.event_payload)),
     event.event_headers && section("headers", jsonTree(event.event_headers)),
   ];
   return [

@@ -3,7 +3,7 @@
 import { ask, session } from "./api.js";
 import { dayChart, minuteChart } from "./charts.js";
 import { h, setText } from "./dom.js";
-import { clockTime, duration, serverTime } from "./format.js";
+import { clockTime, duration, serverTime, zoned } from "./format.js";
 import { askHistory, historyCharts } from "./history.js";
 import { routesTable, waitingFor } from "./routes.js";
 import { badge, kStatuses } from "./status.js";
@@ -70,6 +70,24 @@ function accounts() {
   const set = (stats) => {
     for (const place of places) setText(values[place], count(stats.by_status[place] ?? stats[place]));
   };
+  return { element, set };
+}
+
+/** What brokers could no longer give to `waybill consume`; hidden while there is nothing. */
+function sourceLosses() {
+  const list = h("ul", {});
+  const element = section("source_losses", list);
+  let shown;
+  const line = (one) => {
+    const lost = t(one.messages > 0 ? "messages_lost" : "maybe_lost", { n: one.messages });
+    return h("li", {}, `${one.source}: ${lost}. ${zoned(one.last_time)}: ${one.last_reason}`);
+  };
+  const set = (losses = []) => {
+    element.hidden = losses.length === 0;
+    if (JSON.stringify(losses) !== shown) list.replaceChildren(...losses.map(line));
+    shown = JSON.stringify(losses);
+  };
+  set();
   return { element, set };
 }
 
@@ -154,6 +172,7 @@ export function nowView({ range }, done) {
     unroutable: figure("unroutable", waitingFor("none")),
   };
   const routes = routesTable(done);
+  const losses = sourceLosses();
   const places = accounts();
   const charts = timeCharts(range, (points) => setRates(figures, points));
   const trend = new Trend();
@@ -166,6 +185,7 @@ export function nowView({ range }, done) {
       Object.values(figures).map((one) => one.element),
     ),
     section("routes", routes.element),
+    losses.element,
     charts.elements,
     section("all_events", places.element),
   );
@@ -177,6 +197,7 @@ export function nowView({ range }, done) {
       trend.add(stats);
       setFigures(figures, stats, trend);
       routes.set(stats.routes);
+      losses.set(stats.source_losses);
       places.set(stats);
       await charts.refresh(signal);
     },

@@ -53,6 +53,9 @@ const kTexts = {
   archived: ["archived", "已归档"],
   purged: ["purged", "已清除"],
   dropped: ["dropped", "已丢弃"],
+  source_losses: ["Lost at the broker", "在消息代理处丢失"],
+  messages_lost: ["1 message lost|{n} messages lost", "丢失 {n} 条消息"],
+  maybe_lost: ["messages may be lost", "可能有消息丢失"],
   up: ["up", "正常"],
   down: ["down", "中断"],
 
@@ -144,6 +147,7 @@ const kTexts = {
   facts: ["Facts", "属性"],
   payload: ["Payload", "内容"],
   headers: ["Headers", "消息头"],
+  binary_body: ["1 byte of {type}, in base64:|{n} bytes of {type}, in base64:", "{n} 字节，类型为 {type}，以 base64 表示："],
   payload_hidden: ["This server does not show what events carry.", "此服务器不显示事件内容。"],
   more_values: ["{n} more", "另有 {n} 项"],
   was_accepted: ["Accepted", "接收"],

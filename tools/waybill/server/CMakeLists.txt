@@ -1,4 +1,6 @@
 add_library(waybill_server STATIC
+  ../json_note.cpp
+  ../sources/source_notes.cpp
   listen_address.cpp
   prometheus.cpp
   repeater.cpp

@@ -65,6 +65,7 @@ void StoreFigures::look() noexcept {
       find_again_ = now + kFindEvery;
     }
     figures->findings = findings_;
+    figures->losses = cli::read_losses(*store_);
     publish(std::move(figures));
     if (memory_ == Memory::store) remember();
   } catch (const std::exception& error) {
@@ -192,6 +193,10 @@ void StoreFigures::write(MetricsPage& page) const {
   count("waybill_events_dropped_total", Type::counter, "Undelivered events removed by a full buffer.", stats.dropped);
   count("waybill_events_accepted_total", Type::counter, "All events ever accepted: the sum of the above but the dead.",
         accepted(stats));
+  std::uint64_t lost = 0;
+  for (const cli::SourceLosses& source : figures->losses) lost += source.messages + source.uncounted;
+  count("waybill_source_lost_messages_total", Type::counter,
+        "Messages that brokers could no longer give to consume; a loss of unknown size counts as one.", lost);
   count("waybill_backlog_events", Type::gauge, "Events pending, in progress, or to be tried again.",
         figures->backlog.depth());
   const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};

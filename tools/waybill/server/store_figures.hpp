@@ -12,6 +12,7 @@
 #include "server/prometheus.hpp"
 #include "server/repeater.hpp"
 #include "server/timeline.hpp"
+#include "sources/source_notes.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/subscription.hpp"
 
@@ -25,6 +26,7 @@ struct Figures {
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
   std::vector<Finding> findings{};  ///< about the table's writers; looked for less often than the rest is counted
+  std::vector<cli::SourceLosses> losses{};
 };
 
 /// An SQLite store's.

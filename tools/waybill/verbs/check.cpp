@@ -7,6 +7,7 @@
 #include "arguments.hpp"
 #include "route_findings.hpp"
 #include "session.hpp"
+#include "sources/source_notes.hpp"
 #include "subscriptions/report.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -47,6 +48,7 @@ struct CheckOptions {
   Thresholds<std::size_t> ahead{1, 0};
   Thresholds<Duration> down{};
   Thresholds<std::size_t> table{1, 1};
+  Duration lost_within{std::chrono::hours{24}};
 };
 
 std::uint64_t plain(std::size_t value) { return value; }
@@ -83,6 +85,11 @@ Measure measure(std::string name, std::string text, std::string unit, Value valu
   return result;
 }
 
+std::string plugin_text(std::string text) {
+  std::replace(text.begin(), text.end(), '|', '/');  // it would begin the performance data
+  return safe_text(text);
+}
+
 /// A monitoring user may have been granted the events alone.
 std::vector<RouteTrouble> troubles_if_allowed(IEventRepository& store, const Session& session) {
   try {
@@ -104,8 +111,7 @@ void measure_troubles(std::vector<RouteTrouble> troubles, bool paused, const Thr
   std::string text = worst.detail + " -> " + worst.advice;
   for (const RouteTrouble& one : troubles)
     if (&one != &worst) text += "; also " + name + ": " + one.route;
-  std::replace(text.begin(), text.end(), '|', '/');  // it would begin the performance data
-  measures.push_back(measure(name, safe_text(text), "s", worst.lasts, limits));
+  measures.push_back(measure(name, plugin_text(text), "s", worst.lasts, limits));
 }
 
 /// All findings count towards a warning, and the errors among them towards critical. The first of the worst is named.
@@ -116,11 +122,24 @@ void measure_table(const std::vector<Finding>& findings, const Thresholds<std::s
                                            [](const Finding& a, const Finding& b) { return a.level < b.level; });
   std::string text = worst.detail + " -> " + worst.advice;
   if (findings.size() > 1) text += "; `waybill doctor` has " + std::to_string(findings.size() - 1) + " more";
-  std::replace(text.begin(), text.end(), '|', '/');  // it would begin the performance data
   const auto errors = static_cast<std::size_t>(std::count_if(
       findings.begin(), findings.end(), [](const Finding& one) { return one.level == Finding::Level::error; }));
   const Thresholds<std::size_t> reached{limits.warn, errors >= limits.crit ? limits.crit : 0};
-  measures.push_back(measure("table", safe_text(text), "", findings.size(), reached));
+  measures.push_back(measure("table", plugin_text(text), "", findings.size(), reached));
+}
+
+/// A loss can't be mended, so it warns for a while only. The last one is named.
+void measure_losses(IEventRepository& store, Duration within, std::vector<Measure>& measures) {
+  std::vector<SourceLosses> losses = read_losses(store);
+  const Timestamp now = store.now();
+  std::erase_if(losses, [&](const SourceLosses& one) { return age_of(one.last_time, now) >= within; });
+  if (losses.empty()) return;
+  const SourceLosses& last =
+      *std::max_element(losses.begin(), losses.end(),
+                        [](const SourceLosses& a, const SourceLosses& b) { return a.last_time < b.last_time; });
+  measures.push_back(measure("lost",
+                             plugin_text(loss_in_words(last.messages, last.uncounted) + ": " + last.last_reason), "",
+                             losses.size(), {1, 0}));
 }
 
 /// Why the backlog's age can't be believed; empty: it can. Producers may write their local time, so a day is allowed.
@@ -170,6 +189,7 @@ std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store,
                                ahead, options.ahead));
   if (std::string doubt = doubt_of_ages(store); !doubt.empty())
     measures.push_back(measure("clock", std::move(doubt), "", std::size_t{1}, options.ahead));
+  measure_losses(store, options.lost_within, measures);
   return measures;
 }
 
@@ -239,6 +259,7 @@ Action define_check(CLI::App& app, Session& session) {
   add_duration(app, "--down-crit", options->down.crit, "critical from here on");
   add_count(app, "--table-warn", options->table.warn, "findings about the table's writers: warning from here on");
   add_count(app, "--table-crit", options->table.crit, "those of them that hold up events: critical from here on");
+  add_duration(app, "--lost-within", options->lost_within, "warn for so long after a source has lost messages");
   app.footer(kCheckExamples);
   return [options, &session] { return run(*options, session); };
 }

@@ -12,7 +12,7 @@
 #include "receiving_store.hpp"
 #include "session.hpp"
 #include "sources/message_sink.hpp"
-#include "sources/source_records.hpp"
+#include "sources/source_notes.hpp"
 #include "sources/unreadable.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -160,12 +160,10 @@ class ConsumeJob {
 
   /// The losses come first: behind a checkpoint that is stored, nobody would find them again.
   void remember() {
-    if (const std::vector<brokers::Loss> losses = consumer_->take_losses(); !losses.empty()) {
-      for (const brokers::Loss& loss : losses) {
-        (loss.count ? lost_ : uncounted_) += loss.count.value_or(1);
-        log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
-      }
-      use_notes([&] { record_losses(*store_, source_, losses); });
+    for (const brokers::Loss& loss : consumer_->take_losses()) {
+      (loss.count ? lost_ : uncounted_) += loss.count.value_or(1);
+      log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
+      use_notes([&] { record_loss(*store_, source_, loss.count, loss.reason); });
     }
     const SourcePlace place{consumer_->checkpoint(), wanted_bytes_};
     if (place != std::exchange(place_, place)) use_notes([&] { write_source_place(*store_, source_, place); });

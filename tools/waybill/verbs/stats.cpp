@@ -73,6 +73,7 @@ StoreCounts ask(const StatsOptions& options, const Session& session) {
   if (!routes.empty()) by_channel = repository->backlog_by_channel();
   StoreCounts counts = count_store(stats, now, routes, by_channel);
   if constexpr (kWithSubscriptions) counts.subscriptions = server::count_subscriptions(*repository);
+  counts.losses = read_losses(*repository);
   return counts;
 }
 
@@ -119,6 +120,10 @@ void print_table(const StoreCounts& answer) {
   table.print();
   print_routes(answer);
   if constexpr (kWithSubscriptions) print_subscription_counts(answer.subscriptions, answer.time);
+  if (!answer.losses.empty()) print_line("");
+  for (const SourceLosses& one : answer.losses)
+    print_line(printable_line(one.source + ": " + loss_in_words(one.messages, one.uncounted) + ", last at " +
+                              format_short(one.last_time) + ": " + one.last_reason));
 }
 
 void print_daily(const StatsOptions& options, const Session& session) {

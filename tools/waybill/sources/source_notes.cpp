@@ -1,9 +1,8 @@
-#include "sources/source_records.hpp"
+#include "sources/source_notes.hpp"
 
 #include <nlohmann/json.hpp>
 
 #include "json_note.hpp"
-#include "text.hpp"
 #include "waybill/fitted.hpp"
 
 namespace waybill::cli {
@@ -35,23 +34,27 @@ void write_source_place(IEventQueries& store, const std::string& source, const S
   store.set_note(place_note(source), note.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
-void record_losses(IEventRepository& store, const std::string& source, std::span<const brokers::Loss> losses) {
+void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,
+                 const std::string& reason) {
   const std::string now = format_time(store.now());
+  const std::string counter = messages ? "messages" : "uncounted";
   edit_json_note(store, kLossesNote, [&](nlohmann::json& note) {
     nlohmann::json& entry = object_at(note, source);
-    for (const brokers::Loss& loss : losses) {
-      const std::string counter = loss.count ? "messages" : "uncounted";
-      const std::uint64_t sum = count_at(entry, counter) + loss.count.value_or(1);
-      entry[counter] = sum;
-      entry["last_time"] = now;
-      entry["last_reason"] = loss.reason;
-    }
+    const std::uint64_t sum = count_at(entry, counter) + messages.value_or(1);
+    entry[counter] = sum;
+    entry["last_time"] = now;
+    entry["last_reason"] = reason;
   });
 }
 
 std::vector<SourceLosses> read_losses(IEventQueries& store) {
   std::vector<SourceLosses> all;
-  const nlohmann::json note = read_json_note(store, kLossesNote);
+  nlohmann::json note;
+  try {
+    note = read_json_note(store, kLossesNote);
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied) throw;
+  }
   if (!note.is_object()) return all;
   for (const auto& [source, entry] : note.items())
     all.push_back({source, count_at(entry, "messages"), count_at(entry, "uncounted"),
@@ -61,7 +64,8 @@ std::vector<SourceLosses> read_losses(IEventQueries& store) {
 
 std::string loss_in_words(std::uint64_t messages, std::uint64_t uncounted) {
   if (messages == 0) return "messages may be lost";
-  return (uncounted > 0 ? "at least " : "") + counted(messages, "message") + " lost";
+  return (uncounted > 0 ? "at least " : "") + std::to_string(messages) +
+         (messages == 1 ? " message lost" : " messages lost");
 }
 
 }  // namespace waybill::cli

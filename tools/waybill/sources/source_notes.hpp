@@ -3,12 +3,10 @@
 
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
 #include "waybill/event_repository.hpp"
-#include "waybill/transports/broker_client.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
@@ -36,7 +34,10 @@ struct SourceLosses {
   std::string last_reason;
 };
 
-void record_losses(IEventRepository& store, const std::string& source, std::span<const brokers::Loss> losses);
+/// `messages`: nullopt when the broker did not tell how many.
+void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,
+                 const std::string& reason);
+/// None for an account that has been granted the events alone.
 [[nodiscard]] std::vector<SourceLosses> read_losses(IEventQueries& store);
 /// As `10 messages lost`, or `messages may be lost`.
 [[nodiscard]] std::string loss_in_words(std::uint64_t messages, std::uint64_t uncounted);
