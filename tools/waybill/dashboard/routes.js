@@ -30,8 +30,8 @@ const note = (/** @type {unknown[]} */ ...children) => h("div", { class: "faint"
 export function pauseState(/** @type {Pause} */ { since, by, reason, down_since }) {
   const why = down_since
     ? [h("div", {}, badge("down"), " ", lasting(down_since)), note(t("paused_while_down"))]
-    : note([by, reason].filter(Boolean).join(": "));
-  return [badge("paused"), " ", lasting(since), why];
+    : [note([by, reason].filter(Boolean).join(": "))];
+  return [badge("paused"), " ", lasting(since), ...why];
 }
 
 function state(/** @type {Route} */ { paused, destination, since, next_try, endpoints_paused }) {

@@ -36,7 +36,7 @@ function state(/** @type {Subscription} */ { paused, figures }) {
   if (!figures) return "–";
   const { down_since, last_error, last_error_time } = figures;
   return [
-    paused ? pauseState(paused) : [badge(down_since ? "down" : "up"), " ", down_since && lasting(down_since)],
+    ...(paused ? pauseState(paused) : [badge(down_since ? "down" : "up"), " ", down_since && lasting(down_since)]),
     last_error_time && note(relative(last_error_time), ": ", last_error),
   ];
 }
