@@ -171,10 +171,10 @@ void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink&
   if (failure) std::rethrow_exception(failure);
 }
 
-std::map<std::string, Outage> paused_destinations(IEventQueries& store) {
-  std::map<std::string, Outage> paused;
+std::vector<Outage> paused_destinations(IEventQueries& store) {
+  std::vector<Outage> paused;
   for (const NotedOutage& one : outages_in(store.note(kOutagesNote).value_or("")))
-    if (one.paused && !one.ended) paused[one.key] = static_cast<const Outage&>(one);
+    if (one.paused && !one.ended) paused.push_back(static_cast<const Outage&>(one));
   return paused;
 }
 

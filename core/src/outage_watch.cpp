@@ -38,31 +38,33 @@ class OutageWatch::Impl {
   void warn(const StorageError& error);
 
   LogSink log_;
-  std::map<std::string, Watched> watched_;  ///< By key.
-  NotedOutages outages_;                    ///< The note, with what the store has refused to add to it.
-  bool is_waiting_{true};                   ///< A look is wanted after the rest. At first nothing is known.
-  bool is_refused_{false};                  ///< The last look could not read or write the note.
+  std::vector<Watched> watched_;
+  NotedOutages outages_;    ///< The note, with what the store has refused to add to it.
+  bool is_waiting_{true};   ///< A look is wanted after the rest. At first nothing is known.
+  bool is_refused_{false};  ///< The last look could not read or write the note.
   Duration rested_{Duration::min()};
   std::string warning_;
 };
 
 void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
-  std::map<std::string, Watched> before = std::exchange(watched_, {});
-  for (Destination& one : destinations) {
-    Watched& watched = watched_[one.key];
-    if (const auto known = before.find(one.key); known != before.end() && known->second.gate == one.gate)
-      watched = known->second;
-    else  // What it has seen before, another watch has noted.
-      watched.noted = one.gate->tally();
-    static_cast<Destination&>(watched) = std::move(one);
+  std::vector<Watched> watched(destinations.size());
+  for (std::size_t at = 0; at < watched.size(); ++at) {
+    Watched& one = watched[at];
+    static_cast<Destination&>(one) = std::move(destinations[at]);
+    const auto known =
+        std::find_if(watched_.begin(), watched_.end(), [&](const Watched& old) { return old.gate == one.gate; });
+    // What a gate has seen before it is watched here, another watch has noted.
+    one.noted = known != watched_.end() ? known->noted : one.gate->tally();
+    if (known != watched_.end()) one.unnoted_since = known->unnoted_since;
   }
+  watched_ = std::move(watched);
   is_waiting_ = true;
   rested_ = Duration::min();
 }
 
 bool OutageWatch::Impl::is_due(Duration stopwatch) {
   bool is_urgent = false;
-  for (auto& [key, one] : watched_) {
+  for (Watched& one : watched_) {
     one.latest = one.gate->tally();
     is_waiting_ = is_waiting_ || one.has_delivered() || one.has_failed();
     // Each further failure of a destination that answers quickly would cost a look, so only the first is urgent.
@@ -90,16 +92,16 @@ void OutageWatch::Impl::count_failure(Watched& one, NotedOutages& outages, Times
 }
 
 void OutageWatch::Impl::decide(NotedOutages& outages, Timestamp now) {
-  for (auto& [key, one] : watched_) {
-    if (one.has_delivered()) (void)end_outage(outages, key, now, {});
+  for (Watched& one : watched_) {
+    if (one.has_delivered()) (void)end_outage(outages, one.key, now, {});
     if (one.pause_after && one.has_failed()) count_failure(one, outages, now);
   }
 }
 
 bool OutageWatch::Impl::set_gates(Timestamp now) {
   bool has_opened = false;
-  for (auto& [key, one] : watched_) {
-    const NotedOutage* outage = current_outage(outages_, key);
+  for (Watched& one : watched_) {
+    const NotedOutage* outage = current_outage(outages_, one.key);
     one.has_outage = outage != nullptr;
     one.unnoted_since = is_refused_ && outage != nullptr ? std::optional(outage->since) : std::nullopt;
     const Duration interval = outage != nullptr && outage->paused ? outage->probe_interval : Duration{0};
@@ -120,7 +122,7 @@ bool OutageWatch::Impl::set_gates(Timestamp now) {
 // A database user who may not read the notes can deliver all the same, and needs no warning without the option.
 void OutageWatch::Impl::warn(const StorageError& error) {
   const bool is_used =
-      std::any_of(watched_.begin(), watched_.end(), [](const auto& one) { return one.second.pause_after.has_value(); });
+      std::any_of(watched_.begin(), watched_.end(), [](const Watched& one) { return one.pause_after.has_value(); });
   if (is_used && log_ && std::exchange(warning_, error.what()) != error.what())
     log_(LogLevel::warning, "an outage can't be noted or told yet, which is tried again: " + warning_);
 }
@@ -136,7 +138,7 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     now = store.now();
     outages_ = edit_outages(store, [&](NotedOutages& outages) { decide(outages, *now); });
     is_refused_ = false;
-    for (auto& [key, one] : watched_) one.noted = one.latest;
+    for (Watched& one : watched_) one.noted = one.latest;
     has_told = std::any_of(outages_.begin(), outages_.end(), is_owing);
     tell_outages(store, outages_, log_);
     warning_.clear();

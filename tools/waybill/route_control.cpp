@@ -121,11 +121,11 @@ RoutePause pause_of(const Outage& outage) {
 
 void add_pauses(IEventQueries& store, std::vector<RouteState>& routes) {
   const nlohmann::json orders = read_json_note(store, kOrdersNote);
-  const std::map<std::string, Outage> outages = paused_destinations(store);
+  const std::vector<Outage> outages = paused_destinations(store);
   for (RouteState& route : routes) {
     route.paused = pause_in(member_at(orders, route.pattern.to_string()));
-    const auto outage = outages.find(Outage::key_of_route(route.pattern));
-    if (!route.paused && outage != outages.end()) route.paused = pause_of(outage->second);
+    for (const Outage& outage : outages)
+      if (!route.paused && outage.key == Outage::key_of_route(route.pattern)) route.paused = pause_of(outage);
   }
 }
 

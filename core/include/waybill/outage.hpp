@@ -4,7 +4,6 @@
 //
 // This pause is kept apart from an operator's, so neither lifts the other.
 
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -39,8 +38,8 @@ struct Outage {
   bool operator==(const Outage&) const = default;
 };
 
-/// The destinations of a store that are paused for being down, by key. Throws StorageError.
-[[nodiscard]] std::map<std::string, Outage> paused_destinations(IEventQueries& store);
+/// The destinations of a store that are paused for being down. Throws StorageError.
+[[nodiscard]] std::vector<Outage> paused_destinations(IEventQueries& store);
 /// Lifts that pause in the name of `by`, and appends the event that says so; one that finds no room is left to the
 /// relays. The time until the next pause starts anew. Returns whether it was paused. Throws StorageError.
 bool resume_destination(IEventRepository& store, const std::string& key, std::string_view by);

@@ -110,10 +110,12 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
     }
   });
   if (all.empty()) return all;
-  const std::map<std::string, Outage> paused = paused_destinations(store_);
-  for (SubscriptionStats& one : all)
-    if (const auto outage = paused.find(Outage::key_of_subscription(one.subscription.name)); outage != paused.end())
-      one.outage = outage->second;
+  const std::vector<Outage> paused = paused_destinations(store_);
+  for (SubscriptionStats& one : all) {
+    const std::string key = Outage::key_of_subscription(one.subscription.name);
+    for (const Outage& outage : paused)
+      if (outage.key == key) one.outage = outage;
+  }
   return all;
 }
 
