@@ -270,10 +270,12 @@ test("a server that goes away is told calmly and found again; another version br
 });
 
 test("a body that is not JSON and a source's lost messages are told in words", async () => {
-  put([event(950, { event_payload: { "waybill:datacontenttype": "application/x-protobuf", data_base64: "CJYBAA==" } })]);
+  const bytes = { "waybill:datacontenttype": "application/x-protobuf", data_base64: "CJYBAA==" };
+  put([event(950, { event_payload: bytes })]);
   const loss = { messages: 10, last_time: "2026-11-30T17:38:00Z", last_reason: "retention removed them from <b>" };
   const note = JSON.stringify({ "kafka://broker/orders": loss });
-  run("sqlite3", ["-cmd", ".timeout 20000", "events.db", `INSERT INTO waybill_note VALUES ('waybill.source_losses', '${note}')`]);
+  const insert = `INSERT INTO waybill_note VALUES ('waybill.source_losses', '${note}')`;
+  run("sqlite3", ["-cmd", ".timeout 20000", "events.db", insert]);
   const page = await open("#/event/E950");
   await see(page, "section p", "4 bytes of application/x-protobuf");
   await picture(page, "binary-body");

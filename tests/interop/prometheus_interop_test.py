@@ -170,9 +170,12 @@ class Books(Watched):
         threads = [self.repeat(self.produce)]
         for words in operators:  # one event a transaction: they are always in the middle of something
             threads.append(self.repeat(lambda words=words: self.world.waybill(*words, "--batch", "1", status=None)))
-        looks = []
+        looks, latest = [], self.until + 60
         while time.time() < self.until:
             looks.append(self.look(port))
+            # A busy machine counts less often.
+            if len(set(map(tuple, looks))) <= 3 or not all(any(part) for part in list(zip(*looks, strict=True))[2:]):
+                self.until = min(max(self.until, time.time() + 5), latest)
             time.sleep(0.1)
         for thread in threads:
             thread.join()

@@ -232,11 +232,12 @@ TEST_CASE("http: escapes that the receiver's address has itself reach it as they
     (void)deliver_one(*open_http(server.url(address)));
     return server.requests().back().target;
   };
-  for (const std::string path : {"/a%2Fb", "/a%2fb/100%25", "/a%252Fb", "/%3A%40%2B%3B%3D%26%2C%3F%23%20", "/%41%7e",
-                                 "/%7Bid%7D", "/%D6%D0%FF", "/a//b/./%2E%2E/:@+;=&,"})
+  for (const std::string path : {"/a%2Fb", "/a%2fb/100%25", "/%3A%40%2B%3B%3D%26%2C%3F%23%20", "/%41%7e", "/%7Bid%7D",
+                                 "/%D6%D0%FF", "/a//b/./%2E%2E/:@+;=&,"})
     CHECK(sent(path + "?timeout=9s") == path);
   CHECK(sent("/a%2Fb/{event_type}/%7bevent_type%7D/ü") == "/a%2Fb/ORDER_PAID/ORDER_PAID/%C3%BC");
-  CHECK(sent("/?query=sig=x%252By%25253D%26to=ü") == "/?sig=x%2By%253D&to=%C3%BC");
+  CHECK(sent("/a%25252Fb") == "/a%252Fb");
+  CHECK(sent("/a%252Fb/100%25?query=sig=x%252By%25253D%26to=ü") == "/a%2Fb/100%25?sig=x%2By%253D&to=%C3%BC");
 }
 
 TEST_CASE("http: whatever the topic, its part of the address and its header are plain and undone by decoding") {

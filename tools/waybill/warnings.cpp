@@ -32,12 +32,6 @@ std::string_view first_placeholder(std::string_view text) {
   return {};
 }
 
-bool is_escaped_twice(std::string_view path) {
-  for (std::size_t at = path.find("%25"); at != std::string_view::npos; at = path.find("%25", at + 1))
-    if (percent_decode("%" + std::string{path.substr(at + 3, 2)})) return true;
-  return false;
-}
-
 }  // namespace
 
 void warn_if_all_may_read(const LogSink& log, const std::string& path) {
@@ -56,16 +50,12 @@ void warn_of_url(const LogSink& log, std::string_view text) {
   }
   for (const auto& [option, value] : url.query)
     if (names_secret_file(option)) warn_if_all_may_read(log, value);
-  if (is_escaped_twice(url.escaped_path))
-    log(LogLevel::warning, "the path of '" + url.redacted() +
-                               "' has an escape within an escape, and is sent as it is written: for %2F write %2F, "
-                               "not %252F");
   // These refuse a name that they don't know.
   if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
   std::erase_if(url.query, [](const auto& option) { return option.first == "template"; });
   const std::string shown = url.redacted();
   if (const std::string_view name = first_placeholder(shown); !name.empty())
-    log(LogLevel::warning, std::string{name} + " in '" + redacted_with_unknown(url, {}) +
+    log(LogLevel::warning, std::string{name} + " in '" + shown +
                                "' is taken as text: only HTTP and brokers fill in {topic}, {event_type} and "
                                "{routing_key}");
 }
@@ -87,8 +77,6 @@ void warn_of_settings(const Session& session) {
     lists_secret = lists_secret || !secrets_of_url(store.url).empty() ||
                    std::any_of(store.routes.begin(), store.routes.end(), has_secret);
   }
-  for (const auto& [subscription, start] : common.subscriptions)
-    lists_secret = lists_secret || !secrets_of_url(subscription.to).empty();
   if (lists_secret || !secrets_of_url(common.store_in_file).empty() ||
       std::any_of(common.routes.begin(), common.routes.end(), has_secret))
     warn_if_all_may_read(log, common.config);

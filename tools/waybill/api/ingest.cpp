@@ -164,8 +164,8 @@ std::string to_text(const nlohmann::ordered_json& json) {
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
-/// A relay takes 2xx for "all of them", and keeps the head of any other answer as the reason, unless it repeats what
-/// was sent: so there is no event number in the refusal of a single event.
+/// A relay takes 2xx for "all of them", and keeps the head of any other answer as the reason. It masks what repeats
+/// its request, so an event number in the refusal of a single event would say nothing.
 HttpResponse answer_one(const Result& result) {
   const std::string_view status = result.status;
   if (status == "conflict") return error_response(409, "conflict", result.message);

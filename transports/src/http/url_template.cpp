@@ -40,6 +40,13 @@ std::string with_plain_placeholders(std::string path) {
   return path;
 }
 
+/// Addresses in use have `%252F` for `%2F`, as the option `query` needs it, and must keep their meaning.
+std::string without_double_escapes(std::string path) {
+  for (std::size_t at = path.find("%25"); at != std::string::npos; at = path.find("%25", at + 1))
+    if (percent_decode('%' + path.substr(at + 3, 2))) path.erase(at + 1, 2);
+  return path;
+}
+
 }  // namespace
 
 UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
@@ -48,7 +55,7 @@ UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
     throw ConfigError(target.scheme + ": names no host; write " + target.scheme + "://HOST/PATH, got '" +
                       target.redacted() + "'");
   parts_.push_back({authority_of(target)});
-  add(target.path.empty() ? "/" : with_plain_placeholders(target.written_path()), kInPath);
+  add(target.path.empty() ? "/" : without_double_escapes(with_plain_placeholders(target.written_path())), kInPath);
   path_parts_ = parts_.size();
   if (query.empty()) return;
   parts_.push_back({"?"});
