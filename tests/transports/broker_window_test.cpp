@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 #include <random>
 #include <set>
@@ -43,6 +44,13 @@ class WhimsicalProducer final : public brokers::IProducer {
 
   void collect(Duration /*wait*/, std::vector<Receipt>& receipts) override {
     if (scene().silent) return;
+    const auto is_mute = [](auto& one) { return one.second->type == "mute"; };
+    if (std::any_of(held_.begin(), held_.end(), is_mute)) {
+      for (const auto& one : held_)
+        if (!is_mute(one)) receipts.push_back({one.first});
+      std::erase_if(held_, std::not_fn(is_mute));
+      return;
+    }
     std::shuffle(held_.begin(), held_.end(), scene().chance);
     const bool spoilt = std::any_of(held_.begin(), held_.end(), [](auto& one) { return one.second->type == "poison"; });
     if (scene().collects_until_lost-- == 0) throw TransportError("lost");
@@ -142,6 +150,30 @@ TEST_CASE("a silent broker costs no attempt, and its connection is not used agai
     CHECK(outcome.reason == "Whim at localhost:1: no confirmation within 10ms: it sulks");
     CHECK(scene().connections == round);
   }
+}
+
+TEST_CASE("the silence of one topic pauses that endpoint alone") {
+  const std::vector events{destined(0, 0, "mute"), destined(1, 1, "fine"), destined(2, 0, "fine")};
+  const auto outcomes = whimsical("{event_type}?timeout=10ms")->deliver(events, kAmple);
+  CHECK(outcomes[0].kind == Outcome::Kind::unavailable);
+  CHECK(outcomes[0].endpoint == EndpointFields{.event_type = true});
+  CHECK(outcomes[0].maybe_all);
+  CHECK(outcomes[1].kind == Outcome::Kind::delivered);
+  CHECK(outcomes[2].kind == Outcome::Kind::not_attempted);
+}
+
+TEST_CASE("events that waited behind a silent topic are not blamed") {
+  const std::vector events{destined(0, 0, "mute"), destined(1, 1, "fine")};
+  const auto outcomes = whimsical("{event_type}?timeout=10ms&in_flight=1")->deliver(events, kAmple);
+  CHECK(outcomes[0].endpoint.any());
+  CHECK(outcomes[1].kind == Outcome::Kind::not_attempted);
+}
+
+TEST_CASE("silence costs no attempt where the aggregate chooses the topic") {
+  const std::vector events{destined(0, 0, "mute"), destined(1, 2, "fine")};
+  const auto outcomes = whimsical("{aggregate_id}?timeout=10ms")->deliver(events, kAmple);
+  CHECK(outcomes[0].kind == Outcome::Kind::unavailable);
+  CHECK(outcomes[1].kind == Outcome::Kind::delivered);
 }
 
 TEST_CASE("a connection that the broker closed while it was idle is no outage") {

@@ -87,12 +87,25 @@ class Dispatch {
     producer.collect(std::min(silence_.left(), budget_.left()), receipts_);
     take_receipts();
     if (!ended_ && (flying_.empty() || (!silence_.over() && !budget_.over()))) return;
-    if (!ended_ && confirmed_ && !silence_.over()) ended_ = Outcome::not_attempted("the batch's time was up");
     const std::string trouble = producer.trouble();
-    may_be_stale_ = false;
-    lose_connection(
+    const std::string reason =
         (silence_.over() ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
-        (trouble.empty() ? "" : ": " + trouble));
+        (trouble.empty() ? "" : ": " + trouble);
+    const bool had_a_try = !confirmed_ || timeout_ - silence_.left() >= shortest_;
+    if (!ended_ && !had_a_try) ended_ = Outcome::not_attempted("the batch's time was up");
+    if (!ended_) pause_the_silent(reason);
+    may_be_stale_ = false;
+    lose_connection(reason);
+  }
+
+  /// Silence speaks only of the endpoints that were asked. Whether all are down, the relay learns from the others.
+  void pause_the_silent(const std::string& reason) {
+    connector_.disconnect();  // first, because the client may refer to the messages
+    Outcome silent = Outcome::unavailable(connector_.told(reason));
+    silent.endpoint = fields_;
+    silent.maybe_all = fields_.any();
+    for (const auto& [at, message] : std::exchange(flying_, {})) end(at, silent);
+    ended_ = fields_.any() ? Outcome::not_attempted("another topic was silent") : silent;
   }
 
   void take_receipts() {

@@ -17,11 +17,9 @@ Receipt::Kind kind_of_refusal(const Response& response) {
     case Code::system_busy:  // a broker drops what has waited for 200 ms, as the end of a large window may
       return response.remark.starts_with("[TIMEOUT_CLEAN_QUEUE]") ? Receipt::Kind::again : Receipt::Kind::no_broker;
     case Code::flush_disk_timeout:
-    case Code::slave_not_available:
-    case Code::flush_slave_timeout:
     case Code::service_not_available:
       return Receipt::Kind::no_broker;
-    default:
+    default:  // also for want of replicas: other topics may be on other brokers
       return Receipt::Kind::no_topic;
   }
 }
