@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
-#include <iterator>
-#include <sstream>
 #include <utility>
 
 #include "common/event_line.hpp"
@@ -49,11 +47,6 @@ void require_bare(const Url& url) {
     throw ConfigError(url.scheme + ": takes no host or path, only options: got '" + url.redacted() + "'");
 }
 
-std::vector<std::string> words_of(const std::string& text) {
-  std::istringstream stream(text);
-  return {std::istream_iterator<std::string>(stream), std::istream_iterator<std::string>()};
-}
-
 TransportRegistry::Entry stdout_entry() {
   // One sink for all workers of the process, or their lines would mix.
   auto sink = std::make_shared<LineSink>(STDOUT_FILENO);
@@ -69,7 +62,7 @@ std::vector<std::string> inherited_by(std::string env) {
   if (env == "none") return {};
   if (env.find('=') != std::string::npos) throw ConfigError("exec: env= takes names such as PATH,LC_*, and no values");
   std::replace(env.begin(), env.end(), ',', ' ');
-  return words_of(env);
+  return transports::words_of(env);
 }
 
 void warn_of_program(const std::string& program, const Options& given, const LogSink& log) {
@@ -93,7 +86,7 @@ TransportRegistry::Entry exec_entry() {
                                 url.redacted() + "'");
             const Options given(url, kExecOptions);
             ExecOptions options;
-            options.command = words_of(url.path);
+            options.command = transports::words_of(url.path);
             options.time_limit = given.duration("timeout");
             options.reject_others = given.text("other") == "reject";
             options.format = transports::line_format(given.text("format"));

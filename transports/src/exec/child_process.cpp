@@ -16,6 +16,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <filesystem>
+#include <iterator>
 #include <mutex>
 #include <set>
 #include <sstream>
@@ -31,8 +32,6 @@ namespace waybill::transports {
 namespace {
 
 using SteadyClock = std::chrono::steady_clock;
-
-constexpr std::size_t kKept = 600;  ///< bytes of output; a reason has room for 1000 characters
 
 class Fd {
  public:
@@ -116,6 +115,7 @@ class Attributes {
   Attributes& operator=(const Attributes&) = delete;
 
   void use(int fd, int as) { posix_spawn_file_actions_adddup2(&actions_, fd, as); }
+  void discard(int fd) { posix_spawn_file_actions_addopen(&actions_, fd, "/dev/null", O_WRONLY, 0); }
   [[nodiscard]] const posix_spawnattr_t* attributes() const { return &attributes_; }
   [[nodiscard]] const posix_spawn_file_actions_t* actions() const { return &actions_; }
 
@@ -134,6 +134,8 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
 /// A started program and the ends of its pipes that are ours.
 class Child {
  public:
+  explicit Child(KeptOutput kept) : kept_(kept) {}
+
   /// 0, or errno.
   int start(std::vector<std::string> command, std::vector<std::string> environment) {
     Pipe input;
@@ -142,7 +144,7 @@ class Child {
     Attributes attributes;
     attributes.use(input.read.get(), STDIN_FILENO);
     attributes.use(output.write.get(), STDOUT_FILENO);
-    attributes.use(output.write.get(), STDERR_FILENO);
+    kept_.errors ? attributes.use(output.write.get(), STDERR_FILENO) : attributes.discard(STDERR_FILENO);
     const std::vector<char*> argv = pointers(command);
     const std::vector<char*> envp = pointers(environment);
     const int error =
@@ -201,10 +203,11 @@ class Child {
       if (count == 0) output_.close();  // poll leaves it out from now on
       if (count <= 0) return;
       output.append(buffer.data(), static_cast<std::size_t>(count));
-      if (output.size() > 2 * kKept) output.erase(0, output.size() - kKept);
+      if (output.size() > 2 * kept_.bytes) output.erase(0, output.size() - kept_.bytes);
     }
   }
 
+  KeptOutput kept_;
   pid_t pid_{0};
   Fd pidfd_;
   Fd input_;
@@ -277,6 +280,11 @@ std::vector<std::string> environment_with(const std::vector<std::string>& variab
   return all;
 }
 
+std::vector<std::string> words_of(const std::string& text) {
+  std::istringstream stream(text);
+  return {std::istream_iterator<std::string>(stream), std::istream_iterator<std::string>()};
+}
+
 bool is_program(const std::string& name) {
   const auto may_run = [](const std::filesystem::path& file) {
     std::error_code gone;
@@ -291,13 +299,13 @@ bool is_program(const std::string& name) {
 }
 
 RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
-                      const std::string& input, Duration limit) {
+                      const std::string& input, Duration limit, KeptOutput kept) {
   RunResult result;
   const auto deadline = SteadyClock::now() + limit;
   Runs& runs = Runs::all();
   result.ended = !runs.enter();
   if (result.ended) return result;
-  Child child;
+  Child child{kept};
   result.start_error = child.start(command, std::move(environment));
   if (result.start_error != 0) {
     runs.leave(0);
@@ -310,7 +318,7 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
   const int status = child.wait();
   if (WIFEXITED(status)) result.exit_status = WEXITSTATUS(status);
   if (WIFSIGNALED(status)) result.signal = WTERMSIG(status);
-  if (result.output_end.size() > kKept) result.output_end.erase(0, result.output_end.size() - kKept);
+  if (result.output_end.size() > kept.bytes) result.output_end.erase(0, result.output_end.size() - kept.bytes);
   return result;
 }
 

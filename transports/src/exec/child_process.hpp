@@ -1,6 +1,7 @@
 #pragma once
 // One run of a program: input in, output and status out, within a time.
 
+#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -14,8 +15,17 @@ struct RunResult {
   bool ended{false};      ///< by end_programs(), or not started because of it; its status says nothing then
   int exit_status{-1};    ///< -1: ended by a signal
   int signal{0};
-  std::string output_end;  ///< the end of standard output and error, together
+  std::string output_end;  ///< the end of what it wrote
 };
+
+/// What is kept of a program's output.
+struct KeptOutput {
+  std::size_t bytes{600};  ///< a reason has room for 1000 characters
+  bool errors{true};       ///< standard error too; else that is discarded
+};
+
+/// A command's program and arguments: blanks divide them, and nothing quotes.
+[[nodiscard]] std::vector<std::string> words_of(const std::string& text);
 
 /// `variables` (NAME=VALUE), and those others of this process whose names match a glob of `inherited`.
 [[nodiscard]] std::vector<std::string> environment_with(const std::vector<std::string>& variables,
@@ -26,6 +36,6 @@ struct RunResult {
 
 /// `command[0]` is looked up on this process's PATH. Thread-safe.
 [[nodiscard]] RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
-                                    const std::string& input, Duration limit);
+                                    const std::string& input, Duration limit, KeptOutput kept = {});
 
 }  // namespace waybill::transports
