@@ -3,6 +3,7 @@ waybill_library(transports SOURCES
   src/broker/broker_consumer.cpp
   src/broker/broker_transport.cpp
   src/broker/catalog.cpp
+  src/broker/log_place.cpp
   src/broker/name_template.cpp
   src/broker/settings.cpp
   src/builtin.cpp

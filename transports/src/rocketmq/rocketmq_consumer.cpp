@@ -1,8 +1,13 @@
 // Pulls from all queues of a topic, and keeps the group's offsets on the brokers.
+//
+// What a pull brings is handed on only after the queue's landmark was seen to be still there, so it is never the middle
+// of a topic that was made anew.
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
+#include "broker/log_place.hpp"
 #include "rocketmq/remoting.hpp"
 
 namespace waybill::brokers::rocketmq {
@@ -10,19 +15,34 @@ namespace {
 
 /// A broker holds a pull so long while there is nothing, and looks at the time only every five seconds.
 constexpr std::chrono::milliseconds kHeld{15'000}, kHeldAtMost{20'000};
+/// A pull that is held does not notice a new topic that is shorter than the old one.
+constexpr std::chrono::milliseconds kBetweenChecks{3'000};
 constexpr unsigned kMayBeHeld = 2, kHasSubscription = 4;
+
+/// A request in flight.
+struct Asked {
+  std::uint32_t id{0};
+  Countdown due;       ///< then it is a trouble
+  Countdown patience;  ///< then it is an error
+};
 
 /// How far one queue is read.
 struct Cursor {
   Queue queue{};
-  std::uint64_t committed{0};
-  std::uint64_t returned{committed};  ///< by receive(): all before this offset
-  std::uint64_t pulled{committed};
+  std::optional<std::int64_t> committed{};  ///< what the broker has
+  std::int64_t next{LogPlace::kOldest};     ///< all before it is acknowledged
+  std::optional<Landmark> landmark{};       ///< may lie ahead, when the group's offset was set back
   std::string unread{};
+  bool checked{false};  ///< the landmark was there after the last pull
   bool at_end{false};
-  std::optional<std::uint32_t> request{};  ///< the pull in flight
-  Countdown patience{Duration{0}};
+  std::optional<Asked> pull{};
+  std::optional<Asked> check{};
+  Countdown next_check{kBetweenChecks};
 };
+
+std::int64_t offset_in(const Response& response, const std::string& field) {
+  return static_cast<std::int64_t>(response.number(field));
+}
 
 class Consumer final : public IConsumer {
  public:
@@ -30,37 +50,61 @@ class Consumer final : public IConsumer {
       : settings_(settings), directory_(settings, Access::read), brokers_(settings) {}
 
   std::vector<Message> receive(Duration wait) override {
+    taken_.clear();
     follow_route();
     std::vector<Message> messages = take_unread();
     for (const Countdown time{wait}; messages.empty();) {
-      for (Cursor& cursor : cursors_)
-        if (!cursor.request) pull(cursor);
-      await_pulls(time.left());
+      for (Cursor& cursor : cursors_) ask(cursor);
+      await_answers(time.left());
       messages = take_unread();
       if (time.over()) break;
     }
+    if (losses_.empty()) commit();  // behind a commit nobody would find them again, so the caller gets them first
     return messages;
   }
 
-  void acknowledge() override {
-    std::vector<std::uint32_t> requests;
-    for (Cursor& cursor : cursors_)
-      if (std::exchange(cursor.committed, cursor.returned) != cursor.returned)
-        requests.push_back(
-            post(cursor.queue, Operation::update_offset, {{"commitOffset", std::to_string(cursor.returned)}}));
-    for (const std::uint32_t request : requests)
-      if (const Response response = brokers_.await(request); response.code != Code::success) fail(response.reason());
+  void acknowledge() override { acknowledge_first(taken_.size()); }
+
+  void acknowledge_first(std::size_t count) override {
+    taken_.resize(std::min(count, taken_.size()));
+    for (auto& [cursor, landmark] : std::exchange(taken_, {})) {
+      cursor->next = landmark.offset + 1;
+      cursor->landmark = std::move(landmark);
+    }
+    commit();
+  }
+
+  /// A broker closes a connection that is not used.
+  void keep_alive() override {
+    std::set<std::string> asked;
+    for (const Cursor& cursor : cursors_)
+      if (asked.insert(cursor.queue.address).second) (void)committed_offset(cursor.queue);
   }
 
   [[nodiscard]] bool ready() const override {
     return !cursors_.empty() &&
-           std::all_of(cursors_.begin(), cursors_.end(), [](const Cursor& one) { return one.at_end; });
+           std::all_of(cursors_.begin(), cursors_.end(), [](const Cursor& one) { return one.at_end && one.checked; });
   }
 
- private:
-  [[noreturn]] void fail(const std::string& reason) const {
-    throw TransportError("topic '" + settings_.path + "': " + reason);
+  [[nodiscard]] std::string trouble() const override {
+    std::set<std::string> reasons;
+    for (const Queue& queue : queues_)
+      if (queue.address.empty()) reasons.insert("broker " + queue.broker + " has no master");
+    for (const Cursor& cursor : cursors_)
+      if ((cursor.pull && cursor.pull->due.over()) || (cursor.check && cursor.check->due.over()))
+        reasons.insert(silence_of(cursor));
+    std::string text;
+    for (const std::string& reason : reasons) text += (text.empty() ? topic_name() + ": " : "; ") + reason;
+    return text;
   }
+
+  [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
+  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(places_, owner_); }
+
+ private:
+  [[nodiscard]] std::string topic_name() const { return "topic '" + settings_.path + "'"; }
+  [[noreturn]] void fail(const std::string& reason) const { throw TransportError(topic_name() + ": " + reason); }
+  static std::string silence_of(const Cursor& cursor) { return "broker " + cursor.queue.broker + " does not answer"; }
 
   std::uint32_t post(const Queue& queue, Operation operation, Fields fields) {
     fields.insert({{"consumerGroup", settings_.options.text("group")},
@@ -70,57 +114,131 @@ class Consumer final : public IConsumer {
     return brokers_.post(queue.address, {operation, std::move(fields)});
   }
 
-  /// When the queues have changed, begins anew at the committed offsets.
+  /// When the queues have changed, begins anew at the committed offsets, or else at those of the checkpoint.
   void follow_route() {
     const Directory::Entry& route = directory_.find(settings_.path);
     if (route.queues.empty()) fail(route.refusal);
     if (route.queues == queues_) return;
     queues_ = route.queues;
     cursors_.clear();
-    for (const Queue& queue : queues_)
-      if (!queue.address.empty()) cursors_.push_back({queue, committed_offset(queue)});
+    const LogPlaces before = places_;
+    for (const Queue& queue : queues_) {
+      if (queue.address.empty()) continue;
+      // A queue that was added since has begun at zero.
+      const LogPlace unknown = before.contains(queue.broker) ? LogPlace{0} : LogPlace{};
+      const LogPlace& place = places_[queue.broker].try_emplace(number_of(queue), unknown).first->second;
+      const auto committed = committed_offset(queue);
+      cursors_.push_back({queue, committed, committed.value_or(place.next), place.landmark});
+    }
     if (cursors_.empty()) fail("none of its brokers has a master");
   }
 
-  std::uint64_t committed_offset(const Queue& queue) {
-    const Response response = brokers_.await(post(queue, Operation::query_offset, {}));
-    if (response.code == Code::query_not_found) return 0;  // the first pull tells where the oldest is
+  static std::int32_t number_of(const Queue& queue) { return static_cast<std::int32_t>(queue.number); }
+
+  std::optional<std::int64_t> committed_offset(const Queue& queue) {
+    const Response response = brokers_.await(post(queue, Operation::query_offset, {{"setZeroIfNotFound", "false"}}));
+    if (response.code == Code::query_not_found) return std::nullopt;
     if (response.code != Code::success) fail(response.reason());
-    return response.number("offset");
+    return offset_in(response, "offset");
   }
 
-  void pull(Cursor& cursor) {
-    cursor.request = post(cursor.queue, Operation::pull,
-                          {{"queueOffset", std::to_string(cursor.pulled)},
-                           {"maxMsgNums", std::to_string(settings_.in_flight)},
-                           {"sysFlag", std::to_string(kHasSubscription | (cursor.at_end ? kMayBeHeld : 0))},
-                           {"suspendTimeoutMillis", std::to_string(kHeld.count())},
-                           {"commitOffset", "0"},
-                           {"expressionType", "TAG"},
-                           {"subscription", "*"},
-                           {"subVersion", "0"}});
-    cursor.patience = Countdown{kHeldAtMost + settings_.timeout};
-  }
-
-  void await_pulls(Duration wait) {
-    Remoting::Responses responses = brokers_.exchange(wait);
+  /// Also the place of a queue that has had no message: what is removed from it later is then known as a loss.
+  void commit() {
+    std::vector<std::uint32_t> requests;
     for (Cursor& cursor : cursors_) {
-      if (const auto found = responses.find(*cursor.request); found != responses.end())
-        take_pull(cursor, found->second);
-      else if (cursor.patience.over())
-        fail("broker " + cursor.queue.broker + " does not answer");
+      const bool is_behind = cursor.landmark && cursor.landmark->offset < cursor.next;
+      places_[cursor.queue.broker][number_of(cursor.queue)] = {cursor.next, is_behind ? cursor.landmark : std::nullopt};
+      if (cursor.checked && std::exchange(cursor.committed, cursor.next) != cursor.next)
+        requests.push_back(
+            post(cursor.queue, Operation::update_offset, {{"commitOffset", std::to_string(cursor.next)}}));
     }
+    for (const std::uint32_t request : requests)
+      if (const Response response = brokers_.await(request); response.code != Code::success) fail(response.reason());
   }
 
-  void take_pull(Cursor& cursor, Response& response) const {
-    const Code code = response.code;
-    if (code != Code::success && code != Code::pull_not_found && code != Code::pull_again &&
-        code != Code::pull_offset_moved)
-      fail(response.reason());
-    cursor.request.reset();
-    cursor.at_end = code == Code::pull_not_found;
-    cursor.pulled = response.number("nextBeginOffset");
+  Asked pull(const Queue& queue, std::int64_t offset, std::size_t count, bool may_be_held) {
+    return {post(queue, Operation::pull,
+                 {{"queueOffset", std::to_string(std::max<std::int64_t>(offset, 0))},
+                  {"maxMsgNums", std::to_string(count)},
+                  {"sysFlag", std::to_string(kHasSubscription | (may_be_held ? kMayBeHeld : 0))},
+                  {"suspendTimeoutMillis", std::to_string(kHeld.count())},
+                  {"commitOffset", "0"},
+                  {"expressionType", "TAG"},
+                  {"subscription", "*"},
+                  {"subVersion", "0"}}),
+            Countdown{may_be_held ? kHeldAtMost + settings_.timeout : settings_.timeout},
+            Countdown{kHeldAtMost + settings_.timeout}};
+  }
+
+  void ask(Cursor& cursor) {
+    if (cursor.check) return;
+    if (!cursor.pull) cursor.pull = pull(cursor.queue, cursor.next, settings_.in_flight, cursor.at_end);
+    if (cursor.at_end && cursor.next_check.over()) check(cursor);
+  }
+
+  /// The answer to an earlier check is of no use any more.
+  void check(Cursor& cursor) {
+    cursor.next_check = Countdown{kBetweenChecks};
+    if (cursor.landmark) cursor.check = pull(cursor.queue, cursor.landmark->offset, 1, false);
+  }
+
+  void await_answers(Duration wait) {
+    Remoting::Responses responses = brokers_.exchange(wait);
+    const auto answer_to = [&](const Cursor& cursor, std::optional<Asked>& asked) -> Response* {
+      const auto found = asked ? responses.find(asked->id) : responses.end();
+      if (found == responses.end()) {
+        if (asked && asked->patience.over()) fail(silence_of(cursor));
+        return nullptr;
+      }
+      const Code code = found->second.code;
+      if (code != Code::success && code != Code::pull_not_found && code != Code::pull_again &&
+          code != Code::pull_offset_moved)
+        fail(found->second.reason());
+      asked.reset();
+      return &found->second;
+    };
+    for (Cursor& cursor : cursors_) {
+      if (const Response* response = answer_to(cursor, cursor.check)) take_check(cursor, *response);
+      if (Response* response = answer_to(cursor, cursor.pull)) take_pull(cursor, *response);
+    }
+    if (ready()) said_anew_ = false;
+  }
+
+  void take_pull(Cursor& cursor, Response& response) {
+    const std::int64_t oldest = offset_in(response, "minOffset");
+    const bool vouched_for = cursor.committed || cursor.landmark;
+    if (cursor.next > offset_in(response, "maxOffset") || (!vouched_for && cursor.next > oldest))
+      return begin_anew(cursor);
+    if (cursor.next != LogPlace::kOldest && cursor.next < oldest)
+      losses_.push_back(loss_to_retention(
+          topic_name() + ", queue " + std::to_string(cursor.queue.number) + " of " + cursor.queue.broker, cursor.next,
+          oldest));
     cursor.unread = std::move(response.body);
+    cursor.next = std::max(oldest, cursor.unread.empty() ? offset_in(response, "nextBeginOffset") : cursor.next);
+    cursor.at_end = response.code == Code::pull_not_found;
+    cursor.checked = !cursor.landmark;
+    check(cursor);
+  }
+
+  void take_check(Cursor& cursor, const Response& response) {
+    std::string_view body = response.body;
+    if (!cursor.landmark || offset_in(response, "minOffset") > cursor.landmark->offset)
+      cursor.landmark.reset();  // with all before it, so nothing is skipped whichever topic this is
+    else if (body.empty() || take_from(cursor, body).message.position != cursor.landmark->position)
+      return begin_anew(cursor);
+    cursor.checked = true;
+  }
+
+  void begin_anew(Cursor& cursor) {
+    cursor = {cursor.queue, cursor.committed};
+    if (!std::exchange(said_anew_, true)) losses_.push_back(loss_of_topic(settings_.path));
+  }
+
+  static Pulled take_from(const Cursor& cursor, std::string_view& bytes) {
+    Pulled next = take_message(bytes);
+    next.message.id += '-' + cursor.queue.broker;
+    next.message.position = next.message.id;
+    return next;
   }
 
   std::vector<Message> take_unread() {
@@ -128,10 +246,9 @@ class Consumer final : public IConsumer {
     std::size_t bytes = 0;
     for (Cursor& cursor : cursors_) {
       std::string_view rest = cursor.unread;
-      while (!rest.empty() && messages.size() < settings_.in_flight && bytes < kMostReceived) {
-        Pulled next = take_message(rest);
-        cursor.returned = next.offset + 1;
-        next.message.id += '-' + cursor.queue.broker;
+      while (cursor.checked && !rest.empty() && messages.size() < settings_.in_flight && bytes < kMostReceived) {
+        Pulled next = take_from(cursor, rest);
+        taken_.emplace_back(&cursor, Landmark{static_cast<std::int64_t>(next.offset), next.message.position});
         bytes += next.message.body.size();
         messages.push_back(std::move(next.message));
       }
@@ -143,8 +260,13 @@ class Consumer final : public IConsumer {
   const Settings& settings_;
   Directory directory_;
   Remoting brokers_;
+  std::string owner_{settings_.options.text("group") + ' ' + settings_.path};
+  LogPlaces places_{places_of(settings_.checkpoint, owner_)};
   std::vector<Queue> queues_;
   std::vector<Cursor> cursors_;
+  std::vector<std::pair<Cursor*, Landmark>> taken_;  ///< the messages of the last receive()
+  std::vector<Loss> losses_;
+  bool said_anew_{false};  ///< each queue finds it out for itself
 };
 
 }  // namespace

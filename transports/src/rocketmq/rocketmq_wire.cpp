@@ -278,6 +278,8 @@ Pulled take_message(std::string_view& bytes) {
     std::string_view value = cut_until(properties, kAfterValue);
     const std::string_view name = cut_until(value, kAfterName);
     if (name == "TAGS") message.routing_key = value;
+    // The key that chose the queue, where the producer tells it; else the one by which the message is looked up.
+    if (name == "__SHARDINGKEY" || (name == "KEYS" && message.key.empty())) message.key = value;
     if (!is_system_property(name)) message.headers.emplace_back(name, value);
   }
   return pulled;

@@ -1,0 +1,77 @@
+#include "broker/log_place.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace waybill::brokers {
+namespace {
+
+constexpr std::string_view kPlaceSign = "waybill";
+
+std::string_view cut_field(std::string_view& text, char end) {
+  const std::string_view field = text.substr(0, text.find(end));
+  text.remove_prefix(std::min(field.size() + 1, text.size()));
+  return field;
+}
+
+template <class Number>
+bool cut_decimal(std::string_view& text, Number& number) {
+  const std::string_view field = cut_field(text, ' ');
+  const auto [end, error] = std::from_chars(field.data(), field.data() + field.size(), number);
+  return error == std::errc{} && end == field.data() + field.size();
+}
+
+}  // namespace
+
+std::string LogPlace::text() const {
+  return std::string{kPlaceSign} + ' ' + std::to_string(next) +
+         (landmark ? ' ' + std::to_string(landmark->offset) + ' ' + landmark->position : "");
+}
+
+std::optional<LogPlace> LogPlace::parse(std::string_view text) {
+  LogPlace place;
+  if (cut_field(text, ' ') != kPlaceSign || !cut_decimal(text, place.next) || place.next < kOldest) return std::nullopt;
+  if (text.empty()) return place;
+  Landmark landmark;
+  if (!cut_decimal(text, landmark.offset) || landmark.offset < 0 || landmark.offset >= place.next) return std::nullopt;
+  landmark.position = text;
+  place.landmark = std::move(landmark);
+  return place;
+}
+
+// The owner's line, then a line for each name, followed by an indented one for each of its places.
+std::string checkpoint_of(const LogPlaces& places, std::string_view owner) {
+  std::string text = std::string{owner} + '\n';
+  for (const auto& [name, numbered] : places) {
+    text += name + '\n';
+    for (const auto& [number, place] : numbered) text += ' ' + std::to_string(number) + ' ' + place.text() + '\n';
+  }
+  return text;
+}
+
+LogPlaces places_of(std::string_view checkpoint, std::string_view owner) {
+  LogPlaces places;
+  if (cut_field(checkpoint, '\n') != owner) return places;
+  for (LogPlaces::mapped_type* numbered = nullptr; !checkpoint.empty();) {
+    std::string_view line = cut_field(checkpoint, '\n');
+    std::int32_t number = 0;
+    if (const std::string_view name = cut_field(line, ' '); !name.empty())
+      numbered = &places[std::string{name}];
+    else if (numbered != nullptr && cut_decimal(line, number))
+      if (auto place = LogPlace::parse(line)) numbered->emplace(number, std::move(*place));
+  }
+  return places;
+}
+
+Loss loss_to_retention(const std::string& log, std::int64_t first, std::int64_t end) {
+  return {static_cast<std::uint64_t>(end - first), log + ": the broker removed offsets " + std::to_string(first) +
+                                                       " to " + std::to_string(end - 1) + " before they were read"};
+}
+
+Loss loss_of_topic(const std::string& topic) {
+  return {std::nullopt, "topic '" + topic +
+                            "' no longer holds what was read last, as when it was made anew or cut short, so it is "
+                            "read from its start; what was unread before that is gone"};
+}
+
+}  // namespace waybill::brokers
