@@ -4,6 +4,7 @@
 #include <librdkafka/rdkafka.h>
 
 #include <memory>
+#include <span>
 
 #include "broker/shared_library.hpp"
 
@@ -14,23 +15,36 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_assign);
   WAYBILL_IMPORT(rd_kafka_clusterid);
   WAYBILL_IMPORT(rd_kafka_commit_queue);
+  WAYBILL_IMPORT(rd_kafka_committed);
   WAYBILL_IMPORT(rd_kafka_conf_destroy);
+  WAYBILL_IMPORT(rd_kafka_conf_enable_sasl_queue);
+  WAYBILL_IMPORT(rd_kafka_conf_get);
   WAYBILL_IMPORT(rd_kafka_conf_new);
   WAYBILL_IMPORT(rd_kafka_conf_set);
   WAYBILL_IMPORT(rd_kafka_conf_set_dr_msg_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_error_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_log_cb);
+  WAYBILL_IMPORT(rd_kafka_conf_set_oauthbearer_token_refresh_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_opaque);
   WAYBILL_IMPORT(rd_kafka_conf_set_rebalance_cb);
+  WAYBILL_IMPORT(rd_kafka_ConfigEntry_name);
+  WAYBILL_IMPORT(rd_kafka_ConfigEntry_value);
+  WAYBILL_IMPORT(rd_kafka_ConfigResource_configs);
+  WAYBILL_IMPORT(rd_kafka_ConfigResource_destroy);
+  WAYBILL_IMPORT(rd_kafka_ConfigResource_new);
   WAYBILL_IMPORT(rd_kafka_consume_queue);
   WAYBILL_IMPORT(rd_kafka_consumer_close_queue);
   WAYBILL_IMPORT(rd_kafka_consumer_closed);
   WAYBILL_IMPORT(rd_kafka_consumer_poll);
+  WAYBILL_IMPORT(rd_kafka_DescribeConfigs);
+  WAYBILL_IMPORT(rd_kafka_DescribeConfigs_result_resources);
   WAYBILL_IMPORT(rd_kafka_destroy_flags);
   WAYBILL_IMPORT(rd_kafka_err2str);
   WAYBILL_IMPORT(rd_kafka_error_destroy);
+  WAYBILL_IMPORT(rd_kafka_event_DescribeConfigs_result);
   WAYBILL_IMPORT(rd_kafka_event_destroy);
   WAYBILL_IMPORT(rd_kafka_event_error);
+  WAYBILL_IMPORT(rd_kafka_event_topic_partition_list);
   WAYBILL_IMPORT(rd_kafka_fatal_error);
   WAYBILL_IMPORT(rd_kafka_flush);
   WAYBILL_IMPORT(rd_kafka_header_add);
@@ -38,13 +52,20 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_headers_destroy);
   WAYBILL_IMPORT(rd_kafka_headers_new);
   WAYBILL_IMPORT(rd_kafka_mem_free);
+  WAYBILL_IMPORT(rd_kafka_mem_malloc);
   WAYBILL_IMPORT(rd_kafka_message_destroy);
   WAYBILL_IMPORT(rd_kafka_message_errstr);
   WAYBILL_IMPORT(rd_kafka_message_headers);
   WAYBILL_IMPORT(rd_kafka_message_timestamp);
   WAYBILL_IMPORT(rd_kafka_metadata);
   WAYBILL_IMPORT(rd_kafka_metadata_destroy);
+  WAYBILL_IMPORT(rd_kafka_msg_partitioner_consistent);
+  WAYBILL_IMPORT(rd_kafka_msg_partitioner_fnv1a);
+  WAYBILL_IMPORT(rd_kafka_msg_partitioner_murmur2);
   WAYBILL_IMPORT(rd_kafka_new);
+  WAYBILL_IMPORT(rd_kafka_oauthbearer_set_token);
+  WAYBILL_IMPORT(rd_kafka_oauthbearer_set_token_failure);
+  WAYBILL_IMPORT(rd_kafka_offsets_for_times);
   WAYBILL_IMPORT(rd_kafka_poll);
   WAYBILL_IMPORT(rd_kafka_poll_set_consumer);
   WAYBILL_IMPORT(rd_kafka_producev);
@@ -52,6 +73,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_queue_destroy);
   WAYBILL_IMPORT(rd_kafka_queue_new);
   WAYBILL_IMPORT(rd_kafka_queue_poll);
+  WAYBILL_IMPORT(rd_kafka_sasl_background_callbacks_enable);
   WAYBILL_IMPORT(rd_kafka_subscribe);
   WAYBILL_IMPORT(rd_kafka_topic_destroy);
   WAYBILL_IMPORT(rd_kafka_topic_name);
@@ -60,6 +82,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_topic_partition_list_destroy);
   WAYBILL_IMPORT(rd_kafka_topic_partition_list_new);
   WAYBILL_IMPORT(rd_kafka_version);
+  WAYBILL_IMPORT(rd_kafka_yield);
 };
 
 /// Throws ConfigError.
@@ -70,5 +93,11 @@ inline const KafkaApi& rdkafka() {
 
 template <class Object>
 using KafkaOwned = std::unique_ptr<Object, void (*)(Object*)>;
+
+/// The library counts its arrays in an int.
+template <class Element>
+[[nodiscard]] std::span<Element> elements(Element* first, int count) {
+  return {first, static_cast<std::size_t>(count)};
+}
 
 }  // namespace waybill::brokers

@@ -1,30 +1,48 @@
 // Kafka's URL.
 
+#include <algorithm>
 #include <array>
 
+#include "kafka/bearer_token.hpp"
 #include "kafka/kafka_client.hpp"
 
 namespace waybill::brokers {
 namespace {
 
-constexpr OptionSpec kKafkaSasl{"sasl", OptionType::choice, "plain", "how the URL's user logs in",
-                                "plain|scram-sha-256|scram-sha-512"};
+constexpr std::array<OptionSpec, 9> kKafkaClientOptions{{
+    {"sasl", OptionType::choice, "plain", "how to log in", "plain|scram-sha-256|scram-sha-512|oauthbearer"},
+    {"token_file", OptionType::text, "", "oauthbearer: file that holds the token"},
+    {"token_command", OptionType::text, "", "oauthbearer: program, with its arguments, that prints the token"},
+    {"token_url", OptionType::text, "", "oauthbearer: token endpoint; user and password are client id and secret"},
+    {"token_ca_file", OptionType::text, "", "PEM file of the authorities to trust for token_url"},
+    {"scope", OptionType::text, "", "the scope that token_url is asked for"},
+    {"sasl_extensions", OptionType::text, "", "oauthbearer: NAME=VALUE,NAME=VALUE, sent with the token"},
+    {"librdkafka", OptionType::text, "", "further settings of the client library: NAME=VALUE;NAME=VALUE"},
+    {"librdkafka_file", OptionType::text, "", "file of such settings, one on each line"},
+}};
 
-constexpr std::array<OptionSpec, 4> kKafkaProducerOptions{{
+template <std::size_t Count>
+constexpr auto with_client_options(const std::array<OptionSpec, Count>& own) {
+  std::array<OptionSpec, Count + kKafkaClientOptions.size()> all{};
+  std::copy(kKafkaClientOptions.begin(), kKafkaClientOptions.end(), std::copy(own.begin(), own.end(), all.begin()));
+  return all;
+}
+
+constexpr auto kKafkaProducerOptions = with_client_options<3>({{
     {"key", OptionType::text, "{aggregate_id}", "the record's key, which chooses the partition; empty: none"},
     {"compression", OptionType::choice, "none", "of record batches", "none|gzip|snappy|lz4|zstd"},
     {"tombstones", OptionType::boolean, "no", "the payload null is sent as a record without a value"},
-    kKafkaSasl,
-}};
+}});
 
-constexpr std::array<OptionSpec, 3> kKafkaConsumerOptions{{
+constexpr auto kKafkaConsumerOptions = with_client_options<2>({{
     {"group", OptionType::text, "waybill", "the consumer group"},
-    {"from", OptionType::choice, "earliest", "where a group without offsets begins", "earliest|latest"},
-    kKafkaSasl,
-}};
+    {"from", OptionType::choice, "earliest", "where a group begins with a topic that is new to it", "earliest|latest"},
+}});
 
 void check_kafka(const Settings& settings) {
-  if (settings.user.empty() ? settings.options.given("sasl") : settings.password.empty())
+  check_token_options(settings);
+  if (settings.options.text("sasl") != "oauthbearer" &&
+      (settings.user.empty() ? settings.options.given("sasl") : settings.password.empty()))
     throw ConfigError("a login to Kafka needs a user and a password: kafka://USER@HOST/TOPIC?password_file=FILE");
   rdkafka();
 }
@@ -34,12 +52,14 @@ void check_kafka_producer(const Settings& settings) {
   if (options.boolean("tombstones") && (options.text("mode") == "structured" || options.text("key").empty()))
     throw ConfigError("tombstones=yes needs a key, and another mode than structured");
   check_kafka(settings);
+  KafkaClient::rehearse(RD_KAFKA_PRODUCER, settings, kafka_producer_properties(settings));
 }
 
 void check_kafka_consumer(const Settings& settings) {
   if (settings.path.empty() || settings.options.text("group").empty())
     throw ConfigError("name a topic and a group: kafka://HOST/TOPIC[,TOPIC...]?group=waybill");
   check_kafka(settings);
+  KafkaClient::rehearse(RD_KAFKA_CONSUMER, settings, kafka_consumer_properties(settings));
 }
 
 }  // namespace

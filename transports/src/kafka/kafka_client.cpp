@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "broker/client_support.hpp"
 
@@ -25,20 +26,33 @@ KafkaClient::~KafkaClient() {
 }
 
 /// An empty value leaves the library's default.
-void KafkaClient::set(rd_kafka_conf_t* conf, Properties properties) const {
+void KafkaClient::set(rd_kafka_conf_t* conf, const KafkaProperties& properties) {
   KafkaErrorText error{};
   for (const auto& [name, value] : properties)
     if (!value.empty() &&
-        api_.rd_kafka_conf_set(conf, name, value.c_str(), error.data(), error.size()) != RD_KAFKA_CONF_OK)
+        rdkafka().rd_kafka_conf_set(conf, name.c_str(), value.c_str(), error.data(), error.size()) != RD_KAFKA_CONF_OK)
       throw TransportError(error.data());
 }
 
-KafkaOwned<rd_kafka_conf_t> KafkaClient::configuration(Properties own) {
+void KafkaClient::rehearse(rd_kafka_type_t type, const Settings& settings, const KafkaProperties& own) try {
+  const KafkaProperties passed = passed_properties(settings);
+  if (passed.empty()) return;
+  KafkaClient client{settings};
+  KafkaOwned<rd_kafka_conf_t> conf{client.api_.rd_kafka_conf_new(), client.api_.rd_kafka_conf_destroy};
+  client.api_.rd_kafka_conf_set_log_cb(conf.get(), nullptr);
+  set(conf.get(), own);
+  set(conf.get(), passed);
+  client.create(type, std::move(conf));  // only now does the library compare its settings with each other
+} catch (const TransportError& error) {
+  throw ConfigError(std::string{"librdkafka refuses a setting: "} + error.what());
+}
+
+KafkaOwned<rd_kafka_conf_t> KafkaClient::configuration(const KafkaProperties& own) {
   KafkaOwned<rd_kafka_conf_t> conf{api_.rd_kafka_conf_new(), api_.rd_kafka_conf_destroy};
   std::string hosts;
   for (const Host& host : settings_.hosts) hosts += (hosts.empty() ? "" : ",") + host.text();
   const Tls& tls = settings_.tls;
-  const bool logs_in = !settings_.user.empty();
+  const bool logs_in = !settings_.user.empty() || settings_.options.given("sasl");
   set(conf.get(), {{"bootstrap.servers", hosts},
                    {"client.id", "waybill"},
                    {"security.protocol", std::string{logs_in ? "sasl_" : ""} + (tls.on ? "ssl" : "plaintext")},
@@ -51,19 +65,53 @@ KafkaOwned<rd_kafka_conf_t> KafkaClient::configuration(Properties own) {
                      {"ssl.ca.location", tls.ca_file},
                      {"ssl.certificate.location", tls.cert_file},
                      {"ssl.key.location", tls.key_file}});
-  if (logs_in)
-    set(conf.get(), {{"sasl.mechanism", sasl_mechanism(settings_.options.text("sasl"))},
-                     {"sasl.username", settings_.user},
-                     {"sasl.password", settings_.password}});
+  if (logs_in) set_login(conf.get());
   set(conf.get(), own);
+  set(conf.get(), passed_properties(settings_));
   api_.rd_kafka_conf_set_opaque(conf.get(), this);
   api_.rd_kafka_conf_set_error_cb(conf.get(), on_error);
   api_.rd_kafka_conf_set_log_cb(conf.get(), nullptr);  // it would write to standard error
   return conf;
 }
 
-void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf) {
-  const Countdown time{settings_.connect_timeout};
+void KafkaClient::set_login(rd_kafka_conf_t* conf) {
+  const std::string& mechanism = settings_.options.text("sasl");
+  set(conf, {{"sasl.mechanism", sasl_mechanism(mechanism)}});
+  if (mechanism != "oauthbearer")
+    return set(conf, {{"sasl.username", settings_.user}, {"sasl.password", settings_.password}});
+  first_token_ = fetch_token(settings_);  // here its failure is an error at once
+  api_.rd_kafka_conf_enable_sasl_queue(conf, 1);
+  api_.rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_due);
+}
+
+/// The library calls when four fifths of a token's life are over, and ten seconds after a failure.
+void KafkaClient::on_token_due(rd_kafka_t* handle, const char* /*config*/, void* opaque) {
+  auto& self = *static_cast<KafkaClient*>(opaque);
+  try {
+    const std::optional<BearerToken> first = std::exchange(self.first_token_, std::nullopt);
+    const BearerToken token = first ? *first : fetch_token(self.settings_);
+    const std::vector<std::string> extensions = sasl_extensions(self.settings_);
+    std::vector<const char*> words;
+    words.reserve(extensions.size());
+    for (const std::string& word : extensions) words.push_back(word.c_str());
+    KafkaErrorText error{};
+    if (self.api_.rd_kafka_oauthbearer_set_token(
+            handle, token.value.c_str(), token.expires.time_since_epoch() / std::chrono::milliseconds{1}, "waybill",
+            words.data(), words.size(), error.data(), error.size()) != RD_KAFKA_RESP_ERR_NO_ERROR)
+      throw TransportError(error.data());
+  } catch (const std::exception& error) {
+    self.api_.rd_kafka_oauthbearer_set_token_failure(handle, error.what());
+  }
+}
+
+std::string KafkaClient::property(const rd_kafka_conf_t* conf, const char* name) const {
+  std::array<char, 128> value{};
+  std::size_t size = value.size() - 1;
+  api_.rd_kafka_conf_get(conf, name, value.data(), &size);
+  return value.data();
+}
+
+void KafkaClient::create(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf) {
   KafkaErrorText error{};
   rd_kafka_conf_t* given = conf.release();
   handle_ = api_.rd_kafka_new(type, given, error.data(), error.size());
@@ -71,6 +119,15 @@ void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf
     conf.reset(given);  // it is taken only on success
     throw TransportError(error.data());
   }
+}
+
+void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf) {
+  const Countdown time{settings_.connect_timeout};
+  create(type, std::move(conf));
+  if (first_token_)
+    if (const KafkaOwned<rd_kafka_error_t> failed{api_.rd_kafka_sasl_background_callbacks_enable(handle_),
+                                                  api_.rd_kafka_error_destroy})
+      throw TransportError("librdkafka can't start its thread for tokens");
   // "All brokers are down" is no reason to give up: it is said before a host's second address is tried.
   while (!time.over() && !(refused_ && all_down_)) {
     if (char* cluster = api_.rd_kafka_clusterid(handle_, std::min(50, whole_milliseconds(time.left()))))
@@ -80,11 +137,42 @@ void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf
   throw TransportError(trouble_.empty() ? "no answer within " + format_duration(settings_.connect_timeout) : trouble_);
 }
 
-void KafkaClient::refresh_metadata(rd_kafka_topic_t* topic) {
-  const rd_kafka_metadata_t* metadata = nullptr;
-  if (const auto code = api_.rd_kafka_metadata(handle_, 0, topic, &metadata, whole_milliseconds(settings_.timeout)))
-    throw TransportError(trouble_.empty() ? api_.rd_kafka_err2str(code) : trouble_);
-  api_.rd_kafka_metadata_destroy(metadata);
+KafkaClient::Metadata KafkaClient::metadata(rd_kafka_topic_t* topic) {
+  for (const Countdown time{settings_.timeout};;) {
+    const rd_kafka_metadata_t* answer = nullptr;
+    const auto code = api_.rd_kafka_metadata(handle_, 0, topic, &answer, whole_milliseconds(time.left()));
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return {answer, api_.rd_kafka_metadata_destroy};
+    // A broker closes a connection whose token has expired, and the next one works.
+    if (code != RD_KAFKA_RESP_ERR__TRANSPORT || time.over())
+      throw TransportError(trouble_.empty() ? api_.rd_kafka_err2str(code) : trouble_);
+  }
+}
+
+KafkaOwned<rd_kafka_topic_t> KafkaClient::topic_named(const std::string& name) const {
+  return {api_.rd_kafka_topic_new(handle_, name.c_str(), nullptr), api_.rd_kafka_topic_destroy};
+}
+
+std::string KafkaClient::cluster_setting(rd_kafka_ResourceType_t type, const std::string& owner,
+                                         std::string_view name) const {
+  const KafkaOwned<rd_kafka_queue_t> queue{api_.rd_kafka_queue_new(handle_), api_.rd_kafka_queue_destroy};
+  const KafkaOwned<rd_kafka_ConfigResource_t> resource{api_.rd_kafka_ConfigResource_new(type, owner.c_str()),
+                                                       api_.rd_kafka_ConfigResource_destroy};
+  rd_kafka_ConfigResource_t* asked = resource.get();
+  if (asked == nullptr) return {};
+  api_.rd_kafka_DescribeConfigs(handle_, &asked, 1, nullptr, queue.get());
+  const KafkaOwned<rd_kafka_event_t> answer{
+      api_.rd_kafka_queue_poll(queue.get(), whole_milliseconds(settings_.timeout / 4)), api_.rd_kafka_event_destroy};
+  if (!answer || api_.rd_kafka_event_error(answer.get()) != RD_KAFKA_RESP_ERR_NO_ERROR) return {};
+  std::size_t count = 0;
+  const auto** resources =
+      api_.rd_kafka_DescribeConfigs_result_resources(api_.rd_kafka_event_DescribeConfigs_result(answer.get()), &count);
+  if (count == 0) return {};
+  const auto** entries = api_.rd_kafka_ConfigResource_configs(resources[0], &count);
+  for (const auto* entry : std::span{entries, count})
+    if (const char* value = api_.rd_kafka_ConfigEntry_value(entry);
+        value != nullptr && api_.rd_kafka_ConfigEntry_name(entry) == name)
+      return value;
+  return {};
 }
 
 void KafkaClient::require_alive() const {

@@ -1,34 +1,45 @@
 #pragma once
 // What Kafka's producer and consumer share.
 
-#include <initializer_list>
 #include <memory>
+#include <optional>
 #include <string>
-#include <utility>
 
+#include "kafka/bearer_token.hpp"
 #include "kafka/kafka_api.hpp"
+#include "kafka/kafka_settings.hpp"
 #include "waybill/transports/broker_client.hpp"
 
 namespace waybill::brokers {
 
 /// An instance of librdkafka. Thread-compatible; its callbacks run inside the caller's polls, with this as `opaque`.
+/// Only tokens are fetched on a thread of the library, since nobody polls a producer that has nothing to send.
 class KafkaClient {
  public:
   KafkaClient(const KafkaClient&) = delete;
   KafkaClient& operator=(const KafkaClient&) = delete;
 
+  /// Throws ConfigError unless the library takes the settings that the URL passes on, beside `own`. Connects nowhere.
+  static void rehearse(rd_kafka_type_t type, const Settings& settings, const KafkaProperties& own);
+
  protected:
-  using Properties = std::initializer_list<std::pair<const char*, std::string>>;
+  using Metadata = KafkaOwned<const rd_kafka_metadata_t>;
 
   explicit KafkaClient(const Settings& settings) : settings_(settings) {}
   ~KafkaClient();
 
-  /// With the addresses, TLS and login of the settings.
-  [[nodiscard]] KafkaOwned<rd_kafka_conf_t> configuration(Properties own);
+  /// With the addresses, TLS and login of the settings, and what the URL passes on.
+  [[nodiscard]] KafkaOwned<rd_kafka_conf_t> configuration(const KafkaProperties& own);
+  [[nodiscard]] std::string property(const rd_kafka_conf_t* conf, const char* name) const;
   /// Returns when a broker has answered. Throws TransportError.
   void connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf);
   /// Asks the cluster about a topic (nullptr: about those in use). Throws TransportError if nobody answers.
-  void refresh_metadata(rd_kafka_topic_t* topic);
+  [[nodiscard]] Metadata metadata(rd_kafka_topic_t* topic);
+  /// nullptr: no topic can have that name.
+  [[nodiscard]] KafkaOwned<rd_kafka_topic_t> topic_named(const std::string& name) const;
+  /// A setting of a topic or a broker; empty if the cluster does not tell it soon, or not to this user.
+  [[nodiscard]] std::string cluster_setting(rd_kafka_ResourceType_t type, const std::string& owner,
+                                            std::string_view name) const;
   /// Throws TransportError if this instance will never work again.
   void require_alive() const;
 
@@ -39,11 +50,19 @@ class KafkaClient {
   bool all_down_{false};  ///< at some time since it was reset
 
  private:
-  void set(rd_kafka_conf_t* conf, Properties properties) const;
+  static void set(rd_kafka_conf_t* conf, const KafkaProperties& properties);
+  void create(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf);
+  void set_login(rd_kafka_conf_t* conf);
+  static void on_token_due(rd_kafka_t* handle, const char* config, void* opaque);
   static void on_error(rd_kafka_t* handle, int code, const char* reason, void* opaque);
 
   bool refused_{false};  ///< the login or the handshake
+  std::optional<BearerToken> first_token_;
 };
+
+/// What each needs of the library.
+[[nodiscard]] KafkaProperties kafka_producer_properties(const Settings& settings);
+[[nodiscard]] KafkaProperties kafka_consumer_properties(const Settings& settings);
 
 [[nodiscard]] std::unique_ptr<IProducer> connect_kafka_producer(const Settings& settings);
 [[nodiscard]] std::unique_ptr<IConsumer> connect_kafka_consumer(const Settings& settings);

@@ -1,104 +1,354 @@
-// A member of a consumer group that commits offsets only when told to.
+// A member of a consumer group that says itself where each partition is read from, and commits only what is stored.
+//
+// The group's offsets come first, so that members share them and an operator can reset them. The checkpoint stands in
+// where the group has none, because they have expired or went with their topic.
 
-#include <set>
-#include <span>
+#include <algorithm>
+#include <array>
+#include <charconv>
 #include <sstream>
 
 #include "broker/client_support.hpp"
 #include "kafka/kafka_client.hpp"
+#include "kafka/kafka_group.hpp"
+#include "kafka/partition_reader.hpp"
 
 namespace waybill::brokers {
 namespace {
+
+/// So long a killed member keeps its partitions, and the others wait for them.
+constexpr std::chrono::milliseconds kKafkaSession{10'000};
+/// How often topics and partitions are looked for.
+constexpr std::chrono::milliseconds kSurveyInterval{3'000};
+/// Nobody deletes a topic, makes it anew and fills it within this time.
+constexpr std::chrono::milliseconds kTooShortForNewTopic{100};
 
 std::string bytes_at(const void* data, std::size_t size) {
   return data == nullptr ? std::string{} : std::string{static_cast<const char*>(data), size};
 }
 
+/// FNV-1a, since it must be the same in every build.
+std::string digest_of(const Message& message) {
+  std::uint32_t hash = 2166136261U;
+  for (const std::string* part : {&message.key, &message.body})
+    for (const char byte : *part) hash = (hash ^ static_cast<unsigned char>(byte)) * 16777619U;
+  std::array<char, 8> digits{};
+  return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), hash, 16).ptr};
+}
+
 class KafkaConsumer final : public IConsumer, private KafkaClient {
  public:
-  explicit KafkaConsumer(const Settings& settings) : KafkaClient(settings) {
-    auto conf = configuration({{"group.id", settings.options.text("group")},
-                               {"auto.offset.reset", settings.options.text("from")},
-                               {"enable.auto.commit", "false"},
-                               {"enable.partition.eof", "true"},
-                               {"session.timeout.ms", "10000"},  // so long a killed member keeps its partitions
-                               {"queued.min.messages", "20000"},
-                               {"queued.max.messages.kbytes", "16384"},
-                               {"fetch.max.bytes", std::to_string(kMostReceived)}});
-    api_.rd_kafka_conf_set_rebalance_cb(conf.get(), on_rebalance);
-    connect(RD_KAFKA_CONSUMER, std::move(conf));
+  explicit KafkaConsumer(const Settings& settings) : KafkaClient(settings), offsets_(connected(), group_, timeout_) {
     api_.rd_kafka_poll_set_consumer(handle_);
-    const KafkaOwned<rd_kafka_topic_partition_list_t> topics{api_.rd_kafka_topic_partition_list_new(1),
-                                                             api_.rd_kafka_topic_partition_list_destroy};
+    PartitionList subscription;
     std::istringstream names{settings.path};
-    for (std::string name; std::getline(names, name, ',');)
-      api_.rd_kafka_topic_partition_list_add(topics.get(), name.c_str(), kAnyPartition);
-    if (const auto code = api_.rd_kafka_subscribe(handle_, topics.get()))
+    for (std::string name; std::getline(names, name, ',');) {
+      subscription.add({name, RD_KAFKA_PARTITION_UA}, RD_KAFKA_OFFSET_INVALID);
+      if (name.starts_with('^'))
+        by_pattern_ = true;
+      else if (auto topic = topic_named(name))
+        listed_.emplace(name, std::move(topic));
+    }
+    if (const auto code = api_.rd_kafka_subscribe(handle_, subscription.get()))
       throw TransportError("can't subscribe to '" + settings.path + "': " + api_.rd_kafka_err2str(code));
   }
 
   /// Leaves the group, so that the next member need not wait for this one's session to run out.
   ~KafkaConsumer() override {
-    const auto queue = new_queue();
+    const KafkaOwned<rd_kafka_queue_t> queue{api_.rd_kafka_queue_new(handle_), api_.rd_kafka_queue_destroy};
     const KafkaOwned<rd_kafka_error_t> failed{api_.rd_kafka_consumer_close_queue(handle_, queue.get()),
                                               api_.rd_kafka_error_destroy};
-    const Countdown time{settings_.timeout};
+    const Countdown time{timeout_};
     while (!failed && api_.rd_kafka_consumer_closed(handle_) == 0 && !time.over())
       if (auto* fetched_ahead = api_.rd_kafka_consume_queue(queue.get(), 10))
         api_.rd_kafka_message_destroy(fetched_ahead);
   }
 
   std::vector<Message> receive(Duration wait) override {
-    if (std::exchange(all_down_, false)) refresh_metadata(nullptr);  // the library would try for ever, and say nothing
-    std::vector<Message> messages;
-    for (std::size_t bytes = 0; messages.size() < settings_.in_flight && bytes < kMostReceived;) {
-      const KafkaOwned<rd_kafka_message_t> record{
-          api_.rd_kafka_consumer_poll(handle_, whole_milliseconds(std::exchange(wait, {}))),
-          api_.rd_kafka_message_destroy};
-      if (!record) break;
-      if (record->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-        behind_.erase({api_.rd_kafka_topic_name(record->rkt), record->partition});
-        continue;
-      }
-      if (record->err != RD_KAFKA_RESP_ERR_NO_ERROR) throw TransportError(api_.rd_kafka_message_errstr(record.get()));
-      messages.push_back(message_of(*record));
-      behind_.emplace(messages.back().topic, record->partition);
-      bytes += record->len;
-    }
+    taken_.clear();
+    // When all brokers are down the library tries for ever, and says nothing.
+    if (std::exchange(all_down_, false) || next_survey_.over()) survey();
+    if (assigned_ && must_begin()) begin();
+    std::vector<Message> messages = poll(wait);
     require_alive();
+    if (!messages.empty()) check_offsets();
+    // They may be of a topic that was made anew, or another member's by now. Those that are not come again.
+    if (!fetching_) {
+      messages.clear();
+      taken_.clear();
+    }
+    if (losses_.empty()) commit();  // behind a commit nobody would find them again, so the caller gets them first
+    watch_progress();
     return messages;
   }
 
-  void acknowledge() override {
-    switch (const auto code = commit()) {
-      case RD_KAFKA_RESP_ERR_NO_ERROR:
-      // The partitions are being handed out anew: their next owner gets these messages again.
-      case RD_KAFKA_RESP_ERR__NO_OFFSET:
-      case RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS:
-      case RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION:
-        return;
-      default:
-        throw TransportError(std::string{"can't commit offsets: "} + api_.rd_kafka_err2str(code));
+  void acknowledge() override { acknowledge_first(taken_.size()); }
+
+  void acknowledge_first(std::size_t count) override {
+    taken_.resize(std::min(count, taken_.size()));
+    for (auto& [name, place] : std::exchange(taken_, {}))
+      if (const auto found = readers_.find(name); found != readers_.end())
+        found->second.advance(std::move(place));
+      else
+        places_[name.first][name.second] = std::move(place);
+    if (checked_.over()) check_offsets();
+    commit();
+  }
+
+  /// A member that does not poll loses its partitions, and holds up the others when they are handed out anew.
+  void keep_alive() override {
+    if (std::exchange(fetching_, false)) api_.rd_kafka_assign(handle_, PartitionList{}.get());
+    while (next_record(Duration{0})) {
+    }
+    expect_progress();
+  }
+
+  [[nodiscard]] bool ready() const override {
+    if (!assigned_) return nothing_to_join();
+    return !must_begin() && std::none_of(readers_.begin(), readers_.end(), [&](auto& one) { return is_awaited(one); });
+  }
+
+  [[nodiscard]] std::string trouble() const override {
+    std::string text;
+    const auto add = [&](const std::string& more) { text += (text.empty() ? "" : "; ") + more; };
+    for (const auto& [topic, reason] : sick_) add("topic '" + topic + "': " + reason);
+    std::string told;  // one partition speaks for its topic
+    for (const auto& one : readers_) {
+      const std::string& topic = one.first.first;
+      const bool late = patience_.over() && is_awaited(one);
+      if (topic == told || sick_.contains(topic) || (one.second.trouble.empty() && !late)) continue;
+      add(one.second.name() + ": " + (late ? silence() : one.second.trouble));
+      told = topic;
+    }
+    if (!assigned_ && patience_.over() && !nothing_to_join())
+      add("group '" + group_ + "' has handed out no partitions within " + format_duration(timeout_) +
+          ": it waits for another member, or has no coordinator");
+    return text;
+  }
+
+  [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
+  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(places_, group_); }
+
+ private:
+  using Readers = std::map<PartitionName, PartitionReader>;
+  using State = PartitionReader::State;
+
+  rd_kafka_t* connected() {
+    auto conf = configuration(kafka_consumer_properties(settings_));
+    api_.rd_kafka_conf_set_rebalance_cb(conf.get(), on_rebalance);
+    connect(RD_KAFKA_CONSUMER, std::move(conf));
+    return handle_;
+  }
+
+  /// Finds what is wrong with the topics. The library tells each error once, and never that it is over.
+  void survey() {
+    const auto cluster = metadata(nullptr);
+    partitions_.clear();
+    sick_.clear();
+    for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
+      if (topic.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        if (!listed_.contains(topic.topic)) continue;
+        sick_[topic.topic] = api_.rd_kafka_err2str(topic.err);
+        places_[topic.topic];  // all that it will hold is written after the first contact
+      }
+      for (const auto& partition : elements(topic.partitions, topic.partition_cnt)) {
+        partitions_[{topic.topic, partition.id}] = partition.leader >= 0;
+        if (partition.leader < 0 && (listed_.contains(topic.topic) || places_.contains(topic.topic)))
+          sick_.try_emplace(topic.topic, "partition " + std::to_string(partition.id) + " has no leader");
+      }
+    }
+    check_offsets();
+    for (const auto& [name, reader] : readers_)
+      if (reader.state() == State::failed) fetching_ = false;
+    next_survey_ = Countdown{kSurveyInterval};
+  }
+
+  [[nodiscard]] bool is_led(const PartitionName& name) const {
+    const auto found = partitions_.find(name);
+    return found != partitions_.end() && found->second;
+  }
+
+  /// The library joins the group only when one of the topics is there.
+  [[nodiscard]] bool nothing_to_join() const { return !by_pattern_ && !sick_.empty() && partitions_.empty(); }
+
+  [[nodiscard]] bool is_awaited(const Readers::value_type& one) const {
+    return !one.second.at_end && one.second.trouble.empty() && is_led(one.first);
+  }
+
+  [[nodiscard]] bool must_begin() const {
+    return !fetching_ || std::any_of(readers_.begin(), readers_.end(),
+                                     [](const auto& one) { return one.second.state() == State::stopped; });
+  }
+
+  /// All together: with the eager protocol the library starts no single partition again.
+  void begin() {
+    if (!unplaced_.empty()) find_places();
+    PartitionList assignment;
+    for (auto& [name, reader] : readers_) {
+      const std::int64_t offset = reader.begin();
+      assignment.add(name, offset == LogPlace::kOldest ? RD_KAFKA_OFFSET_BEGINNING : offset);
+    }
+    if (const auto code = api_.rd_kafka_assign(handle_, assignment.get()))
+      throw TransportError(std::string{"can't begin to fetch: "} + api_.rd_kafka_err2str(code));
+    fetching_ = true;
+    expect_progress();
+  }
+
+  /// Of all partitions of its topics, also the other members': it may be their owner when the offsets have expired.
+  void find_places() {
+    survey();
+    std::map<std::string, std::vector<PartitionName>> topics;
+    for (const PartitionName& name : unplaced_) {
+      partitions_.try_emplace(name, true);
+      topics[name.first];
+    }
+    std::vector<PartitionName> all;
+    for (const auto& [name, led] : partitions_)
+      if (const auto found = topics.find(name.first); found != topics.end())
+        found->second.push_back(all.emplace_back(name));
+    PartitionPlaces committed = offsets_.committed(all);
+    const bool first_contact = !std::exchange(has_met_, true);
+    for (const auto& [topic, names] : topics) {
+      const bool known = places_.contains(topic);
+      const bool is_new = std::none_of(names.begin(), names.end(), [&](auto& one) { return committed.contains(one); });
+      if (!known && is_new) meet(names, from_latest_ && (first_contact || listed_.contains(topic)), committed);
+      // A partition that was added since has begun at zero.
+      for (const auto& [same, number] : names) places_[topic].try_emplace(number, known ? LogPlace{0} : LogPlace{});
+    }
+    for (const auto& [name, place] : committed) places_[name.first][name.second] = place;
+    for (const PartitionName& name : std::exchange(unplaced_, {}))
+      readers_.try_emplace(name, name.first, name.second, places_[name.first][name.second], committed.contains(name));
+  }
+
+  /// The group begins here with a topic, whether a message comes or not.
+  void meet(std::vector<PartitionName> names, bool at_ends, PartitionPlaces& committed) {
+    std::erase_if(names, [&](const PartitionName& name) { return !is_led(name); });
+    const PartitionPlaces edges = offsets_.edges(names, at_ends);
+    for (const PartitionName& name : offsets_.commit(edges)) committed[name] = edges.at(name);
+    for (const auto& [name, place] : edges) places_[name.first][name.second] = place;
+  }
+
+  [[nodiscard]] KafkaOwned<rd_kafka_message_t> next_record(Duration wait) {
+    return {api_.rd_kafka_consumer_poll(handle_, whole_milliseconds(wait)), api_.rd_kafka_message_destroy};
+  }
+
+  std::vector<Message> poll(Duration wait) {
+    std::vector<Message> messages;
+    for (std::size_t bytes = 0; messages.size() < settings_.in_flight && bytes < kMostReceived;) {
+      const auto record = next_record(std::exchange(wait, {}));
+      if (!record) break;
+      if (record->rkt == nullptr || record->partition < 0) {
+        take_error_of_group(*record);
+        continue;
+      }
+      const auto found = readers_.find({api_.rd_kafka_topic_name(record->rkt), record->partition});
+      if (found == readers_.end() || !fetching_ || !found->second.listens()) continue;
+      if (auto message = take(*found, *record)) {
+        bytes += record->len;
+        messages.push_back(std::move(*message));
+      }
+    }
+    return messages;
+  }
+
+  void take_error_of_group(const rd_kafka_message_t& record) {
+    const bool of_topic = record.err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART ||
+                          record.err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+                          record.err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION;
+    if (of_topic) next_survey_ = Countdown{Duration{0}};
+    // After too long a pause the library joins again by itself.
+    if (!of_topic && record.err != RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED)
+      throw TransportError(api_.rd_kafka_message_errstr(&record));
+  }
+
+  void take_error(PartitionReader& reader, const rd_kafka_message_t& record) const {
+    if (record.err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET && record.offset >= 0)
+      return reader.out_of_range(record.offset);
+    reader.trouble = api_.rd_kafka_err2str(record.err);
+    // The library repeats a fetch that was forbidden, but it goes on behind records that it can't decode.
+    if (record.err != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) reader.fail();
+  }
+
+  /// A message, unless the record is an error, the partition's end, or lies before the place.
+  std::optional<Message> take(Readers::value_type& one, const rd_kafka_message_t& record) {
+    auto& [name, reader] = one;
+    const bool is_end = record.err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+    if (record.err != RD_KAFKA_RESP_ERR_NO_ERROR && !is_end) {
+      take_error(reader, record);
+      return std::nullopt;
+    }
+    Message message = is_end ? Message{} : message_of(record);
+    expect_progress();
+    reader.at_end = is_end;
+    if (reader.state() == State::starting) report(reader.first_answer(record.offset, message.position));
+    if (reader.state() != State::reading || record.offset < reader.place().next) return std::nullopt;
+    reader.trouble.clear();
+    if (is_end) {
+      pass_markers(one, record.offset);
+      return std::nullopt;
+    }
+    taken_.emplace_back(name, LogPlace{record.offset + 1, Landmark{record.offset, message.position}});
+    return message;
+  }
+
+  /// The markers of transactions have offsets too. Left unread, they would count as lost when they are removed.
+  void pass_markers(Readers::value_type& one, std::int64_t end) {
+    const auto last = std::find_if(taken_.rbegin(), taken_.rend(), [&](auto& each) { return each.first == one.first; });
+    if (last != taken_.rend())
+      last->second.next = std::max(last->second.next, end);
+    else if (end > one.second.place().next)
+      one.second.advance({end, one.second.place().landmark});
+  }
+
+  /// Each partition of a topic that was made anew finds that out for itself.
+  void report(std::optional<Loss> loss) {
+    if (!loss) return;
+    if (loss->count || said_.insert(loss->reason).second) losses_.push_back(std::move(*loss));
+  }
+
+  /// Kafka deletes a group's offsets with their topic. The library would go on in a new one at the old offset.
+  void check_offsets() {
+    checked_ = Countdown{kTooShortForNewTopic};
+    std::vector<PartitionName> names;
+    for (const auto& [name, reader] : readers_)
+      if (reader.committed()) names.push_back(name);
+    const PartitionPlaces committed = offsets_.committed(names);
+    for (const PartitionName& name : names) {
+      if (committed.contains(name)) continue;
+      readers_.at(name).doubt();
+      fetching_ = false;
     }
   }
 
-  [[nodiscard]] bool ready() const override { return assigned_ && behind_.empty(); }
-
- private:
-  static constexpr std::int32_t kAnyPartition = -1;
-
-  [[nodiscard]] KafkaOwned<rd_kafka_queue_t> new_queue() const {
-    return {api_.rd_kafka_queue_new(handle_), api_.rd_kafka_queue_destroy};
+  void commit() {
+    PartitionPlaces news;
+    for (auto& [name, reader] : readers_) {
+      places_[name.first][name.second] = reader.place();
+      if (reader.take_news() && reader.place().next != LogPlace::kOldest) news.emplace(name, reader.place());
+    }
+    for (const PartitionName& name : offsets_.commit(news)) readers_.at(name).confirm_commit();
   }
 
-  /// rd_kafka_commit() has no time limit.
-  [[nodiscard]] rd_kafka_resp_err_t commit() const {
-    const auto queue = new_queue();
-    if (const auto code = api_.rd_kafka_commit_queue(handle_, nullptr, queue.get(), nullptr, nullptr)) return code;
-    const KafkaOwned<rd_kafka_event_t> answer{
-        api_.rd_kafka_queue_poll(queue.get(), whole_milliseconds(settings_.timeout)), api_.rd_kafka_event_destroy};
-    return answer ? api_.rd_kafka_event_error(answer.get()) : RD_KAFKA_RESP_ERR__TIMED_OUT;
+  void expect_progress() {
+    patience_ = Countdown{timeout_};
+    last_patience_ = Countdown{timeout_ + kKafkaSession};
   }
+
+  /// No wait lasts: a group without a coordinator is an error, and a silent partition is no longer waited for.
+  void watch_progress() {
+    if (ready()) {
+      said_.clear();
+      return expect_progress();
+    }
+    if (!last_patience_.over()) return;
+    last_patience_ = Countdown{timeout_ + kKafkaSession};
+    if (!assigned_ && partitions_.empty()) throw TransportError("no topic matches '" + settings_.path + "'");
+    if (!assigned_) (void)offsets_.committed({partitions_.begin()->first});
+    for (auto& one : readers_)
+      if (is_awaited(one)) one.second.trouble = silence();
+  }
+
+  [[nodiscard]] std::string silence() const { return "its leader does not answer within " + format_duration(timeout_); }
 
   [[nodiscard]] Message message_of(const rd_kafka_message_t& record) const {
     // With the time, since a topic that is made anew counts from zero again.
@@ -107,6 +357,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
                     .id = std::to_string(record.partition) + '-' + std::to_string(record.offset) + '-' +
                           std::to_string(api_.rd_kafka_message_timestamp(&record, nullptr)),
                     .body = bytes_at(record.payload, record.len)};
+    message.position = message.id + '-' + digest_of(message);  // a producer may give every record the same time
     rd_kafka_headers_t* headers = nullptr;
     if (api_.rd_kafka_message_headers(&record, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) return message;
     const char* name = nullptr;
@@ -118,22 +369,61 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return message;
   }
 
+  /// Fetching waits for begin(), which may throw as a callback may not.
   static void on_rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t what, rd_kafka_topic_partition_list_t* partitions,
                            void* opaque) {
     auto& self = static_cast<KafkaConsumer&>(*static_cast<KafkaClient*>(opaque));
     self.assigned_ = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
-    self.api_.rd_kafka_assign(handle, self.assigned_ ? partitions : nullptr);
-    self.behind_.clear();
+    self.api_.rd_kafka_assign(handle, self.assigned_ ? PartitionList{}.get() : nullptr);
+    self.fetching_ = false;
+    self.readers_.clear();
+    self.unplaced_.clear();
+    self.expect_progress();
+    self.api_.rd_kafka_yield(handle);
     if (!self.assigned_) return;
-    for (const auto& one : std::span{partitions->elems, static_cast<std::size_t>(partitions->cnt)})
-      self.behind_.emplace(one.topic, one.partition);
+    for (const auto& one : elements(partitions->elems, partitions->cnt))
+      self.unplaced_.emplace_back(one.topic, one.partition);
   }
 
+  const std::string& group_{settings_.options.text("group")};
+  bool from_latest_{settings_.options.text("from") == "latest"};
+  Duration timeout_{settings_.timeout};
+  GroupOffsets offsets_;
+  LogPlaces places_{places_of(settings_.checkpoint, group_)};  ///< of every topic that was met, also a missing one
+  bool has_met_{!places_.empty()};
+
+  std::map<std::string, KafkaOwned<rd_kafka_topic_t>> listed_;  ///< held, so that a survey asks about them
+  bool by_pattern_{false};
+  std::map<PartitionName, bool> partitions_;  ///< whether each has a leader
+  std::map<std::string, std::string> sick_;   ///< reasons by topic
+  Countdown next_survey_{Duration{0}};
+
   bool assigned_{false};
-  std::set<std::pair<std::string, std::int32_t>> behind_;  ///< partitions whose end is not reached
+  std::vector<PartitionName> unplaced_;  ///< assigned, and without a reader yet
+  Readers readers_;
+  bool fetching_{false};                                   ///< from where the readers began
+  std::vector<std::pair<PartitionName, LogPlace>> taken_;  ///< the place behind each message of the last receive()
+  Countdown checked_{Duration{0}};
+  Countdown patience_{timeout_};
+  Countdown last_patience_{timeout_ + kKafkaSession};
+  std::vector<Loss> losses_;
+  std::set<std::string> said_;  ///< reasons of losses without a count, since it was last ready
 };
 
 }  // namespace
+
+KafkaProperties kafka_consumer_properties(const Settings& settings) {
+  return {{"group.id", settings.options.text("group")},
+          {"auto.offset.reset", "error"},  // the library would skip in silence
+          {"enable.auto.commit", "false"},
+          {"enable.partition.eof", "true"},
+          {"session.timeout.ms", std::to_string(kKafkaSession.count())},
+          {"topic.metadata.refresh.interval.ms", std::to_string(kSurveyInterval.count())},
+          {"fetch.wait.max.ms", "100"},  // other requests wait behind a fetch
+          {"queued.min.messages", "20000"},
+          {"queued.max.messages.kbytes", "16384"},
+          {"fetch.max.bytes", std::to_string(kMostReceived)}};
+}
 
 std::unique_ptr<IConsumer> connect_kafka_consumer(const Settings& settings) {
   return std::make_unique<KafkaConsumer>(settings);

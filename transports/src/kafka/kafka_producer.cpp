@@ -1,6 +1,11 @@
 // An idempotent producer that waits for all replicas in sync.
+//
+// The library tries a partition without a leader or enough replicas for ever, and says nothing. So the producer looks
+// at a topic before it hands over a message: a refusal costs the other topics a moment, and silence a whole timeout.
 
 #include <algorithm>
+#include <charconv>
+#include <map>
 #include <set>
 
 #include "broker/client_support.hpp"
@@ -9,6 +14,9 @@
 namespace waybill::brokers {
 namespace {
 
+constexpr std::chrono::milliseconds kBetweenLookUps{50};
+constexpr std::chrono::seconds kLongestCreation{5};
+
 Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
   switch (code) {
     // The broker refuses a whole batch for one record, and also one that is only too large as a whole.
@@ -16,10 +24,9 @@ Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
     case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
     case RD_KAFKA_RESP_ERR_INVALID_RECORD:
       return Receipt::Kind::suspect;
-    case RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC:
-    case RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION:
     case RD_KAFKA_RESP_ERR__INVALID_ARG:
     case RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART:
+    case RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE:
     case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
     case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS:
@@ -31,17 +38,28 @@ Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
   }
 }
 
+/// What the cluster said of a topic when it was last asked.
+struct TopicHealth {
+  rd_kafka_resp_err_t error{RD_KAFKA_RESP_ERR_NO_ERROR};
+  std::int32_t partitions{0};
+  std::map<std::int32_t, std::string> sick{};  ///< why a partition takes nothing
+  bool asked{false};                           ///< since the last collect()
+  Countdown creation{Duration{0}};             ///< so long the broker may still be creating it
+
+  [[nodiscard]] bool is_being_created() const {
+    return (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE) &&
+           !creation.over();
+  }
+};
+
 class KafkaProducer final : public IProducer, private KafkaClient {
  public:
   explicit KafkaProducer(const Settings& settings) : KafkaClient(settings) {
-    auto conf = configuration({{"enable.idempotence", "true"},
-                               {"acks", "all"},
-                               {"partitioner", "murmur2_random"},  // as Java's client
-                               {"compression.type", settings.options.text("compression")},
-                               {"message.max.bytes", "100000000"},            // the topic's limit decides
-                               {"queue.buffering.max.messages", "10000000"},  // the window decides
-                               {"topic.metadata.propagation.max.ms", "0"}});  // else a missing topic is silent for 30 s
+    auto conf = configuration(kafka_producer_properties(settings_));
     api_.rd_kafka_conf_set_dr_msg_cb(conf.get(), on_report);
+    const std::string partitioner = property(conf.get(), "partitioner");
+    if (partitioner.starts_with("consistent")) partition_of_ = api_.rd_kafka_msg_partitioner_consistent;
+    if (partitioner.starts_with("fnv1a")) partition_of_ = api_.rd_kafka_msg_partitioner_fnv1a;
     connect(RD_KAFKA_PRODUCER, std::move(conf));
   }
 
@@ -52,17 +70,26 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   void send(std::size_t tag, const Message& message) override {
     // By itself the library asks for a new topic only at its next tick, up to a second later, and it remembers for
     // minutes that a topic was missing or forbidden.
-    auto code = known_topics_.insert(message.topic).second ? look_up_and_produce(tag, message) : produce(tag, message);
-    if (kind_of_report(code) == Receipt::Kind::no_topic && !refreshed_.contains(message.topic))
-      code = look_up_and_produce(tag, message);
-    if (code != RD_KAFKA_RESP_ERR_NO_ERROR) refuse(tag, code, message.topic);
+    const auto [found, is_new] = topics_.try_emplace(message.topic);
+    TopicHealth& health = found->second;
+    if (is_new || (!health.asked && !obstacle(health, message).empty())) look_up(message.topic, health, is_new);
+    if (health.is_being_created()) return held_.push_back({tag, &message});
+    if (const std::string reason = obstacle(health, message); !reason.empty())
+      return reports_.push_back({tag, Receipt::Kind::no_topic, "topic '" + message.topic + "': " + reason});
+    if (const auto code = produce(tag, message)) refuse(tag, code, message.topic);
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    refreshed_.clear();
+    for (TopicHealth* health : std::exchange(asked_, {})) health->asked = false;
+    if (!held_.empty() && next_look_up_.over()) {
+      for (const Unconfirmed& one : std::exchange(held_, {})) send(one.tag, *one.message);
+      next_look_up_ = Countdown{kBetweenLookUps};
+    }
     // Flushing ends the lingering: what was sent since the last call goes at once, as one batch a partition. It waits
     // for all reports, so only briefly, or one slow partition would hold up the others.
-    api_.rd_kafka_flush(handle_, std::min(10, whole_milliseconds(wait)));
+    const int moment = std::min(10, whole_milliseconds(wait));
+    api_.rd_kafka_flush(handle_, moment);
+    if (reports_.empty() && !held_.empty()) api_.rd_kafka_poll(handle_, moment);
     for (Receipt& receipt : std::exchange(reports_, {})) receipts.push_back(std::move(receipt));
     require_alive();
   }
@@ -72,12 +99,55 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
  private:
-  rd_kafka_resp_err_t look_up_and_produce(std::size_t tag, const Message& message) {
-    const KafkaOwned<rd_kafka_topic_t> topic{api_.rd_kafka_topic_new(handle_, message.topic.c_str(), nullptr),
-                                             api_.rd_kafka_topic_destroy};
-    refreshed_.insert(message.topic);
-    if (topic) refresh_metadata(topic.get());
-    return produce(tag, message);
+  /// Empty: none is known. A message without a key goes to whichever partition has a leader.
+  [[nodiscard]] std::string obstacle(const TopicHealth& health, const Message& message) const {
+    if (health.error != RD_KAFKA_RESP_ERR_NO_ERROR) return api_.rd_kafka_err2str(health.error);
+    if (health.sick.empty()) return {};
+    if (message.key.empty()) return std::ssize(health.sick) == health.partitions ? health.sick.begin()->second : "";
+    const auto found = health.sick.find(
+        partition_of_(nullptr, message.key.data(), message.key.size(), health.partitions, nullptr, nullptr));
+    return found == health.sick.end() ? "" : found->second;
+  }
+
+  void look_up(const std::string& name, TopicHealth& health, bool is_new) {
+    health = {.error = RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, .asked = true, .creation = health.creation};
+    asked_.push_back(&health);
+    const auto handle = topic_named(name);
+    if (!handle) return;
+    const auto cluster = metadata(handle.get());
+    for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
+      health.error = topic.err;
+      health.partitions = topic.partition_cnt;
+      find_sick_partitions(topic, health);
+    }
+    if (!is_new || health.error == RD_KAFKA_RESP_ERR_NO_ERROR) return;
+    // A broker that creates topics on demand answers the first request as if it did not.
+    health.creation = Countdown{std::min<Duration>(settings_.timeout / 2, kLongestCreation)};
+    if (health.is_being_created() && !may_create_topics(cluster->orig_broker_id))
+      health.creation = Countdown{Duration{0}};
+  }
+
+  void find_sick_partitions(const rd_kafka_metadata_topic& topic, TopicHealth& health) {
+    std::optional<int> needed;
+    for (const auto& partition : elements(topic.partitions, topic.partition_cnt)) {
+      const std::string which = "partition " + std::to_string(partition.id);
+      if (partition.leader < 0) health.sick[partition.id] = which + " has no leader";
+      if (partition.leader < 0 || partition.isr_cnt >= partition.replica_cnt) continue;
+      if (!needed) {
+        const std::string text = cluster_setting(RD_KAFKA_RESOURCE_TOPIC, topic.topic, "min.insync.replicas");
+        std::from_chars(text.data(), text.data() + text.size(), needed.emplace(1));
+      }
+      if (partition.isr_cnt < *needed)
+        health.sick[partition.id] = which + " has too few replicas in sync: " + std::to_string(partition.isr_cnt) +
+                                    ", and min.insync.replicas is " + std::to_string(*needed);
+    }
+  }
+
+  bool may_create_topics(std::int32_t broker) {
+    if (!creates_topics_)
+      creates_topics_ = broker < 0 || cluster_setting(RD_KAFKA_RESOURCE_BROKER, std::to_string(broker),
+                                                      "auto.create.topics.enable") != "false";
+    return *creates_topics_;
   }
 
   rd_kafka_resp_err_t produce(std::size_t tag, const Message& message) {
@@ -101,7 +171,13 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     if (code == RD_KAFKA_RESP_ERR__FATAL || code == RD_KAFKA_RESP_ERR__PURGE_QUEUE) return;
     if (code == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC || code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION)
       code = RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
-    reports_.push_back({tag, kind_of_report(code), "topic '" + topic + "': " + api_.rd_kafka_err2str(code)});
+    Receipt::Kind kind = kind_of_report(code);
+    if (kind == Receipt::Kind::no_topic) {
+      TopicHealth& health = topics_[topic];
+      health.error = code;
+      if (health.is_being_created()) kind = Receipt::Kind::again;  // not every broker has heard of it yet
+    }
+    reports_.push_back({tag, kind, "topic '" + topic + "': " + api_.rd_kafka_err2str(code)});
   }
 
   static void on_report(rd_kafka_t* /*handle*/, const rd_kafka_message_t* report, void* opaque) {
@@ -115,12 +191,26 @@ class KafkaProducer final : public IProducer, private KafkaClient {
 
   /// Debezium, too, sends a payload that is NULL as a record without a value.
   bool tombstones_{settings_.options.boolean("tombstones") || settings_.options.text("mode") == "debezium"};
+  decltype(KafkaApi::rd_kafka_msg_partitioner_murmur2) partition_of_{api_.rd_kafka_msg_partitioner_murmur2};
   std::vector<Receipt> reports_;
-  std::set<std::string> known_topics_;
-  std::set<std::string> refreshed_;  ///< topics, since the last collect()
+  std::map<std::string, TopicHealth> topics_;
+  std::vector<TopicHealth*> asked_;
+  std::optional<bool> creates_topics_;  ///< also if the broker does not say
+  std::vector<Unconfirmed> held_;       ///< until their topic is created
+  Countdown next_look_up_{Duration{0}};
 };
 
 }  // namespace
+
+KafkaProperties kafka_producer_properties(const Settings& settings) {
+  return {{"enable.idempotence", "true"},
+          {"acks", "all"},
+          {"partitioner", "murmur2_random"},  // as Java's client
+          {"compression.type", settings.options.text("compression")},
+          {"message.max.bytes", "100000000"},            // the topic's limit decides
+          {"queue.buffering.max.messages", "10000000"},  // the window decides
+          {"topic.metadata.propagation.max.ms", "0"}};   // else a missing topic is silent for 30 s
+}
 
 std::unique_ptr<IProducer> connect_kafka_producer(const Settings& settings) {
   return std::make_unique<KafkaProducer>(settings);

@@ -1,0 +1,56 @@
+#pragma once
+// A consumer group's offsets, as its coordinator keeps them.
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/log_place.hpp"
+#include "kafka/kafka_api.hpp"
+
+namespace waybill::brokers {
+
+/// A topic and a partition of it.
+using PartitionName = std::pair<std::string, std::int32_t>;
+using PartitionPlaces = std::map<PartitionName, LogPlace>;
+
+/// librdkafka's list of partitions.
+class PartitionList {
+ public:
+  PartitionList() = default;
+  explicit PartitionList(const std::vector<PartitionName>& names, std::int64_t offset = RD_KAFKA_OFFSET_INVALID);
+
+  /// Valid until the next one is added.
+  rd_kafka_topic_partition_t& add(const PartitionName& name, std::int64_t offset);
+  [[nodiscard]] rd_kafka_topic_partition_list_t* get() const { return list_.get(); }
+
+ private:
+  KafkaOwned<rd_kafka_topic_partition_list_t> list_{rdkafka().rd_kafka_topic_partition_list_new(1),
+                                                    rdkafka().rd_kafka_topic_partition_list_destroy};
+};
+
+/// Thread-compatible. Each call waits for the cluster, for `timeout` at most, and throws TransportError.
+class GroupOffsets {
+ public:
+  /// The instance must outlive it.
+  GroupOffsets(rd_kafka_t* handle, std::string group, Duration timeout)
+      : handle_(handle), group_(std::move(group)), timeout_(timeout) {}
+
+  /// Of those that have one.
+  [[nodiscard]] PartitionPlaces committed(const std::vector<PartitionName>& names) const;
+  /// Returns those that the group took. It takes none while it hands out its partitions anew.
+  [[nodiscard]] std::set<PartitionName> commit(const PartitionPlaces& places) const;
+  /// Where these partitions, which must have a leader, begin or end now.
+  [[nodiscard]] PartitionPlaces edges(const std::vector<PartitionName>& names, bool ends) const;
+
+ private:
+  const KafkaApi& api_{rdkafka()};
+  rd_kafka_t* handle_;
+  std::string group_;
+  Duration timeout_;
+};
+
+}  // namespace waybill::brokers

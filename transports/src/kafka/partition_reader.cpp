@@ -1,0 +1,70 @@
+#include "kafka/partition_reader.hpp"
+
+#include <utility>
+
+namespace waybill::brokers {
+
+std::int64_t PartitionReader::begin() {
+  const bool recognizable = place_.landmark && !place_.landmark->position.empty();
+  from_oldest_ = refused_ || place_.next == LogPlace::kOldest || !(committed_ || recognizable);
+  state_ = State::starting;
+  at_end = false;
+  if (from_oldest_) return LogPlace::kOldest;
+  return place_.landmark ? place_.landmark->offset : place_.next;
+}
+
+void PartitionReader::out_of_range(std::int64_t offset) {
+  refused_ = offset;
+  state_ = State::stopped;
+}
+
+std::optional<Loss> PartitionReader::first_answer(std::int64_t offset, std::string_view position) {
+  state_ = State::reading;
+  moved_ = true;
+  if (from_oldest_) return meet_oldest(offset);
+  return place_.landmark ? meet_landmark(*place_.landmark, offset, position) : std::nullopt;
+}
+
+std::optional<Loss> PartitionReader::meet_oldest(std::int64_t offset) {
+  const std::int64_t next = std::exchange(place_, {offset}).next;
+  // An offset that is out of range, though the log begins before it, lies beyond its end.
+  const bool shorter = refused_ && offset <= *refused_;
+  refused_.reset();
+  if (next == LogPlace::kOldest) return std::nullopt;
+  if (shorter || (!committed_ && offset < next)) return loss_of_topic(topic_);
+  if (offset > next) return loss_to_retention(name(), next, offset);
+  place_.next = next;  // only the landmark is gone
+  return std::nullopt;
+}
+
+std::optional<Loss> PartitionReader::meet_landmark(Landmark& landmark, std::int64_t offset, std::string_view position) {
+  if (offset > landmark.offset) {  // compaction has removed it, or it is the marker of a transaction
+    place_.landmark.reset();
+    if (!committed_) state_ = State::stopped;
+    return std::nullopt;
+  }
+  if (!position.empty() && (landmark.position.empty() || landmark.position == position)) {
+    landmark.position = position;
+    return std::nullopt;
+  }
+  place_ = {};
+  state_ = State::stopped;
+  return loss_of_topic(topic_);
+}
+
+void PartitionReader::advance(LogPlace place) {
+  place_ = std::move(place);
+  moved_ = true;
+}
+
+void PartitionReader::doubt() {
+  committed_ = false;
+  state_ = State::stopped;
+}
+
+// A commit would vouch for a place that is in doubt.
+bool PartitionReader::take_news() { return (state_ == State::reading || committed_) && std::exchange(moved_, false); }
+
+std::string PartitionReader::name() const { return "topic '" + topic_ + "', partition " + std::to_string(number_); }
+
+}  // namespace waybill::brokers
