@@ -1,22 +1,50 @@
 """Kafka as kafka-python sees it."""
 
 import contextlib
+import os
+import re
+import shutil
+from unittest import mock
 
 from peer import PATIENCE, Peer, from_headers, until, with_content_type
 
 
 class Kafka(Peer):
     kind, prefix = "kafka", "ce_"
+    settings = ()  # NAME=VALUE, instead of those of server.properties
 
     def client(self, role, **options):
         import kafka
         return contextlib.closing(getattr(kafka, role)(bootstrap_servers=f"127.0.0.1:{self.port}",
                                                        api_version_auto_timeout_ms=PATIENCE * 1000, **options))
 
-    def create(self, topic, settings=None):
+    def start(self):
+        with mock.patch.dict(os.environ, WAYBILL_KAFKA_SETTINGS=" ".join(self.settings)):
+            super().start()
+
+    def second_broker(self, folder):
+        """Broker 2 of this cluster, not started yet."""
+        other = Kafka(folder)
+        other.settings = self.settings
+        (other.folder / "data").mkdir(parents=True)
+        for file in [self.folder / "kind", *self.folder.glob("*.pem")]:
+            shutil.copy(file, other.folder)
+        (other.folder / "port").write_text(str(self.port + 3))
+        (other.folder / "run.sh").write_text(re.sub("--add-scram.*", "", (self.folder / "run.sh").read_text()))
+        shared = re.sub(r"(?m)^(process.roles|node.id|(advertised.)?listeners)=.*\n", "",
+                        (self.folder / "server.properties").read_text())
+        (other.folder / "server.properties").write_text(
+            f"{shared}process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://127.0.0.1:{other.port}\n")
+        return other
+
+    def brokers(self):
+        with self.client("KafkaAdminClient") as admin:
+            return len(admin.describe_cluster()["brokers"])
+
+    def create(self, topic, settings=None, brokers=(1,)):
         from kafka.admin import NewTopic
         with self.client("KafkaAdminClient") as admin:
-            admin.create_topics([NewTopic(topic, 3, 1, topic_configs=settings)])
+            admin.create_topics([NewTopic(topic, -1, -1, dict.fromkeys(range(3), list(brokers)), settings)])
             until(lambda: topic in admin.list_topics())
 
     def remove(self, topic):
@@ -24,11 +52,12 @@ class Kafka(Peer):
             admin.delete_topics([topic])
             until(lambda: not list(self.folder.glob(f"data/{topic}-[0-9]")))
 
-    def write(self, topic, messages, key="key"):
+    def write(self, topic, messages, key="key", partition=None):
         """Returns the partition."""
         with self.client("KafkaProducer", retries=100, max_in_flight_requests_per_connection=1) as producer:
             sent = [producer.send(topic, message.body, key.encode(),
-                                  [(name, value.encode()) for name, value in with_content_type(message).items()])
+                                  [(name, value.encode()) for name, value in with_content_type(message).items()],
+                                  partition)
                     for message in messages]
             return [each.get(PATIENCE) for each in sent][-1].partition
 

@@ -2,20 +2,30 @@
 
 import contextlib
 import ctypes
+import os
+import shutil
 import sqlite3
+import tempfile
 import unittest
+from pathlib import Path
 
 import kafka_peer
-from contract import Contract, Partitioned
+from contract import PATIENT, Contract, Partitioned
+from kafka_login import KafkaLogin
+from kafka_source import KafkaSource
+from peer import until
+from source_contract import SourceContract
+from stage import SUCCEEDED, Stage, event, stop
 
 # A payload column, and the values that Debezium 3.7.1 sent for it with the StringConverter and the JsonConverter.
 DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a\":2}"'),
                    ("<a>no json</a>", b"<a>no json</a>", b'"<a>no json</a>"'), ("", b"", b'""'), (None, None, b"null")]
 
 
-class Kafka(Contract, Partitioned, unittest.TestCase):
+class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, unittest.TestCase):
     peer_class = kafka_peer.Kafka
     says_missing, says_wrong_password, says_forbidden = "Unknown topic", "Invalid username or password", "authorization"
+    says_source_missing, only_new = says_missing, {"from": "latest"}
 
     def check_native(self, message):
         self.assertEqual(message.native["key"], b"1")
@@ -82,6 +92,55 @@ class Kafka(Contract, Partitioned, unittest.TestCase):
         self.put(range(40), aggregates=20)
         self.finish(self.relay())
         self.audit()
+
+
+class KafkaAsItComes(unittest.TestCase):
+    """With Kafka's own defaults: it creates topics on demand, and keeps no offsets until it has three brokers."""
+
+    @classmethod
+    def setUpClass(cls):
+        if shared := os.environ.get("WAYBILL_TEST_SERVERS"):
+            os.makedirs(shared, exist_ok=True)
+        cls.folder = Path(tempfile.mkdtemp(prefix="waybill-broker.", dir=shared))
+        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        cls.peer = kafka_peer.Kafka(cls.folder / "broker")
+        cls.addClassCleanup(cls.peer.stop)
+        cls.peer.settings = ["auto.create.topics.enable=true", "offsets.topic.replication.factor=3"]
+        cls.peer.start()
+
+    def setUp(self):
+        self.stage = self.enterContext(contextlib.closing(Stage()))
+
+    def test_a_topic_that_is_created_on_demand_works_at_the_first_drain(self):
+        self.stage.put(event(number, number, topic=f"new-{number % 3}") for number in range(9))
+        self.stage.waybill("relay", "--drain", "--to", self.peer.url("{topic}", **PATIENT))
+        self.assertEqual(self.stage.count("publish_status = ?", SUCCEEDED), 9)
+
+    def test_a_group_without_a_coordinator_is_named(self):
+        self.peer.create("orders")
+        consumer = self.stage.run("consume", self.peer.source("orders", timeout="1s", connect_timeout="20s"))
+        self.stage.wait(lambda: "group 'waybill'" in self.stage.log() and "coordinator" in self.stage.log())
+        self.assertEqual(stop(consumer), 0)
+
+    def test_sick_topics_hold_up_no_other(self):
+        """They are refused long before the timeout, which is longer than the test waits."""
+        second = self.peer.second_broker(self.folder / "second")
+        self.addCleanup(second.stop)
+        second.start()
+        until(lambda: self.peer.brokers() == 2)
+        self.peer.create("leaderless", brokers=[2])
+        self.peer.create("short", {"min.insync.replicas": "2"}, brokers=[1, 2])
+        self.peer.create("enough", brokers=[1, 2])
+        second.stop()
+        until(lambda: self.peer.brokers() == 1)
+        self.stage.put(event(number, number, topic=["leaderless", "short", "enough"][number % 3])
+                       for number in range(30))
+        said = self.stage.waybill("relay", "--drain", "--lease", "20m", "--to",
+                                  self.peer.url("{topic}", timeout="5m", connect_timeout="20s"), status=1).stderr
+        self.assertRegex(said, r"topic=leaderless: .*partition \d has no leader")
+        self.assertRegex(said, r"topic=short: .*too few replicas in sync: 1, and min.insync.replicas is 2")
+        self.assertEqual(self.stage.rows("topic", "publish_status = ?", SUCCEEDED), [("enough",)] * 10)
+        self.assertEqual(self.stage.count("retry_count > 0"), 0)
 
 
 if __name__ == "__main__":

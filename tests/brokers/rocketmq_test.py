@@ -4,11 +4,14 @@ import unittest
 
 import rocketmq_peer
 from contract import Contract, Partitioned
+from peer import Message
+from source_contract import SourceContract
 
 
-class Rocketmq(Contract, Partitioned, unittest.TestCase):
+class Rocketmq(Contract, Partitioned, SourceContract, unittest.TestCase):
     peer_class = rocketmq_peer.Rocketmq
     says_missing, says_wrong_password, says_forbidden = "no such topic", "signature", "has no permission"
+    says_source_missing, takes_empty_bodies = says_missing, False
 
     def check_native(self, message):
         self.assertEqual([message.headers[name] for name in ("TAGS", "KEYS")], ["eu", "E1"])
@@ -20,6 +23,11 @@ class Rocketmq(Contract, Partitioned, unittest.TestCase):
         self.stage.wait(lambda: self.stage.count("fail_reason LIKE '%U+0001%'"))
         self.finish(relay, but=1)
         self.check_native(*self.audit())
+
+    def test_the_sharding_key_is_the_aggregate(self):
+        self.peer.write(self.topic, [Message({"__SHARDINGKEY": "order-7"}, b"1")])
+        self.consume(self.stage, accept="any")
+        self.assertEqual(self.stage.rows("aggregate_id"), [("order-7",)])
 
 
 if __name__ == "__main__":
