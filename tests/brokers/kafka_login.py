@@ -71,7 +71,7 @@ class KafkaLogin:
         relay = self.relay(**self.by_token(token_file=file, sasl_extensions="logicalCluster=a-1"))
         self.says("token_file gave a token that has expired")
         file.write_text(forged)
-        self.says("invalid_token")
+        self.wait_for_log("invalid_token")
         file.write_text(token() + "\n")
         self.finish(relay)
         self.audit()

@@ -66,6 +66,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   std::vector<Message> receive(Duration wait) override {
     taken_.clear();
+    commit();  // what was put off for a loss
     // When all brokers are down the library tries for ever, and says nothing.
     if (std::exchange(all_down_, false) || next_survey_.over()) survey();
     if (assigned_ && must_begin()) begin();

@@ -15,7 +15,7 @@ namespace {
 
 /// A broker holds a pull so long while there is nothing, and looks at the time only every five seconds.
 constexpr std::chrono::milliseconds kHeld{15'000}, kHeldAtMost{20'000};
-/// A pull that is held does not notice a new topic that is shorter than the old one.
+/// A pull that is held notices neither a broker that hangs nor a new topic that is shorter than the old one.
 constexpr std::chrono::milliseconds kBetweenChecks{3'000};
 constexpr unsigned kMayBeHeld = 2, kHasSubscription = 4;
 
@@ -51,6 +51,7 @@ class Consumer final : public IConsumer {
 
   std::vector<Message> receive(Duration wait) override {
     taken_.clear();
+    commit();  // what was put off for a loss
     follow_route();
     std::vector<Message> messages = take_unread();
     for (const Countdown time{wait}; messages.empty();) {
@@ -176,10 +177,10 @@ class Consumer final : public IConsumer {
     if (cursor.at_end && cursor.next_check.over()) check(cursor);
   }
 
-  /// The answer to an earlier check is of no use any more.
+  /// Without a landmark it shows only that the broker answers.
   void check(Cursor& cursor) {
     cursor.next_check = Countdown{kBetweenChecks};
-    if (cursor.landmark) cursor.check = pull(cursor.queue, cursor.landmark->offset, 1, false);
+    cursor.check = pull(cursor.queue, cursor.landmark ? cursor.landmark->offset : cursor.next, 1, false);
   }
 
   void await_answers(Duration wait) {
@@ -216,8 +217,9 @@ class Consumer final : public IConsumer {
     cursor.unread = std::move(response.body);
     cursor.next = std::max(oldest, cursor.unread.empty() ? offset_in(response, "nextBeginOffset") : cursor.next);
     cursor.at_end = response.code == Code::pull_not_found;
+    cursor.check.reset();  // one that was asked before this pull says nothing about it
     cursor.checked = !cursor.landmark;
-    check(cursor);
+    if (!cursor.checked) check(cursor);
   }
 
   void take_check(Cursor& cursor, const Response& response) {
