@@ -88,8 +88,6 @@ class ConsumeJob {
   static constexpr Duration kWait = std::chrono::seconds{1};
   static constexpr Duration kFirstPause = std::chrono::milliseconds{250};
   static constexpr Duration kLongestPause = std::chrono::seconds{8};
-  /// Longer than a group takes to get over a member that was killed.
-  static constexpr Duration kLongestUnready = std::chrono::seconds{20};
   static constexpr std::size_t kMostNamed = 10;
   static constexpr std::size_t kMostParts = 1'000'000;
 
@@ -114,12 +112,11 @@ class ConsumeJob {
     else if (!messages.empty() || consumer_->ready())
       announce();
     const auto now = std::chrono::steady_clock::now();
-    if (!messages.empty() || was_ready) active_at_ = now;
     if (!messages.empty() || !was_ready) quiet_since_ = now;
     if (options_.count != 0 && sink_->counts().taken >= options_.count) return false;
     if (!options_.drain) return true;
     const bool drained = consumer_->ready() && now - quiet_since_ >= kWait * 9 / 10;
-    if (!trouble.empty() && (drained || now - active_at_ >= kLongestUnready)) throw TransportError(trouble);
+    if (drained && !trouble.empty()) throw TransportError(trouble);
     return !drained;
   }
 
@@ -218,7 +215,7 @@ class ConsumeJob {
 
   /// False: it was stopped meanwhile.
   bool sit_out(const std::string& trouble) {
-    warn(trouble);
+    warn(trouble + "; trying again");
     for (Duration left = std::exchange(pause_, std::min(2 * pause_, kLongestPause)); left > Duration{0};
          left -= kWait) {
       if (!goes_on(std::min(left, kWait))) return false;
@@ -233,7 +230,7 @@ class ConsumeJob {
   }
 
   void warn(const std::string& trouble) {
-    if (std::exchange(trouble_, trouble) != trouble) log_(LogLevel::warning, trouble + "; trying again");
+    if (std::exchange(trouble_, trouble) != trouble) log_(LogLevel::warning, trouble);
     announced_ = false;
   }
 
@@ -269,7 +266,6 @@ class ConsumeJob {
   std::uint64_t lost_{0};
   std::uint64_t uncounted_{0};
   std::chrono::steady_clock::time_point quiet_since_{};
-  std::chrono::steady_clock::time_point active_at_{std::chrono::steady_clock::now()};
   bool announced_{false};
   std::string trouble_;  ///< the last one that was logged
   Duration pause_{kFirstPause};

@@ -11,6 +11,8 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
+#include "waybill/quoting.hpp"
+
 namespace waybill::brokers::rocketmq {
 namespace {
 
@@ -153,7 +155,8 @@ std::uint64_t Response::number(const std::string& name) const {
 }
 
 std::string Response::reason() const {
-  return name_of(code) + (remark.empty() ? "" : ": " + remark.substr(0, std::min<std::size_t>(remark.find('\n'), 300)));
+  const std::string_view line = std::string_view{remark}.substr(0, std::min<std::size_t>(remark.find('\n'), 300));
+  return name_of(code).append(remark.empty() ? "" : ": ").append(whole_characters(line));
 }
 
 void sign(Request& request, const std::string& access_key, std::string_view secret_key) {
