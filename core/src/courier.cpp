@@ -257,7 +257,9 @@ void Courier::measure(const Route& route, std::span<const Event> events, std::sp
 
 void Courier::tell(const Route& route, const Gate::Report& report) const {
   const Gate::News news = report.destination;
-  if (news == Gate::News::back) log(LogLevel::info, route.name + " is available again");
+  // Any answer closes the breaker, but only a delivery ends the pause of an outage, which is then logged.
+  if (news == Gate::News::back && route.gate->probe_interval() == Duration{0})
+    log(LogLevel::info, route.name + " is available again");
   for (const std::string& name : report.endpoints.back)
     log(LogLevel::info, route.name + " is available again for " + name);
   for (const PausedEndpoint& one : report.endpoints.paused)
