@@ -57,7 +57,7 @@ class OutageTest(DaemonTest):
             relay.kill()
             relay.wait()
         self.relay(), self.relay()
-        self.receiver.status, self.receiver.text = 200, "thanks"
+        self.receiver.text, self.receiver.status = "thanks", 200
         eventually(lambda: self.told() == dict.fromkeys(names, ["paused", "resumed"]))
 
         def histories():
