@@ -217,6 +217,7 @@ std::size_t Courier::deliver_route(std::size_t at, std::span<const Event> events
   tell(route, route.gate->report(pass, admitted, outcomes, now));
   outcomes.resize(events.size(), Outcome::not_attempted("waits until its destination takes more"));
   measure(route, events, outcomes, now);
+  if (done.witness) done.witness(events, outcomes, now, attempted.took);
   for (std::size_t event = 0; event < events.size(); ++event) keep(attempted, events[event], outcomes[event], done);
   return rounds.shut_out();
 }
@@ -256,7 +257,9 @@ void Courier::measure(const Route& route, std::span<const Event> events, std::sp
 
 void Courier::tell(const Route& route, const Gate::Report& report) const {
   const Gate::News news = report.destination;
-  if (news == Gate::News::back) log(LogLevel::info, route.name + " is available again");
+  // Any answer closes the breaker, but only a delivery ends the pause of an outage, which is then logged.
+  if (news == Gate::News::back && route.gate->probe_interval() == Duration{0})
+    log(LogLevel::info, route.name + " is available again");
   for (const std::string& name : report.endpoints.back)
     log(LogLevel::info, route.name + " is available again for " + name);
   for (const PausedEndpoint& one : report.endpoints.paused)

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { badMorning } from "./causes.mjs";
-import { subscriptionLife } from "./subscriptions.mjs";
+import { receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
 
 const backlog = () => JSON.parse(waybill("stats", ["--json"])).backlog;
@@ -239,6 +239,7 @@ test("an edited copy keeps every digit, and a mistake in it is told", async () =
 test("causes are found and cured", badMorning);
 
 test("a subscription is added, tested, paused, replayed and removed", subscriptionLife);
+test("a receiver that stays down is shown as paused, and its event has the attempts", receiverThatStaysDown);
 
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {
   const page = await open("");
@@ -266,4 +267,20 @@ test("a server that goes away is told calmly and found again; another version br
   );
   await page.context().close();
   await old.context().close();
+});
+
+test("a body that is not JSON and a source's lost messages are told in words", async () => {
+  const bytes = { "waybill:datacontenttype": "application/x-protobuf", data_base64: "CJYBAA==" };
+  put([event(950, { event_payload: bytes })]);
+  const loss = { messages: 10, last_time: "2026-11-30T17:38:00Z", last_reason: "retention removed them from <b>" };
+  const note = JSON.stringify({ "kafka://broker/orders": loss });
+  const insert = `INSERT INTO waybill_note VALUES ('waybill.source_losses', '${note}')`;
+  run("sqlite3", ["-cmd", ".timeout 20000", "events.db", insert]);
+  const page = await open("#/event/E950");
+  await see(page, "section p", "4 bytes of application/x-protobuf");
+  await picture(page, "binary-body");
+  await page.evaluate(() => (location.hash = "#/now"));
+  await see(page, "section li", /^kafka:.*: 10 messages lost\. .*from <b>$/);
+  await inspect(page, "source-losses");
+  await close(page);
 });

@@ -170,9 +170,12 @@ class Books(Watched):
         threads = [self.repeat(self.produce)]
         for words in operators:  # one event a transaction: they are always in the middle of something
             threads.append(self.repeat(lambda words=words: self.world.waybill(*words, "--batch", "1", status=None)))
-        looks = []
+        looks, latest = [], self.until + 60
         while time.time() < self.until:
             looks.append(self.look(port))
+            # A busy machine counts less often.
+            if len(set(map(tuple, looks))) <= 3 or not all(any(part) for part in list(zip(*looks, strict=True))[2:]):
+                self.until = min(max(self.until, time.time() + 5), latest)
             time.sleep(0.1)
         for thread in threads:
             thread.join()
@@ -215,7 +218,9 @@ class Monitoring(Watched):
             return next(answers), {}
 
         relay = self.start("relay", "--retry", "10ms", "--to", self.destination(answer), store=store)
+        self.world.waybill("subscriptions", "add", "nobody", "--to", "stdout:", "--type", "none")
         server = self.start("serve", store=store)
+        eventually(lambda: "waybill_subscription_up" in get(server, "/metrics")[1])
         counted = {f"waybill_{name}_total" for name in ("events_dead", "events_delivered", "events_failed",
                                                         "events_fenced", "events_rejected", "leases_recovered")}
         eventually(lambda: counted <= {name for name, _, _ in samples(get(relay, "/metrics")[1])})

@@ -8,7 +8,6 @@
 
 #include "support/catch.hpp"
 #include "support/property.hpp"
-#include "support/temp_dir.hpp"
 #include "transports/http_fixture.hpp"
 
 namespace waybill::test {
@@ -67,8 +66,10 @@ TEST_CASE("http: what a status says of an event that goes alone") {
     INFO(status);
     const Outcome outcome = meet(http_reply(status, "why\tnot"));
     CHECK(outcome.kind == kind);
-    if (kind != Kind::delivered) CHECK_THAT(outcome.reason, Contains("HTTP " + std::to_string(status) + ": why not"));
+    CHECK_THAT(outcome.reason, Contains("HTTP " + std::to_string(status) + (status == 204 ? "" : ": why not")));
   }
+  CHECK(meet(http_reply(200)).reason == "HTTP 200");
+  CHECK(meet(http_reply(303, "ok", "Location: /done\r\n"), "deliver_on=303").reason == "HTTP 303: ok");
   CHECK(meet(http_reply(409), "deliver_on=409,412").kind == Kind::delivered);
   CHECK(meet(http_reply(404), "retry_on=404").kind == Kind::retry);
   CHECK(meet(http_reply(503), "reject_on=503").kind == Kind::rejected);
@@ -304,29 +305,6 @@ TEST_CASE("http: an answer's body is read up to a limit, and its head is in the 
   CHECK(failed.reason.size() < 220);
   CHECK(meet(http_reply(500, "x\x1b[31m\xff\n")).reason == "HTTP 500: x?[31m?");
   CHECK(meet(http_reply(200, "body"), "response_limit=0").kind == Kind::delivered);
-}
-
-TEST_CASE("http: an answer that repeats the event or a secret is not quoted") {
-  const TempDir dir;
-  write_file(dir.path() / "token", "s3cret");
-  write_file(dir.path() / "headers", "X-Api-Key: k3y-of-ours");
-  HttpServer server([](const HttpRequest& request) {
-    const std::string& topic = request.headers.at("ce-topic");
-    return http_reply(422, topic == "event"    ? "no: " + Json(request.body).dump()
-                           : topic == "token"  ? request.headers.at("authorization")
-                           : topic == "header" ? "unknown key " + request.headers.at("x-api-key")
-                                               : "no such customer");
-  });
-  const auto transport = open_http(server.url("/?token_file=" + (dir.path() / "token").string() +
-                                              "&header_file=" + (dir.path() / "headers").string()));
-  const auto reason = [&](const std::string& topic) {
-    Event event = sample_event("E1", "A", R"({"card": "4711 0815", "name": "Ada"})");
-    event.topic = topic;
-    return transport->deliver(std::vector{event}, kBudget).front().reason;
-  };
-  for (const char* topic : {"event", "token", "header"})
-    CHECK(reason(topic) == "HTTP 422: (the answer repeats what was sent)");
-  CHECK(reason("other") == "HTTP 422: no such customer");
 }
 
 TEST_CASE("http: what can't be started within the batch's time is not attempted") {

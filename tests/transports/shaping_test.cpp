@@ -107,7 +107,7 @@ TEST_CASE("shaping: no text changes the structure of a body") {
     std::string text;
     for (int count = *rc::gen::inRange(0, 12); count > 0; --count) text += *piece;
     const std::vector events{sample_event("E1", "A", nlohmann::json(text).dump())};
-    RC_ASSERT(transport->deliver(events, kBudget).front().reason == "");
+    RC_ASSERT(transport->deliver(events, kBudget).front().reason == "HTTP 204");
     const nlohmann::json wanted{{"in", "<" + text + ">"}, {"out", nlohmann::json::array({text})}};
     RC_ASSERT(bed.server.requests().back().body == wanted.dump());
   });
@@ -126,6 +126,18 @@ TEST_CASE("shaping: the content type chooses the escaping") {
   CHECK_THAT(shaping_fault(options + "&mode=batch"), Contains("mode=binary"));
   CHECK_THAT(shaping_fault(options + ";%0D%0AHost:%20b"), Contains("content_type: write"));
   CHECK_THAT(shaping_fault("content_type=text/csv"), Contains("content_type: write"));
+}
+
+TEST_CASE("shaping: XML stays well-formed, and a parser reads from it what XML can hold of a value") {
+  ShapeBed bed;
+  const auto body = [&](const std::string& text) {
+    return bed.body(template_option(text) + "&content_type=application/xml", R"("\u0000\u000b\uffff--\t\r\n")");
+  };
+  const std::string lost = "\uFFFD\uFFFD\uFFFD";
+  CHECK(body("<a>{{payload}}</a>") == "<a>" + lost + "--\t&#13;\n</a>");
+  CHECK(body("<a b='{{payload}}'/>") == "<a b='" + lost + "--&#9;&#13;&#10;'/>");
+  CHECK(body("<a><![CDATA[<{{payload}}]]></a>") == "<a><![CDATA[<" + lost + "--\t\r\n]]></a>");
+  CHECK(body("<a><!-- {{payload}} --></a>") == "<a><!-- " + lost + "&#45;&#45;\t\r\n --></a>");
 }
 
 TEST_CASE("shaping: a bad template is refused with its place") {

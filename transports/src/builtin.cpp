@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
-#include <iterator>
-#include <sstream>
 #include <utility>
 
 #include "common/event_line.hpp"
@@ -46,12 +44,8 @@ constexpr std::array<OptionSpec, 4> kExecOptions{{
 /// These schemes name no place: anything but options behind the colon is a mistake.
 void require_bare(const Url& url) {
   if (url.has_authority || !url.path.empty())
-    throw ConfigError(url.scheme + ": takes no host or path, only options: got '" + url.redacted() + "'");
-}
-
-std::vector<std::string> words_of(const std::string& text) {
-  std::istringstream stream(text);
-  return {std::istream_iterator<std::string>(stream), std::istream_iterator<std::string>()};
+    throw ConfigError(url.scheme + ": takes no host or path, only options: got '" + redacted_with_unknown(url, {}) +
+                      "'");
 }
 
 TransportRegistry::Entry stdout_entry() {
@@ -69,7 +63,7 @@ std::vector<std::string> inherited_by(std::string env) {
   if (env == "none") return {};
   if (env.find('=') != std::string::npos) throw ConfigError("exec: env= takes names such as PATH,LC_*, and no values");
   std::replace(env.begin(), env.end(), ',', ' ');
-  return words_of(env);
+  return transports::words_of(env);
 }
 
 void warn_of_program(const std::string& program, const Options& given, const LogSink& log) {
@@ -90,10 +84,10 @@ TransportRegistry::Entry exec_entry() {
   return {[](const Url& url, const OpenContext& context) {
             if (url.has_authority)
               throw ConfigError("exec: takes a program, not a host; write exec:/path/to/program ARG, got '" +
-                                url.redacted() + "'");
+                                redacted_with_unknown(url, {}) + "'");
             const Options given(url, kExecOptions);
             ExecOptions options;
-            options.command = words_of(url.path);
+            options.command = transports::words_of(url.path);
             options.time_limit = given.duration("timeout");
             options.reject_others = given.text("other") == "reject";
             options.format = transports::line_format(given.text("format"));

@@ -107,6 +107,7 @@ void definition_members(Member& member, Record& definition, Texts& where, Pause&
   member("dead_head", one.dead_head);
   member("cancel_dead", one.cancel_dead);
   member("max_age", one.max_age);
+  member("pause_after", one.pause_after);
   member("secret", one.secret);
   member("old_secret", one.old_secret);
   member("old_secret_until", one.old_secret_until);
@@ -133,6 +134,12 @@ void progress_members(Member& member, Record& progress) {
   member("down_since", progress.down_since);
   member("error_time", progress.error_time);
   member("error", progress.error);
+  member("arrived", progress.history[0].lines);
+  member("arrived_page", progress.history[0].next_page);
+  member("arrived_oldest", progress.history[0].oldest);
+  member("failed", progress.history[1].lines);
+  member("failed_page", progress.history[1].next_page);
+  member("failed_oldest", progress.history[1].oldest);
 }
 
 // The state is written with each batch, so its ids are kept short: each as its distance from the one before.

@@ -43,7 +43,7 @@ std::string attempts_json(const std::vector<Attempt>& attempts) {
 
 HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
-  std::vector<Delivery> deliveries;
+  EventDeliveries deliveries;
   const auto event = context.stores.use([&](IEventRepository& store) {
     auto found = store.find(event_no);
     if (!found) return found;
@@ -141,6 +141,7 @@ HttpResponse stats(const Context& context, const Call& call) {
   StoreCounts counts =
       count_store(figures->stats, figures->time, routes.value_or(std::vector<RouteState>{}), figures->by_channel);
   counts.subscriptions = figures->subscriptions;
+  counts.losses = figures->losses;
   Json object = to_json(counts);
   object["counted_at"] = format_time(figures->time);
   return json_response(object.dump(-1, ' ', false, Json::error_handler_t::replace));

@@ -12,7 +12,7 @@
 #include "receiving_store.hpp"
 #include "session.hpp"
 #include "sources/message_sink.hpp"
-#include "sources/source_records.hpp"
+#include "sources/source_notes.hpp"
 #include "sources/unreadable.hpp"
 #include "text.hpp"
 #include "verb.hpp"
@@ -88,8 +88,6 @@ class ConsumeJob {
   static constexpr Duration kWait = std::chrono::seconds{1};
   static constexpr Duration kFirstPause = std::chrono::milliseconds{250};
   static constexpr Duration kLongestPause = std::chrono::seconds{8};
-  /// Longer than a group takes to get over a member that was killed.
-  static constexpr Duration kLongestUnready = std::chrono::seconds{20};
   static constexpr std::size_t kMostNamed = 10;
   static constexpr std::size_t kMostParts = 1'000'000;
 
@@ -114,12 +112,11 @@ class ConsumeJob {
     else if (!messages.empty() || consumer_->ready())
       announce();
     const auto now = std::chrono::steady_clock::now();
-    if (!messages.empty() || was_ready) active_at_ = now;
     if (!messages.empty() || !was_ready) quiet_since_ = now;
     if (options_.count != 0 && sink_->counts().taken >= options_.count) return false;
     if (!options_.drain) return true;
     const bool drained = consumer_->ready() && now - quiet_since_ >= kWait * 9 / 10;
-    if (!trouble.empty() && (drained || now - active_at_ >= kLongestUnready)) throw TransportError(trouble);
+    if (drained && !trouble.empty()) throw TransportError(trouble);
     return !drained;
   }
 
@@ -160,12 +157,10 @@ class ConsumeJob {
 
   /// The losses come first: behind a checkpoint that is stored, nobody would find them again.
   void remember() {
-    if (const std::vector<brokers::Loss> losses = consumer_->take_losses(); !losses.empty()) {
-      for (const brokers::Loss& loss : losses) {
-        (loss.count ? lost_ : uncounted_) += loss.count.value_or(1);
-        log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
-      }
-      use_notes([&] { record_losses(*store_, source_, losses); });
+    for (const brokers::Loss& loss : consumer_->take_losses()) {
+      (loss.count ? lost_ : uncounted_) += loss.count.value_or(1);
+      log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
+      use_notes([&] { record_loss(*store_, source_, loss.count, loss.reason); });
     }
     const SourcePlace place{consumer_->checkpoint(), wanted_bytes_};
     if (place != std::exchange(place_, place)) use_notes([&] { write_source_place(*store_, source_, place); });
@@ -220,7 +215,7 @@ class ConsumeJob {
 
   /// False: it was stopped meanwhile.
   bool sit_out(const std::string& trouble) {
-    warn(trouble);
+    warn(trouble + "; trying again");
     for (Duration left = std::exchange(pause_, std::min(2 * pause_, kLongestPause)); left > Duration{0};
          left -= kWait) {
       if (!goes_on(std::min(left, kWait))) return false;
@@ -235,7 +230,7 @@ class ConsumeJob {
   }
 
   void warn(const std::string& trouble) {
-    if (std::exchange(trouble_, trouble) != trouble) log_(LogLevel::warning, trouble + "; trying again");
+    if (std::exchange(trouble_, trouble) != trouble) log_(LogLevel::warning, trouble);
     announced_ = false;
   }
 
@@ -271,7 +266,6 @@ class ConsumeJob {
   std::uint64_t lost_{0};
   std::uint64_t uncounted_{0};
   std::chrono::steady_clock::time_point quiet_since_{};
-  std::chrono::steady_clock::time_point active_at_{std::chrono::steady_clock::now()};
   bool announced_{false};
   std::string trouble_;  ///< the last one that was logged
   Duration pause_{kFirstPause};

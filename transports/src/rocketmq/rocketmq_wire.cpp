@@ -11,6 +11,8 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
+#include "waybill/quoting.hpp"
+
 namespace waybill::brokers::rocketmq {
 namespace {
 
@@ -153,7 +155,8 @@ std::uint64_t Response::number(const std::string& name) const {
 }
 
 std::string Response::reason() const {
-  return name_of(code) + (remark.empty() ? "" : ": " + remark.substr(0, std::min<std::size_t>(remark.find('\n'), 300)));
+  const std::string_view line = std::string_view{remark}.substr(0, std::min<std::size_t>(remark.find('\n'), 300));
+  return name_of(code).append(remark.empty() ? "" : ": ").append(whole_characters(line));
 }
 
 void sign(Request& request, const std::string& access_key, std::string_view secret_key) {
@@ -278,6 +281,8 @@ Pulled take_message(std::string_view& bytes) {
     std::string_view value = cut_until(properties, kAfterValue);
     const std::string_view name = cut_until(value, kAfterName);
     if (name == "TAGS") message.routing_key = value;
+    // The key that chose the queue, where the producer tells it; else the one by which the message is looked up.
+    if (name == "__SHARDINGKEY" || (name == "KEYS" && message.key.empty())) message.key = value;
     if (!is_system_property(name)) message.headers.emplace_back(name, value);
   }
   return pulled;
