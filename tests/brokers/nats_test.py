@@ -6,13 +6,14 @@ import sqlite3
 import unittest
 
 import nats_peer
+from consume_contract import ConsumeContract
 from contract import PATIENT, Bounded, Contract
 from peer import PATIENCE, Message
 from source_contract import SourceContract
 from stage import stop
 
 
-class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
+class Nats(Contract, Bounded, SourceContract, ConsumeContract, unittest.TestCase):
     peer_class = nats_peer.Nats
     says_missing, says_wrong_password, says_forbidden = "no .*stream", "Auth", "Permissions Violation"
     says_full = "maximum messages"
@@ -76,6 +77,10 @@ class Nats(Contract, Bounded, SourceContract, unittest.TestCase):
         self.write_numbers([12])
         self.assertNotIn("lost", self.take(1))
         self.assertEqual(self.numbers(), [2, 3, 4, 9, 10, 11, 12])
+        self.assertEqual([(one["messages"], one["uncounted"]) for one in self.stage.stats()["source_losses"]], [(4, 0)])
+        self.assertRegex(self.stage.waybill("stats").stdout, f"/{self.topic}: 4 messages lost, last at .*limits")
+        self.assertIn("4 messages lost", self.stage.waybill("check", status=1).stdout)
+        self.stage.waybill("check", "--lost-within", "0s")
 
     def test_other_subjects_are_no_loss_until_limits_remove_some(self):
         other = "other-" + self.topic

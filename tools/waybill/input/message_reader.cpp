@@ -60,7 +60,7 @@ MessageContent MessageReader::read_events(const brokers::Message& message) const
       take_item({.event = std::move(*event), .is_cloudevent = true}, message, limits_, content);
     else if (!takes_any())
       take_body(message, Format::any, limits_, content);
-    else if (message.body.find(R"("specversion")") != std::string::npos)
+    else if (message.body.starts_with(kGzipMark) || message.body.find(R"("specversion")") != std::string::npos)
       take_body(message, Format::cloudevents, limits_, content);
     return content;
   } catch (const InvalidEvent& error) {
