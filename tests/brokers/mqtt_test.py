@@ -103,7 +103,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.take(1, copy, **old)
         self.put([1], event_payload="x" * 2000)
         self.put([2])
-        self.finish(self.relay(mode="structured", max_packet=1000, **old), but=1)
+        self.finish(self.relay(max_packet=1000, **old), but=1)
         self.assertEqual(self.stage.rows("event_no", "publish_status = ?", FAILED), [("E1",)])
         self.consume(copy, accept="any", client_id=None, **old)
         self.assertEqual(copy.rows("event_no")[1:], [("E2",)])  # The retained message has not come again.

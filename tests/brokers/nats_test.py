@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import os
+import signal
 import sqlite3
 import unittest
 
@@ -48,6 +50,32 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, unittest.TestCase
         self.deliver_to_subscriptions()
         ids = [message.headers["Nats-Msg-Id"] for message in self.peer.read("shop.>")]
         self.assertEqual((len(ids), ids.count("E1")), (3, 1))
+
+    def test_another_subscription_and_a_replay_are_no_duplicates(self):
+        url = self.peer.url(self.topic)
+        for name in "ab":
+            self.stage.waybill("subscriptions", "add", name, "--to", url)
+        self.put([1])
+        self.deliver_to_subscriptions()
+        self.stage.waybill("replay", "a", "--since", "1h")
+        self.deliver_to_subscriptions()
+        self.assertEqual(len(self.peer.read(self.topic)), 3)
+
+    def test_a_subscriptions_second_attempt_is_a_duplicate(self):
+        url = self.peer.url(self.topic, timeout="1s")
+        self.stage.waybill("subscriptions", "add", "a", "--to", url)
+        self.put([0])
+        relay = self.stage.run("relay", "--allow-destination", self.peer.url("*"))
+        self.stage.wait(lambda: self.peer.read(self.topic))
+        os.kill(self.peer.number("pid"), signal.SIGSTOP)
+        try:
+            self.put([1])
+            self.wait_for_log("no confirmation")
+        finally:
+            os.kill(self.peer.number("pid"), signal.SIGCONT)
+        self.assertEqual(stop(relay), 0)
+        self.deliver_to_subscriptions()
+        self.assertEqual(len(self.peer.read(self.topic)), 1)
 
     def test_an_event_that_is_set_back_to_pending_is_no_duplicate(self):
         self.put([1])

@@ -16,12 +16,16 @@ constexpr std::string_view kSkipping = "skip";
 bool is_behind(const Held& row) { return !row.dead && row.due == Held::kNever; }
 
 /// Adds the event to the claim, with the state of this delivery in place of its own.
-void take(Claim& claim, const Event& stored, Held row, bool held, std::optional<std::int32_t> attempts) {
+void take(Claim& claim, Id subscription, const Event& stored, Held row, bool held,
+          std::optional<std::int32_t> attempts) {
   DeliveryState state;
   state.publish_status = Status::in_progress;
   state.retry_count = row.attempts;
   state.max_retry_count = attempts.value_or(stored.max_retry_count);
   state.last_publish_time = claim.time;
+  // By this a broker tells another attempt from another subscription's copy and from a replay.
+  state.locked_by =
+      "subscription " + std::to_string(subscription) + '-' + std::to_string(row.queued.time_since_epoch().count());
   static_cast<DeliveryState&>(claim.events.emplace_back(stored)) = std::move(state);
   claim.rows.push_back(std::move(row));
   claim.held.push_back(held);
@@ -218,7 +222,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
       continue;
     }
     const bool alone = is_suspect(one.row, attempts.value_or(events[at]->max_retry_count));
-    if (!alone || claim.events.empty()) take(claim, *events[at], std::move(one.row), one.held, attempts);
+    if (!alone || claim.events.empty()) take(claim, id_, *events[at], std::move(one.row), one.held, attempts);
     if (alone) break;
   }
   hold(waiting, leaving);
@@ -238,7 +242,7 @@ Claim Queue::claim_of(const Ids& batch, std::optional<std::int32_t> attempts) {
     const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
     if (one == unfinished.end()) continue;
     one->second.row.aggregate = aggregate_of(*event);
-    take(claim, *event, one->second.row, one->second.held, attempts);
+    take(claim, id_, *event, one->second.row, one->second.held, attempts);
   }
   return claim;
 }

@@ -48,6 +48,11 @@ bool is_reserved_header(std::string_view name) {
   return begins_like(name, "nats-") || same_header_name(name, "content-type") || name == "CC" || name == "BCC";
 }
 
+std::string_view mode_of(const Broker& broker, const Settings& settings) {
+  const std::string_view mode = settings.options.text("mode");
+  return mode == "binary" && broker.lacks_headers != nullptr && broker.lacks_headers(settings) ? "structured" : mode;
+}
+
 std::string_view template_of(const Settings& settings, std::string_view option) {
   return option.empty() ? std::string_view{} : settings.options.text(option);
 }
@@ -72,7 +77,7 @@ MessageWriter::Mode MessageWriter::mode_named(std::string_view name) {
 
 MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
     : binding_(broker.binding),
-      mode_(mode_named(settings.options.text("mode"))),
+      mode_(mode_named(mode_of(broker, settings))),
       needs_topic_(broker.topic_option.empty()),
       topic_(needs_topic_ ? settings.path : template_of(settings, broker.topic_option)),
       routing_key_(template_of(settings, broker.routing_key_option)),
@@ -83,7 +88,8 @@ EndpointFields MessageWriter::fields() const {
 }
 
 bool MessageWriter::fields_say_all() const {
-  return !addresses_by("{aggregate_type}") && !addresses_by("{aggregate_id}") && !addresses_by("{event_no}");
+  return !addresses_by("{aggregate_type}") && !addresses_by("{aggregate_id}") && !addresses_by("{event_no}") &&
+         !addresses_by("{delivery}");
 }
 
 Message MessageWriter::write(const Event& event, std::string_view origin) const {
