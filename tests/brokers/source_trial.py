@@ -24,7 +24,9 @@ def write_messages(peer, count):
     chance, written, has_keys = random.Random(1), {}, peer.kind in ("kafka", "rocketmq")
     for key in [*(f"key-{at}" for at in range(KEYS - 1)), ""]:
         bodies = untidy_bodies(count // KEYS, chance, peer.kind != "rocketmq")
-        peer.write("trial", [Message({}, body) for body in bodies], *[key] * has_keys)
+        # RocketMQ's client chooses a queue by the key, but does not send it.
+        headers = {"__SHARDINGKEY": key} if key and peer.kind == "rocketmq" else {}
+        peer.write("trial", [Message(headers, body) for body in bodies], *[key] * has_keys)
         written.setdefault(key if has_keys else "", []).extend(bodies)
     return written
 
