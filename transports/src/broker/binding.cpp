@@ -57,6 +57,12 @@ std::string_view template_of(const Settings& settings, std::string_view option) 
   return option.empty() ? std::string_view{} : settings.options.text(option);
 }
 
+std::string key_template_of(const Broker& broker, const Settings& settings) {
+  std::string text{template_of(settings, broker.key_option)};
+  if (!text.empty() && !settings.options.given(broker.key_option)) text += broker.default_key_suffix;
+  return text;
+}
+
 std::string quoted_as_json(std::string_view text) { return '"' + transports::json_escaped(text) + '"'; }
 
 /// A column's text that is no JSON has become a JSON string. One whose characters are JSON can't have come about so,
@@ -81,7 +87,7 @@ MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
       needs_topic_(broker.topic_option.empty()),
       topic_(needs_topic_ ? settings.path : template_of(settings, broker.topic_option)),
       routing_key_(template_of(settings, broker.routing_key_option)),
-      key_(template_of(settings, broker.key_option)) {}
+      key_(key_template_of(broker, settings)) {}
 
 EndpointFields MessageWriter::fields() const {
   return {addresses_by("{topic}"), addresses_by("{event_type}"), addresses_by("{routing_key}")};

@@ -7,6 +7,7 @@
 #include <optional>
 #include <stdexcept>
 
+#include "waybill/binary_body.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::transports {
@@ -24,10 +25,7 @@ constexpr std::size_t kKeyPair = 64;  // seed and public key
 const unsigned char* bytes_of(std::string_view text) { return reinterpret_cast<const unsigned char*>(text.data()); }
 
 std::string to_base64(const unsigned char* bytes, std::size_t count) {
-  std::string text(4 * ((count + 2) / 3) + 1, '\0');
-  const int length = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()), bytes, static_cast<int>(count));
-  text.resize(static_cast<std::size_t>(length));
-  return text;
+  return base64_encode({reinterpret_cast<const char*>(bytes), count});
 }
 
 std::optional<Bytes> from_base64(std::string_view text) {

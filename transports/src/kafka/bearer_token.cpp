@@ -15,6 +15,7 @@
 
 #include "broker/client_support.hpp"
 #include "exec/child_process.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/text_file.hpp"
 
 namespace waybill::brokers {
@@ -25,19 +26,12 @@ constexpr std::size_t kLongestToken = 65536;
 constexpr std::chrono::seconds kAssumedLife{60};
 constexpr std::chrono::seconds kLongestLife{86400};
 
+/// Up to the next dot. Empty when it is no base64url.
 std::string from_base64url(std::string_view text) {
-  constexpr std::string_view kDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::string bytes;
-  std::size_t bits = 0;
-  unsigned count = 0;
-  for (const char digit : text.substr(0, text.find_first_not_of(kDigits))) {
-    bits = bits << 6U | kDigits.find(digit);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    bytes += static_cast<char>(bits >> count);
-  }
-  return bytes;
+  std::string part{text.substr(0, text.find('.'))};
+  std::replace(part.begin(), part.end(), '-', '+');
+  std::replace(part.begin(), part.end(), '_', '/');
+  return base64_decode(part).value_or("");
 }
 
 /// Some providers write a number as a string.

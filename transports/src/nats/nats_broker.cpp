@@ -19,8 +19,8 @@ namespace {
 
 constexpr OptionSpec kNatsCredentials{"creds_file", OptionType::text, "", "a user's JWT and seed, as nsc writes them"};
 constexpr std::array<OptionSpec, 2> kNatsProducerOptions{{
-    {"message_id", OptionType::text, "{event_no}~{origin}~{delivery}",
-     "Nats-Msg-Id, by which a stream drops repetitions; the default has the subject, too"},
+    {"message_id", OptionType::text, "{event_no}~{origin}",
+     "Nats-Msg-Id, by which a stream drops repetitions; the default is followed by delivery and subject"},
     kNatsCredentials,
 }};
 constexpr std::array<OptionSpec, 2> kNatsConsumerOptions{{
@@ -160,6 +160,7 @@ const Broker& nats_broker() {
       .producer = {"[USER@]HOST:PORT/SUBJECT", kNatsProducerOptions, connect_to_any<IProducer, NatsProducer>,
                    check_nats<false>},
       .consumer = {"[USER@]HOST:PORT/SUBJECT", kNatsConsumerOptions, connect_nats_consumer, check_nats<true>},
+      .default_key_suffix = "~{delivery}",
   };
   return broker;
 }

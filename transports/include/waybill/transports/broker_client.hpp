@@ -171,6 +171,8 @@ struct Broker {
   Side<IConsumer> consumer{};
   /// Whether messages have no headers with these settings, so that binary mode gives way to structured. May be null.
   bool (*lacks_headers)(const Settings&){nullptr};
+  /// With placeholders: follows the default of `key_option`, but not a value that the URL gives.
+  std::string_view default_key_suffix{};
 };
 
 /// Each is defined if its switch is on.
