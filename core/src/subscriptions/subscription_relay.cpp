@@ -92,6 +92,7 @@ class SubscriptionRelay::Impl {
     visit(table_scan_);
   }
   void follow_clock();
+  void update_watch();
   void follow(Ledger& ledger);
   void survey(Ledger& ledger);
   [[nodiscard]] bool is_ready(const Lane& lane, Timestamp now) const;
@@ -109,6 +110,7 @@ class SubscriptionRelay::Impl {
   IEventRepository& store_;
   subscribed::LaneSetting setting_;
   OutageWatch outages_;
+  std::optional<std::vector<OutageWatch::Destination>> unwatched_;  ///< the lanes, until outages_ knows them
   subscribed::Catalog catalog_;
   std::optional<std::int64_t> followed_;  ///< the revision that the lanes are of
   std::map<Id, Lane> lanes_;
@@ -136,6 +138,7 @@ void SubscriptionRelay::Impl::open() {
   for (const auto& [subscription, start] : setting_.options.configured)
     subscribed::store_configured(store_, subscription, start, setting_.log);
   has_any_ = read_ledger(store_, catalog_, [&](Ledger& ledger) { follow(ledger); });
+  update_watch();
   for (auto& [id, lane] : lanes_)
     if (lane.subscription().configured) lane.open(store_.now());
 }
@@ -168,7 +171,12 @@ void SubscriptionRelay::Impl::follow(Ledger& ledger) {
     known.insert(one.id);
   }
   std::erase_if(lanes_, [&](const auto& one) { return !known.contains(one.first); });
-  outages_.follow(std::move(destinations));
+  unwatched_ = std::move(destinations);
+}
+
+// Outside a transaction, because the watch calls the store while it holds its own lock.
+void SubscriptionRelay::Impl::update_watch() {
+  if (auto destinations = std::exchange(unwatched_, std::nullopt)) outages_.follow(std::move(*destinations));
 }
 
 // What this relay has done itself, its lanes know. Not what others have queued, or given back.
@@ -218,6 +226,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     has_any_ = write_ledger(store_, catalog_, [&](Ledger& ledger) { exchange(ledger, done = {}, room, works); });
     account(done, step);
   }
+  update_watch();
   if (!has_any_) {
     lanes_.clear();
     followed_.reset();
