@@ -46,10 +46,13 @@ bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
   return !complete_;
 }
 
+// The caller rests by itself, and after a whole look it may wait for the next commit. So only a look that goes on with
+// a backlog may leave out the search for replaced rows.
 bool AdoptedStore::discover(bool waits) {
-  if (waits) compare_again_ = {};
+  if (waits || complete_) compare_again_ = {};
+  const bool compares = steady_clock::now() >= compare_again_;
   chunk_ = kMost;
-  const bool more = lock_intake(waits) && look_at_all({});
+  const bool more = lock_intake(waits) && (look_at_all({}) || !compares);
   // Claims report dead events, but a connection that serves subscriptions or `retry` makes none.
   for (const Event& event : std::exchange(dead_, {}))
     if (log_) log_(LogLevel::warning, event.event_no + " is dead: " + event.fail_reason.value_or(""));
