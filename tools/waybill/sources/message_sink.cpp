@@ -120,7 +120,8 @@ void MessageSink::print_new_events() {
   counts_.repeated += events_.size() - numbers.size();
 }
 
-/// Of the messages from kept() to `end`, whose events are all stored.
+/// Stores the refused messages from kept() to `end` as dead events. The events of those messages must be stored
+/// already.
 void MessageSink::keep_dead(std::size_t end) {
   std::vector<NewEvent> dead;
   std::vector<std::string> reasons;

@@ -133,7 +133,8 @@ class ConsumeJob {
     remember();
   }
 
-  /// Before it ends at an error of the store, which says more than any that these calls could add.
+  /// Acknowledges what was stored before the store failed. An error here is only logged, so that the store's is
+  /// reported.
   void give_back_the_rest() noexcept {
     try {
       wanted_bytes_ = sink_->refused_bytes();

@@ -1,22 +1,17 @@
 #include "broker/log_place.hpp"
 
-#include <algorithm>
 #include <charconv>
+
+#include "broker/checkpoint_text.hpp"
 
 namespace waybill::brokers {
 namespace {
 
 constexpr std::string_view kPlaceSign = "waybill";
 
-std::string_view cut_field(std::string_view& text, char end) {
-  const std::string_view field = text.substr(0, text.find(end));
-  text.remove_prefix(std::min(field.size() + 1, text.size()));
-  return field;
-}
-
 template <class Number>
 bool cut_decimal(std::string_view& text, Number& number) {
-  const std::string_view field = cut_field(text, ' ');
+  const std::string_view field = cut_word(text, ' ');
   const auto [end, error] = std::from_chars(field.data(), field.data() + field.size(), number);
   return error == std::errc{} && end == field.data() + field.size();
 }
@@ -30,7 +25,7 @@ std::string LogPlace::text() const {
 
 std::optional<LogPlace> LogPlace::parse(std::string_view text) {
   LogPlace place;
-  if (cut_field(text, ' ') != kPlaceSign || !cut_decimal(text, place.next) || place.next < kOldest) return std::nullopt;
+  if (cut_word(text, ' ') != kPlaceSign || !cut_decimal(text, place.next) || place.next < kOldest) return std::nullopt;
   if (text.empty()) return place;
   Landmark landmark;
   if (!cut_decimal(text, landmark.offset) || landmark.offset < 0 || landmark.offset >= place.next) return std::nullopt;
@@ -51,11 +46,11 @@ std::string checkpoint_of(const LogPlaces& places, std::string_view owner) {
 
 LogPlaces places_of(std::string_view checkpoint, std::string_view owner) {
   LogPlaces places;
-  if (cut_field(checkpoint, '\n') != owner) return places;
+  if (cut_word(checkpoint, '\n') != owner) return places;
   for (LogPlaces::mapped_type* numbered = nullptr; !checkpoint.empty();) {
-    std::string_view line = cut_field(checkpoint, '\n');
+    std::string_view line = cut_word(checkpoint, '\n');
     std::int32_t number = 0;
-    if (const std::string_view name = cut_field(line, ' '); !name.empty())
+    if (const std::string_view name = cut_word(line, ' '); !name.empty())
       numbered = &places[std::string{name}];
     else if (numbered != nullptr && cut_decimal(line, number))
       if (auto place = LogPlace::parse(line)) numbered->emplace(number, std::move(*place));

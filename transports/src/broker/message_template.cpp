@@ -8,6 +8,7 @@
 #include <limits>
 #include <optional>
 
+#include "broker/checkpoint_text.hpp"
 #include "shaping/json_text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/quoting.hpp"
@@ -26,13 +27,6 @@ constexpr std::array<std::pair<std::string_view, std::string Message::*>, 5> kMe
     {"position", &Message::position},
 }};
 
-/// Removes what stands before the first separator, and that too.
-std::string_view take_until(std::string_view& text, std::string_view separators) {
-  const std::string_view front = text.substr(0, text.find_first_of(separators));
-  text.remove_prefix(std::min(text.size(), front.size() + 1));
-  return front;
-}
-
 std::optional<std::size_t> index_in(std::string_view text) {
   std::size_t index = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), index);
@@ -41,7 +35,7 @@ std::optional<std::size_t> index_in(std::string_view text) {
 
 bool is_message_placeholder(std::string_view name) {
   const bool has_path = name.find('.') != std::string_view::npos;
-  const std::string_view field = take_until(name, ".");
+  const std::string_view field = cut_word(name, '.');
   if (field == "header" || field == "body") return !name.empty();
   if (has_path) return (field == "topic" || field == "routing_key") && index_in(name).has_value();
   return std::any_of(kMessageFields.begin(), kMessageFields.end(), [&](const auto& one) { return one.first == field; });
@@ -60,20 +54,20 @@ std::string_view json_child(std::string_view json, std::string_view name) {
 
 std::string scalar_at(std::string_view json, std::string_view path) {
   json = transports::json_trimmed(json);
-  while (!path.empty()) json = transports::json_trimmed(json_child(json, take_until(path, ".")));
+  while (!path.empty()) json = transports::json_trimmed(json_child(json, cut_word(path, '.')));
   if (json.starts_with('"')) return json_unquote(json);
   return std::string{json == "null" || json.starts_with('{') || json.starts_with('[') ? "" : json};
 }
 
 /// MQTT parts the levels of a topic by slashes and allows dots in them; the other brokers use dots.
 std::string_view level_of(std::string_view topic, std::size_t index) {
-  const std::string_view separator = topic.find('/') == std::string_view::npos ? "." : "/";
-  for (; index > 0 && !topic.empty(); --index) take_until(topic, separator);
-  return take_until(topic, separator);
+  const char separator = topic.find('/') == std::string_view::npos ? '.' : '/';
+  for (; index > 0 && !topic.empty(); --index) cut_word(topic, separator);
+  return cut_word(topic, separator);
 }
 
 std::string value_named(std::string_view name, const Message& message, std::string_view json) {
-  const std::string_view field = take_until(name, ".");
+  const std::string_view field = cut_word(name, '.');
   if (field == "body") return scalar_at(json, name);
   for (const auto& [known, member] : kMessageFields)
     if (known == field)
@@ -100,7 +94,7 @@ MessageTemplate::MessageTemplate(std::string_view option, std::string_view text)
       throw refusal("its braces are not in pairs");
     std::string_view names = text.substr(open + 1, close - open - 1);
     do {
-      if (!is_message_placeholder(part.names.emplace_back(take_until(names, "|"))))
+      if (!is_message_placeholder(part.names.emplace_back(cut_word(names, '|'))))
         throw refusal("{" + printable_line(part.names.back()) + "} is no part of a message");
     } while (!names.empty());
     text.remove_prefix(close + 1);
