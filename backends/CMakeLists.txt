@@ -3,9 +3,9 @@ waybill_library(backends SOURCES
   src/open.cpp
   src/common/adopted_copies.cpp
   src/common/adopted_filters.cpp
-  src/common/adopted_intake.cpp
   src/common/adopted_key_reuse.cpp
   src/common/adopted_keys.cpp
+  src/common/adopted_registration.cpp
   src/common/adopted_schema.cpp
   src/common/adopted_show.cpp
   src/common/adopted_sql.cpp
@@ -14,20 +14,20 @@ waybill_library(backends SOURCES
   src/common/adopted_values.cpp
   src/common/ages.cpp
   src/common/backups.cpp
-  src/common/bookmark.cpp
-  src/common/books.cpp
   src/common/clock_watch.cpp
   src/common/column_times.cpp
   src/common/consuming.cpp
+  src/common/counters.cpp
   src/common/drift.cpp
   src/common/drift_findings.cpp
   src/common/init_run.cpp
   src/common/new_event_cursor.cpp
   src/common/positions.cpp
-  src/common/questions.cpp
+  src/common/queries.cpp
   src/common/repetitions.cpp
   src/common/requests.cpp
   src/common/rollup.cpp
+  src/common/saved_cursor.cpp
   src/common/schema.cpp
   src/common/sql_template.cpp
   src/common/statements.cpp

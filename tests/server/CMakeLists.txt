@@ -8,7 +8,7 @@ waybill_test(server LIBS waybill::server waybill::backends SOURCES
   http_server_test.cpp
   metrics_test.cpp
   repeater_test.cpp
-  seats_test.cpp
+  eviction_test.cpp
   spool_test.cpp
   store_figures_test.cpp
   watch_pages_test.cpp)

@@ -112,7 +112,8 @@ class AdoptedStore : public Table {
   [[nodiscard]] Finding row_finding(std::int64_t among);
   [[nodiscard]] ClaimResult finished(ClaimResult claimed, bool more);
 
-  // How rows get into the delivery table, and out of it: adopted_intake.cpp. A result says whether there may be more.
+  // How rows get into the delivery table, and out of it: adopted_registration.cpp. A result says whether there may be
+  // more.
   /// Only where the key is the events' id.
   struct KeyRange {
     std::optional<std::int64_t> behind{};
@@ -120,7 +121,7 @@ class AdoptedStore : public Table {
   };
   bool bring_in(const ClaimRequest& request, bool waits);
   bool look_at_all(const ClaimRequest& request);
-  [[nodiscard]] bool lock_intake(bool waits);
+  [[nodiscard]] bool lock_registration(bool waits);
   /// The key up to which a chunk of pending rows lies behind the registered ones. nullopt: there are not so many.
   [[nodiscard]] std::optional<std::int64_t> end_of_next_part();
   /// Adds the place that {up_to} has, if it has one.

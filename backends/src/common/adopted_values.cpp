@@ -39,15 +39,17 @@ int value_bits(const std::string& type) {
 }
 
 /// A branch of a CASE that says what is wrong with a column. Its name is an identifier, or the key's.
-std::string told_when(const std::string& condition, const TableFacts::Column& theirs, std::string_view use,
-                      const std::string& what) {
+std::string problem_when(const std::string& condition, const TableFacts::Column& theirs, std::string_view use,
+                         const std::string& what) {
   std::string name = theirs.name;
   std::erase_if(name, [](char c) { return c == '\'' || c == '\\'; });
   return " WHEN " + condition + " THEN 'column " + name + (name == use ? "" : " (" + std::string(use) + ")") + " " +
          what + "'";
 }
 
-std::string first_told(const std::string& branches) { return branches.empty() ? "NULL" : "CASE" + branches + " END"; }
+std::string first_problem(const std::string& branches) {
+  return branches.empty() ? "NULL" : "CASE" + branches + " END";
+}
 
 }  // namespace
 
@@ -192,38 +194,38 @@ std::string AdoptedTable::flaw() const {
     const Column& theirs = has(name) ? mapped(name) : first_key();
     const std::string value = in_row(theirs);
     if (theirs.nullable && is_needed(name) && name != "aggregate_id")  // for which the key stands in
-      branches += told_when(value + " IS NULL", theirs, name, "is NULL");
+      branches += problem_when(value + " IS NULL", theirs, name, "is NULL");
     if (has(name) && may_hold_bytes(theirs))
-      branches += told_when("NOT " + is_utf8(theirs) + " AND LENGTH(" + value + ") <> 16", theirs, name,
-                            "holds bytes that are neither UTF-8 nor a UUID");
+      branches += problem_when("NOT " + is_utf8(theirs) + " AND LENGTH(" + value + ") <> 16", theirs, name,
+                               "holds bytes that are neither UTF-8 nor a UUID");
     // A number that is made of the key has the table's name in front, and two digits for a byte.
     std::size_t longest = has(name) ? theirs.max_chars : model_.table.size();
     if (!has(name))
       for (const std::string& part : named_by_) longest += 3 + 2 * column(part)->max_chars;
     const std::string most = std::to_string(kKeptChars);
     if (longest > kKeptChars || (dialect_ == Dialect::mysql && theirs.type == "json"))
-      branches += told_when("CHAR_LENGTH(" + content(name) + ") > " + most, theirs, name,
-                            "is longer than " + most + " characters");
+      branches += problem_when("CHAR_LENGTH(" + content(name) + ") > " + most, theirs, name,
+                               "is longer than " + most + " characters");
   }
   for (const std::string_view name : {"event_payload", "event_headers"})
     if (has(name) && may_hold_bytes(mapped(name)))
-      branches += told_when("NOT " + is_utf8(mapped(name)), mapped(name), name, "holds bytes that are not UTF-8");
+      branches += problem_when("NOT " + is_utf8(mapped(name)), mapped(name), name, "holds bytes that are not UTF-8");
   if (constexpr std::string_view name = "event_version"; has(name) && !is_int(mapped(name)).empty())
-    branches += told_when("NOT " + is_int(mapped(name)), mapped(name), name, "is no whole number of 32 bits");
+    branches += problem_when("NOT " + is_int(mapped(name)), mapped(name), name, "is no whole number of 32 bits");
   // An event must not go out before its time, and nobody knows when that is.
   if (constexpr std::string_view name = "next_retry_time"; has(name) && !times_.is_unreadable(name).empty())
-    branches += told_when(times_.is_unreadable(name), mapped(name), name, "holds no time that waybill can read");
-  return first_told(branches);
+    branches += problem_when(times_.is_unreadable(name), mapped(name), name, "holds no time that waybill can read");
+  return first_problem(branches);
 }
 
 /// Why no search for new rows takes the row, or NULL.
 std::string AdoptedTable::never_found() const {
   std::string branches =
-      told_when("NOT (" + has_key() + ")", first_key(), "the key", key_is_id_ ? "is no whole number" : "is NULL");
+      problem_when("NOT (" + has_key() + ")", first_key(), "the key", key_is_id_ ? "is no whole number" : "is NULL");
   for (const std::string_view name : {"publish_status", "deleted"})
     if (has(name) && !(time_is_status_ && name == "publish_status"))
-      branches += told_when(own(name) + " IS NULL", mapped(name), name, "is NULL");
-  return first_told(branches);
+      branches += problem_when(own(name) + " IS NULL", mapped(name), name, "is NULL");
+  return first_problem(branches);
 }
 
 }  // namespace waybill::backends

@@ -30,7 +30,7 @@ std::string by_unit(const std::string& count, const std::array<std::string, 4>& 
 
 }  // namespace
 
-std::shared_ptr<const TimeZone> told_zone(const Driver& driver, const TableModel& model) {
+std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model) {
   if (is_message_table(model)) return driver.own_zone ? driver.own_zone : TimeZone::find("UTC");
   std::string said = model.time_zone;
   // A model that only names its product has not been given one of its layouts yet.
@@ -50,7 +50,7 @@ ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const 
       table_(model.table),
       source_(quoted_name(facts.name)),
       is_ours_(is_our_table(dialect_, model, facts)),
-      zone_(told_zone(statements.driver(), model)) {
+      zone_(configured_zone(statements.driver(), model)) {
   for (const auto& [ours, theirs] : model.columns) {
     const Column* one = facts.column(theirs);
     if (!is_time(ours) || one == nullptr) continue;

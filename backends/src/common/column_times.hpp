@@ -13,7 +13,7 @@ namespace waybill::backends {
 
 /// The zone of those of a table's times that name none, as far as somebody has said it. nullptr: nobody has, or only
 /// the server knows the name.
-[[nodiscard]] std::shared_ptr<const TimeZone> told_zone(const Driver& driver, const TableModel& model);
+[[nodiscard]] std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model);
 /// The present offset of a zone that the server knows; empty: of its own. nullopt: it does not, or is no server.
 [[nodiscard]] std::optional<Duration> server_offset(Statements& statements, const std::string& zone = {});
 

@@ -70,17 +70,18 @@ void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
     add_problem(drift, "NULL allowed", vital);
   }
   // How often to try is the user's choice, but not the first status or the zone of the times.
-  const bool is_fixed = hides_rows(real.name) || wanted.fallback.starts_with('(');
-  if (!wanted.fallback.empty() && (is_fixed ? !says_the_same(real.fallback, wanted.fallback) : real.fallback.empty())) {
-    mended.fallback = wanted.fallback;
-    add_problem(drift, real.fallback.empty() ? "no default" : "the default " + real.fallback, vital);
+  const bool is_fixed = hides_rows(real.name) || wanted.default_value.starts_with('(');
+  if (!wanted.default_value.empty() &&
+      (is_fixed ? !says_the_same(real.default_value, wanted.default_value) : real.default_value.empty())) {
+    mended.default_value = wanted.default_value;
+    add_problem(drift, real.default_value.empty() ? "no default" : "the default " + real.default_value, vital);
   }
   if (!says_the_same(real.on_update, wanted.on_update)) {
     mended.on_update = wanted.on_update;
     add_problem(drift, wanted.on_update.empty() ? real.on_update : "no " + wanted.on_update, false);
   }
-  if (wanted.counts && !real.counts) {
-    mended.counts = true;
+  if (wanted.auto_increment && !real.auto_increment) {
+    mended.auto_increment = true;
     add_problem(drift, "no auto-increment", true);
   }
 }
@@ -93,7 +94,7 @@ ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, cons
   if (real == nullptr) {
     add_problem(drift, "missing", true);
     // With a default for its status, every event that was delivered would be pending again.
-    drift.by_hand = wanted.name == "id" || is_status(wanted.name) || (wanted.not_null && wanted.fallback.empty());
+    drift.by_hand = wanted.name == "id" || is_status(wanted.name) || (wanted.not_null && wanted.default_value.empty());
     return drift;
   }
   drift.real = *real;
@@ -105,7 +106,7 @@ ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, cons
   }
   if (drift.mended.not_null && !real->not_null) {
     drift.nulls = if_visible([&] { return some_rows(statements, "null_rows", table.name, wanted.name); });
-    if (drift.nulls.count != 0 && drift.mended.fallback.empty()) {
+    if (drift.nulls.count != 0 && drift.mended.default_value.empty()) {
       add_problem(drift, "NULL in " + rows_text(drift.nulls.count) + ", such as event " + drift.nulls.example, false);
       drift.by_hand = true;
     }
@@ -157,7 +158,8 @@ TableDrift compare_table(Statements& statements, const ShapeRules& rules, TableS
 bool has_our_times(const ShapeRules& rules, const TableShape& jobs) {
   const TableShape ours = shape_in(rules.script, kJobsName, rules.escapes);
   for (const char* name : {"create_time", "update_time"})
-    if (const ColumnShape* time = jobs.column(name); time && says_the_same(time->fallback, ours.column(name)->fallback))
+    if (const ColumnShape* time = jobs.column(name);
+        time && says_the_same(time->default_value, ours.column(name)->default_value))
       return true;
   return false;
 }
@@ -168,7 +170,7 @@ bool has_our_times(const ShapeRules& rules, const TableShape& jobs) {
 bool is_made_by_init(Statements& statements, const ShapeRules& rules, const TableShape& jobs) {
   if (has_our_times(rules, jobs)) return true;
   const ColumnShape* id = jobs.column("id");
-  return id != nullptr && id->counts &&
+  return id != nullptr && id->auto_increment &&
          if_visible([&] { return first_text(statements.named("note").add(kMakerNote)).has_value(); });
 }
 

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 
+#include "common/adopted_columns.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {
 namespace {
 
 /// It changes no row, and finds none.
-class IdleStatement final : public Statement {
+class NullStatement final : public Statement {
  public:
   std::size_t run() override { return 0; }
   std::int64_t inserted_id() const override { return 0; }
@@ -31,12 +32,12 @@ class IdleStatement final : public Statement {
 
 // A table that the rehearsal has only pretended to make is empty. Whoever asks whether it is there hears the truth.
 std::unique_ptr<Statement> prepare_to_read(const Driver& real, const std::string& sql) {
-  if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<IdleStatement>();
+  if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<NullStatement>();
   try {
     return real.prepare(sql);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema || sql.ends_with("LIMIT 0")) throw;
-    return std::make_unique<IdleStatement>();
+    return std::make_unique<NullStatement>();
   }
 }
 
@@ -47,15 +48,12 @@ bool is_among(const std::vector<MissingPart>& parts, const std::string& table, c
 
 std::string definition_text(const ColumnShape& column) {
   return column.type + (column.collation.empty() ? "" : " COLLATE " + column.collation) +
-         (column.not_null ? " NOT NULL" : "") + (column.fallback.empty() ? "" : " DEFAULT " + column.fallback) +
-         (column.on_update.empty() ? "" : " " + column.on_update) + (column.counts ? " auto-increment" : "");
+         (column.not_null ? " NOT NULL" : "") +
+         (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) +
+         (column.on_update.empty() ? "" : " " + column.on_update) + (column.auto_increment ? " auto-increment" : "");
 }
 
-std::string problems_of(const ColumnDrift& column) {
-  std::string text;
-  for (const std::string& problem : column.problems) text += (text.empty() ? "" : "; ") + problem;
-  return text;
-}
+std::string problems_of(const ColumnDrift& column) { return list_of(column.problems, "; "); }
 
 }  // namespace
 
@@ -69,7 +67,7 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
     // Each `init` copies the rows that a trigger has missed. That is a change to tell only behind another one.
     if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);
   };
-  rehearsing_.emplace(std::move(driver));
+  dry_run_.emplace(std::move(driver));
   log_ = [this, told = std::move(log_)](LogLevel level, std::string_view line) {
     // The delivery table of the jobs can't be worked out while their table is only planned.
     const bool is_new = std::find(plan_->begin(), plan_->end(), "create table biz_message_event") != plan_->end();

@@ -23,7 +23,7 @@ class InitRun {
   InitRun(const InitRun&) = delete;
   InitRun& operator=(const InitRun&) = delete;
 
-  [[nodiscard]] Statements& statements() { return rehearsing_ ? *rehearsing_ : real_; }
+  [[nodiscard]] Statements& statements() { return dry_run_ ? *dry_run_ : real_; }
   /// For make_parts() and create_delivery_tables().
   [[nodiscard]] const LogSink& log() const noexcept { return log_; }
 
@@ -42,7 +42,7 @@ class InitRun {
   Statements& real_;
   LogSink log_;
   std::vector<std::string>* plan_;
-  std::optional<Statements> rehearsing_;
+  std::optional<Statements> dry_run_;
   std::vector<MissingPart> blocked_;  ///< keys that can't be made; `text` says why
 };
 

@@ -6,7 +6,19 @@
 namespace waybill::backends {
 
 /// Of upkeep: somebody waits for its end, or IStoreCare::work_in_background().
-enum class Manner { asked, background };
+enum class Priority { foreground, background };
+
+/// Raises `depth` while it lives. A store must not replace its connection under work that is nested in other work.
+class WorkLevel {
+ public:
+  explicit WorkLevel(int& depth) : depth_(++depth) {}
+  ~WorkLevel() { --depth_; }
+  WorkLevel(const WorkLevel&) = delete;
+  WorkLevel& operator=(const WorkLevel&) = delete;
+
+ private:
+  int& depth_;
+};
 
 /// Thread-confined.
 ///

@@ -10,7 +10,24 @@
 
 namespace waybill::backends {
 
-/// Leaves of `events`, which are in the page's order, those that it takes.
+/// An optional index (`indexes=full`) that can find the events of a filter without a scan of the table.
+struct FilterIndex {
+  std::string_view index;
+  std::optional<std::string> EventFilter::*value;  ///< The field that it begins with, or nullptr for create_time.
+
+  [[nodiscard]] bool serves(const EventFilter& filter) const {
+    return value != nullptr ? (filter.*value).has_value() : filter.created_from || filter.created_until;
+  }
+};
+
+inline constexpr FilterIndex kTypeIndex{"idx_event_type_create_time", &EventFilter::event_type};
+inline constexpr FilterIndex kTopicIndex{"idx_topic_create_time", &EventFilter::topic};
+inline constexpr FilterIndex kTimeIndex{"idx_create_time", nullptr};
+inline constexpr FilterIndex kAggregateIndex{"idx_aggregate", &EventFilter::aggregate_type};
+inline constexpr std::int64_t kFewEvents = 10'000;  ///< So many events can be read and sorted quickly.
+inline constexpr std::int64_t kIdWindow = 20'000;   ///< So many ids can be scanned quickly.
+
+/// Truncates `events`, which are in the page's order, to the page's limits of events and bytes.
 inline void cut_page(std::vector<Event>& events, const Page& page) {
   ByteBudget budget(page.max_bytes);
   std::size_t count = 0;

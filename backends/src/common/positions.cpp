@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/event_row.hpp"
 
 namespace waybill::backends {

@@ -1,15 +1,15 @@
 #pragma once
 // The front door of every SQL store: it checks a request and calls one function over the open store.
 
-#include "common/bookmark.hpp"
-#include "common/books.hpp"
 #include "common/clock_watch.hpp"
 #include "common/consuming.hpp"
+#include "common/counters.hpp"
 #include "common/positions.hpp"
-#include "common/questions.hpp"
+#include "common/queries.hpp"
 #include "common/repetitions.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
+#include "common/saved_cursor.hpp"
 #include "common/stored_ages.hpp"
 #include "common/subscription_tables.hpp"
 #include "common/zone_watch.hpp"
@@ -22,6 +22,10 @@ namespace waybill::backends {
 
 /// `Store` is a dialect's OpenStore; the functions that take it are found in its namespace. Those that write open their
 /// transactions themselves: a full disk or a lost COMMIT may take several. Thread-compatible: one per thread.
+///
+/// The dialect's functions get valid requests, limits above 0, and filters that match only what the command may change.
+/// Queries run within read(), findings_of() within guarded(). scan_events() advances its page with each event, so that
+/// repeated work visits none twice. times_of() gets the mode of the opening; for roll_up(), see AuditSchedule.
 template <class Store>
 class SqlRepository final : public IEventRepository, public IOriginStore, public IConsumingStore, public IStoreCare {
  public:
@@ -35,9 +39,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   ClaimResult claim(const ClaimRequest& request) override {
     require_sensible(request);
     ages_.before_claim("claim");
-    bookmark_.before_claim(request);
+    saved_cursor_.before_claim(request);
     ClaimResult result = claim_events(store_, request);
-    bookmark_.after_claim(result);
+    saved_cursor_.after_claim(result);
     return result;
   }
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
@@ -49,9 +53,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     require_sensible(settlements);
     require_sensible(request);
     ages_.before_settling("exchange", settlements);
-    bookmark_.before_claim(request);
+    saved_cursor_.before_claim(request);
     ExchangeResult result = exchange_events(store_, settlements, request);
-    bookmark_.after_claim(result.claimed);
+    saved_cursor_.after_claim(result.claimed);
     return result;
   }
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override {
@@ -141,12 +145,12 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   std::size_t archive(Timestamp before, std::size_t limit) override {
     if (limit == 0) return 0;
     ages_.start_ages();
-    return archive_events(store_, before, limit, manner_);
+    return archive_events(store_, before, limit, priority_);
   }
   std::size_t purge(Timestamp before, std::size_t limit) override {
     if (limit == 0) return 0;
     ages_.start_ages();
-    const std::size_t purged = purge_events(store_, before, limit, manner_);
+    const std::size_t purged = purge_events(store_, before, limit, priority_);
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
     if (purged < limit) purge_history(*this, before);
 #endif
@@ -155,8 +159,8 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   RollupResult rollup(std::size_t limit) override {
     if (limit == 0) return {};
     times_->before_rollup();
-    return audits_.run(manner_ == Manner::background,
-                       [&](bool audits) { return roll_up(store_, limit, manner_, audits); });
+    return audits_.run(priority_ == Priority::background,
+                       [&](bool audits) { return roll_up(store_, limit, priority_, audits); });
   }
 
   IStoreCare* care() override { return this; }
@@ -166,7 +170,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
     return ages_.count_due(removal, before, most);
   }
-  void work_in_background() override { manner_ = Manner::background; }
+  void work_in_background() override { priority_ = Priority::background; }
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
   bool has_undated() override { return ages_.has_undated(); }
   std::vector<Finding> writer_findings() override {
@@ -247,9 +251,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};
   StoredAges ages_{store_, *this};
-  Bookmark bookmark_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
+  SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
   AuditSchedule audits_;
-  Manner manner_{Manner::asked};
+  Priority priority_{Priority::foreground};
   bool replayed_{false};
 };
 

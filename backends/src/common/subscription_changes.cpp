@@ -2,7 +2,7 @@
 
 #include <unordered_map>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill::backends {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -36,6 +36,26 @@ template <class Key>
 Statement& walk_of(Statements& statements, std::string_view name, const Key& key, const SubscriptionRows::Walk& walk) {
   return add_walk(for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
 }
+
+/// Runs the query `name` with `key` and the ids, a part of them at a time, and returns `read` of every row.
+template <class Key, class Read>
+auto read_among(Statements& statements, std::string_view name, const Key& key, SubscriptionRows::IdList ids,
+                Read read) {
+  std::vector<std::invoke_result_t<Read, const Statement&>> found;
+  in_parts(ids, [&](auto part) {
+    Statement& look = statements.get_list(statements.text(name), part.size());
+    for (const Query row(look.add(key).add_list(part)); row->next();) found.push_back(read(*row));
+  });
+  return found;
+}
+
+template <class Key>
+void erase_among(Statements& statements, std::string_view name, const Key& key, SubscriptionRows::IdList ids) {
+  in_parts(ids,
+           [&](auto part) { statements.get_list(statements.text(name), part.size()).add(key).add_list(part).run(); });
+}
+
+std::int64_t read_id(const Statement& row) { return row.integer(0); }
 
 /// The pages of a history are kept as the marks of a table of this name, so they need no table or right of their own,
 /// and earlier releases pass over them. No real table has a quote in its name: require_valid().
@@ -112,14 +132,6 @@ void purge_history(IEventRepository& store, Timestamp before) {
   }
 }
 #endif
-
-template <class Key, class Visit>
-void SqlSubscriptionTables::among(std::string_view name, const Key& key, IdList ids, Visit visit) {
-  Statements& statements = open_.rows();
-  in_parts(ids, [&](IdList part) {
-    visit(statements.get_list(statements.text(name), part.size()).add(key).add_list(part));
-  });
-}
 
 SubscriptionRows::Id SqlSubscriptionTables::queue_of(Id subscription) {
   return subscription == kChanged ? changed_queue(event_table()) : subscription;
@@ -208,11 +220,8 @@ SubscriptionRows::Counts SqlSubscriptionTables::count(Id subscription) {
 }
 
 std::vector<SubscriptionRows::Mark> SqlSubscriptionTables::marks(IdList events) {
-  std::vector<Mark> marks;
-  among("marks_among", event_table(), events, [&](Statement& look) {
-    for (const Query row(look); row->next();) marks.push_back({row->integer(0), std::string(row->text(1))});
-  });
-  return marks;
+  const auto read_mark = [](const Statement& row) { return Mark{row.integer(0), std::string(row.text(1))}; };
+  return read_among(open_.rows(), "marks_among", event_table(), events, read_mark);
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::marked(const Walk& walk) {
@@ -225,7 +234,7 @@ void SqlSubscriptionTables::put_marks(std::span<const Mark> marks) {
 }
 
 void SqlSubscriptionTables::erase_marks(IdList events) {
-  among("marks_erase", event_table(), events, std::mem_fn(&Statement::run));
+  erase_among(open_.rows(), "marks_erase", event_table(), events);
 }
 
 std::vector<SubscriptionRows::Queued> SqlSubscriptionTables::queued(Id subscription, const Walk& walk) {
@@ -235,11 +244,7 @@ std::vector<SubscriptionRows::Queued> SqlSubscriptionTables::queued(Id subscript
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::queued_among(Id subscription, IdList events) {
-  Ids found;
-  among("queue_among", queue_of(subscription), events, [&](Statement& look) {
-    for (const Query row(look); row->next();) found.push_back(row->integer(0));
-  });
-  return found;
+  return read_among(open_.rows(), "queue_among", queue_of(subscription), events, read_id);
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::queued_before(Id subscription, Timestamp time, std::size_t limit) {
@@ -251,7 +256,7 @@ void SqlSubscriptionTables::enqueue(Id subscription, IdList events, Timestamp no
 }
 
 void SqlSubscriptionTables::dequeue(Id subscription, IdList events) {
-  among("queue_erase", queue_of(subscription), events, std::mem_fn(&Statement::run));
+  erase_among(open_.rows(), "queue_erase", queue_of(subscription), events);
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held(Id subscription, const Walk& walk) {
@@ -259,11 +264,7 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held(Id subscription,
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_among(Id subscription, IdList events) {
-  std::vector<Held> found;
-  among("held_among", subscription, events, [&](Statement& look) {
-    for (const Query row(look); row->next();) found.push_back(read_held(*row));
-  });
-  return found;
+  return read_among(open_.rows(), "held_among", subscription, events, read_held);
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_before(Id subscription, Timestamp time,
@@ -290,11 +291,7 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscripti
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::held_aggregates(Id subscription, IdList aggregates) {
-  Ids found;
-  among("held_aggregates", subscription, aggregates, [&](Statement& look) {
-    for (const Query row(look); row->next();) found.push_back(row->integer(0));
-  });
-  return found;
+  return read_among(open_.rows(), "held_aggregates", subscription, aggregates, read_id);
 }
 
 void SqlSubscriptionTables::put_held(Id subscription, std::span<const Held> rows) {
@@ -305,7 +302,7 @@ void SqlSubscriptionTables::put_held(Id subscription, std::span<const Held> rows
 }
 
 void SqlSubscriptionTables::erase_held(Id subscription, IdList events) {
-  among("held_erase", subscription, events, std::mem_fn(&Statement::run));
+  erase_among(open_.rows(), "held_erase", subscription, events);
 }
 
 void SqlSubscriptionTables::free_held(Id subscription, Timestamp now) {
@@ -317,11 +314,8 @@ std::size_t SqlSubscriptionTables::restart_held(Id subscription, Timestamp ahead
 }
 
 std::vector<SubscriptionRows::HistoryPage> SqlSubscriptionTables::history_pages(Id subscription, IdList numbers) {
-  std::vector<HistoryPage> pages;
-  among("marks_among", history_table(subscription), numbers, [&](Statement& look) {
-    for (const Query row(look); row->next();) pages.push_back({row->integer(0), std::string(row->text(1))});
-  });
-  return pages;
+  const auto read_page = [](const Statement& row) { return HistoryPage{row.integer(0), std::string(row.text(1))}; };
+  return read_among(open_.rows(), "marks_among", history_table(subscription), numbers, read_page);
 }
 
 void SqlSubscriptionTables::put_history_pages(Id subscription, std::span<const HistoryPage> pages) {
@@ -331,7 +325,7 @@ void SqlSubscriptionTables::put_history_pages(Id subscription, std::span<const H
 }
 
 void SqlSubscriptionTables::erase_history_pages(Id subscription, IdList numbers) {
-  among("marks_erase", history_table(subscription), numbers, std::mem_fn(&Statement::run));
+  erase_among(open_.rows(), "marks_erase", history_table(subscription), numbers);
 }
 
 }  // namespace waybill::backends

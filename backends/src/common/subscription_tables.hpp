@@ -78,9 +78,6 @@ class SqlSubscriptionTables : public ISubscriptionTables {
   [[nodiscard]] Statement& named(std::string_view name) { return open_.rows().named(name); }
   /// The number under which the queue table keeps that queue.
   [[nodiscard]] Id queue_of(Id subscription);
-  /// `visit` gets the statement with `key` and some of the ids added.
-  template <class Key, class Visit>
-  void among(std::string_view name, const Key& key, IdList ids, Visit visit);
 
   OpenStore& open_;
 };

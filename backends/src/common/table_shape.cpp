@@ -109,14 +109,14 @@ void take_clause(SqlWords clause, ColumnShape& column, TableShape& table) {
     column.not_null = true;
   } else if (is_one_of(clause, 0, " default ")) {
     if (bare_name(clause.back()) != "null" && in_small_letters(clause.back()) != "(null)")
-      column.fallback = as_written(clause.subspan(1));
+      column.default_value = as_written(clause.subspan(1));
   } else if (is_one_of(clause, 0, " collate character ")) {
     column.collation = bare_name(clause.back());
   } else if (is_one_of(clause, 0, " on ")) {
     column.on_update = as_written(clause);
   } else if (is_one_of(clause, 0, " primary auto_increment ")) {
     if (is_one_of(clause, 0, " primary ")) table.primary_key = {column.name};
-    if (is_one_of(clause, clause.size() - 1, " auto_increment autoincrement ")) column.counts = true;
+    if (is_one_of(clause, clause.size() - 1, " auto_increment autoincrement ")) column.auto_increment = true;
   } else if (!is_one_of(clause, 0, " null ")) {
     column.rest += " " + as_written(clause);
     if (is_one_of(clause, 0, " unique ")) table.keys.push_back({{}, {column.name}, true, {}});
@@ -146,7 +146,7 @@ void take_definition(SqlWords words, bool has_keys, TableShape& table) {
   if (is_one_of(words, first, " primary ")) {
     table.primary_key = key_in(words, {}, true).columns;
     if (in_small_letters(words.back()).find("autoincrement") == std::string::npos) return;
-    for (ColumnShape& column : table.columns) column.counts = table.primary_key == std::vector{column.name};
+    for (ColumnShape& column : table.columns) column.auto_increment = table.primary_key == std::vector{column.name};
   } else if (has_keys && is_one_of(words, name - 1, " key ") && name < words.size()) {
     table.keys.push_back(key_in(words, words[name], unique));
   } else if (is_one_of(words, 0, " constraint unique check foreign ")) {

@@ -11,14 +11,14 @@ namespace waybill::backends {
 /// Names, types and collations are in small letters.
 struct ColumnShape {
   std::string name;
-  std::string type;       ///< such as `varchar(64)` or `bigint unsigned`
-  std::string collation;  ///< its own, or else its character set; empty: the table's
-  std::string fallback;   ///< its DEFAULT as written; empty: none, or NULL
-  std::string on_update;  ///< the whole clause
-  std::string rest;       ///< the clauses that waybill has no opinion on, such as CHECK and COMMENT, as written
+  std::string type;           ///< such as `varchar(64)` or `bigint unsigned`
+  std::string collation;      ///< its own, or else its character set; empty: the table's
+  std::string default_value;  ///< its DEFAULT as written; empty: none, or NULL
+  std::string on_update;      ///< the whole clause
+  std::string rest;           ///< the clauses that waybill has no opinion on, such as CHECK and COMMENT, as written
   bool not_null{false};
-  bool counts{false};  ///< the database gives it rising numbers
-  std::string text;    ///< the whole definition, as written
+  bool auto_increment{false};  ///< the database gives it rising numbers
+  std::string text;            ///< the whole definition, as written
 };
 
 struct KeyShape {

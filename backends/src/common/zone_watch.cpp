@@ -116,33 +116,33 @@ ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& front, StoreTimes& time
       real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr),
       log_(std::move(log)) {}
 
-ZoneWatch::Sight ZoneWatch::look() {
-  Sight sight;
-  sight.newest = front_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
-  sight.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
-  sight.counts_only = times_.counts_only();
-  sight.now = front_.now();
-  return sight;
+ZoneWatch::Sample ZoneWatch::look() {
+  Sample sample;
+  sample.newest = front_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
+  sample.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
+  sample.counts_only = times_.counts_only();
+  sample.now = front_.now();
+  return sample;
 }
 
-std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sight& sight, std::optional<Timestamp> waiting) {
-  const std::vector<Event>& events = sight.newest;
-  const Timestamp now = sight.now;
-  const StoreTimes::Offsets& offsets = sight.offsets;
+std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::optional<Timestamp> waiting) {
+  const std::vector<Event>& events = sample.newest;
+  const Timestamp now = sample.now;
+  const StoreTimes::Offsets& offsets = sample.offsets;
   if (now < kEarliestSetClock) return std::nullopt;
   const Duration to_server = offsets.server.value_or(offsets.assumed) - offsets.assumed;
   Duration ahead{};
   const auto note = [&](Duration lead) { ahead = lead <= kMostZoneShift ? std::max(ahead, lead) : ahead; };
   if (waiting > now) note(*waiting - now);
   for (const Event& event : events)
-    if (event.create_time > now && !(sight.counts_only && is_final(event.publish_status))) note(lead_of(event, now));
+    if (event.create_time > now && !(sample.counts_only && is_final(event.publish_status))) note(lead_of(event, now));
   if (ahead > kLeastZoneShift) {
     const bool by_server = ahead <= to_server + kWritersSkew;
     const std::optional<Duration> zone = by_server ? offsets.server : zone_from(offsets.assumed + ahead - kWritersSkew);
     return Shift{zone ? *zone - offsets.assumed : ahead, zone};
   }
   if (ahead > kWorthTelling) return Shift{ahead, std::nullopt};
-  if (sight.counts_only) return std::nullopt;
+  if (sample.counts_only) return std::nullopt;
   if (const std::optional<Duration> shift = steady_western_shift(events, now, offsets.assumed))
     return Shift{*shift, offsets.assumed + *shift};
   if (offsets.told) return std::nullopt;  // What follows are only signs, which the user's word outweighs.
@@ -157,27 +157,27 @@ std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sight& sight, std::opt
 }
 
 // What was not there at the last patrol has been written since, whatever it says.
-std::optional<ZoneWatch::Shift> ZoneWatch::shift_of_arrivals(const Sight& sight) const {
+std::optional<ZoneWatch::Shift> ZoneWatch::shift_of_arrivals(const Sample& sample) const {
   if (!patrolled_) return std::nullopt;
   std::optional<Duration> common;
-  for (const Event& event : sight.newest) {
+  for (const Event& event : sample.newest) {
     if (std::find(seen_.begin(), seen_.end(), event.id) != seen_.end()) break;
-    const std::optional<Duration> shift = western_shift(event, sight.now, sight.offsets.assumed);
+    const std::optional<Duration> shift = western_shift(event, sample.now, sample.offsets.assumed);
     if (!shift || shift != common.value_or(*shift) || event.create_time - *shift < *patrolled_ - kPatrolEvery)
       return std::nullopt;
     common = shift;
   }
-  return common ? std::optional(Shift{*common, sight.offsets.assumed + *common}) : std::nullopt;
+  return common ? std::optional(Shift{*common, sample.offsets.assumed + *common}) : std::nullopt;
 }
 
-Finding ZoneWatch::finding_of(const Shift& shift, const Sight& sight) {
-  const StoreTimes::Offsets& offsets = sight.offsets;
+Finding ZoneWatch::finding_of(const Shift& shift, const Sample& sample) {
+  const StoreTimes::Offsets& offsets = sample.offsets;
   const std::string size = in_hours_and_minutes(shift.size);
-  if (!shift.zone || sight.counts_only)
+  if (!shift.zone || sample.counts_only)
     return {Finding::Level::warning, "future-times",
             "events say that they were created up to " + size + " from now, so their ages are not known",
             std::string("unless this clock was set back, mend their writer's clock") +
-                (sight.counts_only ? ", and let it count from 1970 in UTC, not in its time zone" : "")};
+                (sample.counts_only ? ", and let it count from 1970 in UTC, not in its time zone" : "")};
   const bool east = shift.size > Duration{0};
   const std::string zone = format_offset(*shift.zone);
   return {Finding::Level::warning, "time-zone",
@@ -189,7 +189,7 @@ Finding ZoneWatch::finding_of(const Shift& shift, const Sight& sight) {
               zone + ", or the zone's name if it has daylight saving time"};
 }
 
-bool ZoneWatch::is_news(const Shift& shift) const {
+bool ZoneWatch::is_first_report(const Shift& shift) const {
   static std::mutex mutex;
   static std::set<std::pair<std::string, std::optional<Duration>>> told;
   const std::lock_guard lock(mutex);
@@ -202,10 +202,10 @@ std::vector<Finding> ZoneWatch::findings() {
   EventFilter pending;
   pending.statuses = {Status::pending};
   const std::vector<Event> first = front_.query(pending, {.limit = 1, .after_id = {}, .payloads = false});
-  const Sight sight = look();
-  if (const auto shift = shift_in(sight, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
-    (void)is_news(*shift);
-    findings.push_back(finding_of(*shift, sight));
+  const Sample sample = look();
+  if (const auto shift = shift_in(sample, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
+    (void)is_first_report(*shift);
+    findings.push_back(finding_of(*shift, sample));
   }
   return findings;
 }
@@ -216,13 +216,13 @@ void ZoneWatch::patrol() {
   try {
     times_.follow_zone();
     if (!log_) return;
-    const Sight sight = look();
-    std::optional<Shift> shift = shift_in(sight, std::nullopt);
-    if (!shift) shift = shift_of_arrivals(sight);
-    patrolled_ = sight.now;
-    seen_ = ids_of(sight.newest);
-    if (!shift || !is_news(*shift)) return;
-    const Finding finding = finding_of(*shift, sight);
+    const Sample sample = look();
+    std::optional<Shift> shift = shift_in(sample, std::nullopt);
+    if (!shift) shift = shift_of_arrivals(sample);
+    patrolled_ = sample.now;
+    seen_ = ids_of(sample.newest);
+    if (!shift || !is_first_report(*shift)) return;
+    const Finding finding = finding_of(*shift, sample);
     log_(LogLevel::warning, finding.detail + "; " + finding.advice);
   } catch (const StorageError& error) {
     // A relay may have the rights to deliver and no others.

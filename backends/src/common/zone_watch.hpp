@@ -30,20 +30,20 @@ class ZoneWatch {
     bool due_times_only{false};
   };
   /// What one look sees.
-  struct Sight {
+  struct Sample {
     std::vector<Event> newest;  ///< the last one first
     Timestamp now{};
     StoreTimes::Offsets offsets{};
     bool counts_only{false};
   };
 
-  [[nodiscard]] Sight look();
+  [[nodiscard]] Sample look();
   /// `waiting`: the create_time of a further event, which is unfinished.
-  [[nodiscard]] static std::optional<Shift> shift_in(const Sight& sight, std::optional<Timestamp> waiting);
-  [[nodiscard]] std::optional<Shift> shift_of_arrivals(const Sight& sight) const;
-  [[nodiscard]] static Finding finding_of(const Shift& shift, const Sight& sight);
+  [[nodiscard]] static std::optional<Shift> shift_in(const Sample& sample, std::optional<Timestamp> waiting);
+  [[nodiscard]] std::optional<Shift> shift_of_arrivals(const Sample& sample) const;
+  [[nodiscard]] static Finding finding_of(const Shift& shift, const Sample& sample);
   /// True the first time in this process: the workers of a relay each have a store, and one more is asked at its start.
-  [[nodiscard]] bool is_news(const Shift& shift) const;
+  [[nodiscard]] bool is_first_report(const Shift& shift) const;
 
   OpenStore& store_;
   IEventRepository& front_;

@@ -3,9 +3,9 @@
 #include <deque>
 #include <map>
 
-#include "common/questions.hpp"
+#include "common/queries.hpp"
 #include "common/stored_waits.hpp"
-#include "mysql/mysql_delivery.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

@@ -10,14 +10,14 @@
 namespace waybill::mysql {
 namespace {
 
-namespace texts = sql::mysql;
+namespace queries = sql::mysql;
 using Level = Finding::Level;
 
 /// The server's global variables and status. What it does not have is empty, off and 0.
 class ServerFacts {
  public:
   explicit ServerFacts(Statements& statements) {
-    for (const std::string_view text : {texts::server_variables, texts::server_status})
+    for (const std::string_view text : {queries::server_variables, queries::server_status})
       for (const Query rows(statements.get(text)); rows->next();) values_.emplace(rows->text(0), rows->text(1));
   }
 
@@ -92,7 +92,7 @@ std::optional<std::string> replication_source(Statements& statements) {
   constexpr int kApplying = 11;
   constexpr unsigned kBadSyntax = 1064;  // MySQL before 8.0.22
   try {
-    for (const Query rows(statements.get(texts::replica_status)); rows->next();)
+    for (const Query rows(statements.get(queries::replica_status)); rows->next();)
       if (rows->text(kApplying) == "Yes") return std::string(rows->text(kHost));
   } catch (const ServerError& error) {
     if (error.code() != ErrorCode::denied && error.number() != kBadSyntax) throw;
@@ -135,7 +135,7 @@ Finding primary_finding(const ServerFacts& facts) {
           {}};
 }
 
-std::vector<Finding> judge_company(Connection& connection) {
+std::vector<Finding> topology_findings(Connection& connection) {
   const ServerFacts facts(connection.statements());
   if (connection.in_galera())
     return {membership_finding(facts), causality_finding(facts), id_spacing_finding(facts), conflict_finding(facts)};
@@ -149,7 +149,7 @@ std::vector<Finding> judge_company(Connection& connection) {
 std::vector<Finding> cluster_findings(Connection& connection) {
   std::vector<Finding> findings;
   const Finding outcome = backends::checked("cluster", [&] {
-    findings = judge_company(connection);
+    findings = topology_findings(connection);
     return Finding{};
   });
   return outcome.level == Level::ok ? findings : std::vector{outcome};

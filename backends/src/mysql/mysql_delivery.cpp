@@ -1,7 +1,5 @@
 // Outcomes that say the same are recorded in one statement, by primary key and version.
 
-#include "mysql/mysql_delivery.hpp"
-
 #include <algorithm>
 #include <array>
 #include <map>
@@ -9,16 +7,17 @@
 #include <unordered_set>
 #include <utility>
 
+#include "common/settling.hpp"
 #include "common/subscription_changes.hpp"
 #include "mysql/mysql_locks.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
 namespace {
 
-namespace texts = sql::mysql;
+namespace queries = sql::mysql;
 
-constexpr std::int64_t kTrimEvery = 100;  // attempts
 /// More ids than this are left over from settlements that nobody tried again, and are forgotten.
 constexpr std::size_t kMostApart = 100'000;
 
@@ -53,7 +52,7 @@ std::vector<Token> tokens_of(const std::vector<Event>& events) {
 std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : by_holder(tokens)) {
-    Statement& look = store.rows().get_list(texts::held_rows, part.size());
+    Statement& look = store.rows().get_list(queries::held_rows, part.size());
     add_tokens(look, part);
     const Query rows(look);
     while (rows->next())
@@ -79,7 +78,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
 }
 
 /// What SKIP LOCKED comes to between the nodes of a cluster: others were faster, and there may be more behind theirs.
-ClaimResult outrun_claim() {
+ClaimResult lost_race() {
   ClaimResult result;
   result.more = true;
   return result;
@@ -96,11 +95,9 @@ ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
   return result;
 }
 
-/// Of settlements written together, some were fenced. Never leaves this file.
-struct SomeFenced {};
 /// A statement has waited in vain, for a lock that SKIP LOCKED does not show: one on a range of an index. Never leaves
 /// this file.
-struct WaitedInVain {};
+struct LockWaitTimedOut {};
 
 /// Settlements that differ in nothing but the event.
 struct Group {
@@ -108,21 +105,22 @@ struct Group {
   std::vector<Token> tokens;
 };
 
-struct TextOf {
+struct SettleQuery {
   Command command;
   std::string_view text;
   bool has_time;
   bool has_reason;
 };
 
-constexpr std::array<TextOf, 5> kTexts{{{Command::succeed, texts::settle_succeed, false, false},
-                                        {Command::fail, texts::settle_fail, true, true},
-                                        {Command::expire, texts::settle_expire, true, true},
-                                        {Command::reject, texts::settle_reject, false, true},
-                                        {Command::release, texts::settle_release, true, false}}};
+constexpr std::array<SettleQuery, 5> kSettleQueries{{{Command::succeed, queries::settle_succeed, false, false},
+                                                     {Command::fail, queries::settle_fail, true, true},
+                                                     {Command::expire, queries::settle_expire, true, true},
+                                                     {Command::reject, queries::settle_reject, false, true},
+                                                     {Command::release, queries::settle_release, true, false}}};
 
-const TextOf& text_of(Command command) {
-  return *std::find_if(kTexts.begin(), kTexts.end(), [&](const TextOf& one) { return one.command == command; });
+const SettleQuery& query_of(Command command) {
+  return *std::find_if(kSettleQueries.begin(), kSettleQueries.end(),
+                       [&](const SettleQuery& one) { return one.command == command; });
 }
 
 bool names_one_twice(std::span<const Settlement> settlements) {
@@ -136,7 +134,7 @@ std::vector<Group> grouped(std::span<const Settlement> settlements) {
   std::map<Key, std::size_t> places;
   std::vector<Group> groups;
   for (const Settlement& one : settlements) {
-    const TextOf& text = text_of(one.command);
+    const SettleQuery& text = query_of(one.command);
     const Key key{one.command,
                   text.has_time ? one.next_retry_time : std::nullopt,
                   text.has_reason ? std::string_view(one.reason) : std::string_view{},
@@ -154,7 +152,7 @@ std::vector<Group> grouped(std::span<const Settlement> settlements) {
 }
 
 std::uint64_t run_settle(Statements& statements, const Settlement& what, std::span<const Token> tokens) {
-  const TextOf& text = text_of(what.command);
+  const SettleQuery& text = query_of(what.command);
   const std::string reason = clip_reason(what.reason);
   Statement& rows = statements.get_list(text.text, tokens.size());
   if (text.has_time) rows.add(what.next_retry_time);
@@ -164,7 +162,7 @@ std::uint64_t run_settle(Statements& statements, const Settlement& what, std::sp
 }
 
 void cancel_dead(Statements& statements, std::span<const Token> tokens) {
-  statements.get_list(texts::cancel_dead, tokens.size())
+  statements.get_list(queries::cancel_dead, tokens.size())
       .add_list(tokens, [](const Token& token) { return token.id; })
       .run();
 }
@@ -176,22 +174,22 @@ bool applied(Statements& statements, const Settlement& what, std::span<const Tok
   return true;
 }
 
-struct Standing {
+struct RowState {
   std::int64_t version;
   Status status;
   std::string reason;
 };
 
 /// True when the row stands as the settlement would have left it. Only the holder of a version can have done so.
-bool stands_settled(const Standing& row, const Settlement& settlement) {
+bool is_settled(const RowState& row, const Settlement& settlement) {
   if (row.version != settlement.token.version) return false;
   const bool cancelled = settlement.cancel_if_dead && row.status == Status::cancelled;
   if (row.status != transition(settlement.command).to && !cancelled) return false;
-  return !text_of(settlement.command).has_reason || row.reason == clip_reason(settlement.reason);
+  return !query_of(settlement.command).has_reason || row.reason == clip_reason(settlement.reason);
 }
 
 // One statement for all that failed in the same way.
-void remember(Store& store, std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
+void record_attempts(Store& store, std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
   if (!store.keeps_attempts()) return;
   struct Failure {
     Command command;
@@ -210,7 +208,7 @@ void remember(Store& store, std::span<const Settlement> settlements, std::span<c
     const Failure& failure = entry.first;
     const std::string reason = clip_reason(failure.reason);
     backends::in_parts(std::span{entry.second}, [&](std::span<const std::int64_t> part) {
-      Statement& rows = store.rows().get_list(texts::add_attempts, part.size());
+      Statement& rows = store.rows().get_list(queries::add_attempts, part.size());
       rows.add(store.table().traits().name, to_string(failure.command), failure.route);
       rows.add(failure.took.count(), reason).add_list(part).run();
       store.memory().newest_attempt = rows.inserted_id();
@@ -222,13 +220,13 @@ void remember(Store& store, std::span<const Settlement> settlements, std::span<c
 void trim_attempts(Store& store) noexcept {
   // It walks all that stay.
   if (store.memory().newest_attempt <
-      store.memory().trimmed_at + std::max<std::int64_t>(kTrimEvery, store.options().attempts / 16))
+      store.memory().trimmed_at + std::max<std::int64_t>(backends::kTrimEvery, store.options().attempts / 16))
     return;
   try {
     if (store.memory().newest_attempt > store.options().attempts)
       store.write("trim", [&] {
-        const auto last = first_integer(store.rows().get(texts::last_attempt_to_go).add(store.options().attempts));
-        if (last) store.rows().get(texts::trim_attempts).add_id(*last).run();
+        const auto last = first_integer(store.rows().get(queries::last_attempt_to_go).add(store.options().attempts));
+        if (last) store.rows().get(queries::trim_attempts).add_id(*last).run();
       });
     store.memory().trimmed_at = store.memory().newest_attempt;
   } catch (const std::exception&) {
@@ -240,7 +238,7 @@ std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> 
   std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::applied);
   if (together) {
     for (const Group& group : grouped(settlements))
-      if (!applied(store.rows(), *group.first, group.tokens)) throw SomeFenced{};
+      if (!applied(store.rows(), *group.first, group.tokens)) throw backends::SomeFenced{};
     return statuses;
   }
   for (std::size_t at = 0; at < settlements.size(); ++at)
@@ -259,7 +257,7 @@ std::set<std::int64_t> locked_among(Store& store, std::span<const Settlement> se
 
 std::vector<SettleStatus> settle_unlocked(Store& store, std::span<const Settlement> settlements, bool together) {
   std::vector<SettleStatus> statuses = settle_each(store, settlements, together);
-  remember(store, settlements, statuses);
+  record_attempts(store, settlements, statuses);
   store.table().show_settled(settlements, statuses);
   return statuses;
 }
@@ -277,29 +275,26 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
   return statuses;
 }
 
-/// Runs `work`. If one of the settlements is not to wait, a lock wait time-out is WaitedInVain, and is not repeated.
+/// Runs `work`. If one of the settlements is not to wait, a lock wait time-out is LockWaitTimedOut, and is not
+/// repeated.
 template <class Work>
-void giving_way(std::span<const Settlement> settlements, Work work) {
+void without_lock_retry(std::span<const Settlement> settlements, Work work) {
   try {
     work();
   } catch (const ServerError& error) {
     const auto skips = [](const Settlement& one) { return one.skip_locked; };
     if (error.number() != kLockWaitTimeout || std::none_of(settlements.begin(), settlements.end(), skips)) throw;
-    throw WaitedInVain{};
+    throw LockWaitTimedOut{};
   }
 }
 
 /// A transaction of `work(together)`; when some turn out to be fenced, it is rolled back and done again row by row.
 template <class Work>
 void settling(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
-  const auto run = [&](bool together) {
-    store.transact(doing, [&] { giving_way(settlements, [&] { work(together); }); });
-  };
-  try {
-    run(!names_one_twice(settlements));
-  } catch (const SomeFenced&) {
-    run(false);
-  }
+  backends::settle_with_fallback([&](backends::Batching rows) {
+    const bool together = rows == backends::Batching::together && !names_one_twice(settlements);
+    store.transact(doing, [&] { without_lock_retry(settlements, [&] { work(together); }); });
+  });
 }
 
 // What stands as we would have left it was ours. FOR UPDATE waits for a COMMIT that is still under way on a lost
@@ -308,10 +303,9 @@ SettleStatus settle_unless_done(Store& store, const Settlement& settlement) {
   const std::span one(&settlement, 1);
   if (!locked_among(store, one).empty()) return SettleStatus::locked;
   const bool was_ours = [&] {
-    const Query row(store.rows().get_list(texts::outcome_rows, 1).add_list(std::array{settlement.token.id}));
+    const Query row(store.rows().get_list(queries::outcome_rows, 1).add_list(std::array{settlement.token.id}));
     if (!row->next()) return false;
-    return stands_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))},
-                          settlement);
+    return is_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))}, settlement);
   }();
   return was_ours ? SettleStatus::applied : settle_unlocked(store, one, false).front();
 }
@@ -322,9 +316,9 @@ SettleStatus settle_alone(Store& store, const Settlement& settlement) {
     store.write("settle", [&] {
       std::optional<ShortLockWait> brief;
       if (settlement.skip_locked) brief.emplace(store.connection());
-      giving_way(std::span(&settlement, 1), [&] { status = settle_unless_done(store, settlement); });
+      without_lock_retry(std::span(&settlement, 1), [&] { status = settle_unless_done(store, settlement); });
     });
-  } catch (const WaitedInVain&) {
+  } catch (const LockWaitTimedOut&) {
     return SettleStatus::locked;
   }
   return status;
@@ -359,7 +353,7 @@ std::vector<SettleStatus> settle_together(Store& store, std::span<const Settleme
              [&](bool together) { statuses = settle_within(store, settlements, together); });
   } catch (const LostCommit& lost) {
     return store.look_up("settle", lost, [&] { return settle_apart(store, settlements); });
-  } catch (const WaitedInVain&) {
+  } catch (const LockWaitTimedOut&) {
     return settle_apart(store, settlements);
   }
   return statuses;
@@ -390,7 +384,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   } catch (const StorageError& error) {
     // A node that can't catch up is busy too, but at BEGIN: that is told.
     if (error.code() != ErrorCode::busy || runs_in_galera < 2) throw;
-    return outrun_claim();
+    return lost_race();
   }
 }
 
@@ -414,7 +408,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
       store.scanner().hint(settlements);
       // In a cluster claims conflict and settlements hardly ever: these must not be rolled back again and again.
       const bool outrun = std::exchange(claimed_before, true) && store.connection().in_galera();
-      result.claimed = outrun ? outrun_claim() : claim_within(store, request);
+      result.claimed = outrun ? lost_race() : claim_within(store, request);
     });
   } catch (const LostCommit& lost) {
     put_apart(store, settlements);
@@ -422,8 +416,8 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
       result.claimed = claim_after_lost_commit(store, result.claimed);
       result.settled = settle_apart(store, settlements);
     });
-  } catch (const WaitedInVain&) {
-    result = {settle_apart(store, settlements), outrun_claim()};
+  } catch (const LockWaitTimedOut&) {
+    result = {settle_apart(store, settlements), lost_race()};
   }
   trim_attempts(store);
   return result;
@@ -440,7 +434,7 @@ std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tok
     std::erase_if(free, [&](const Token& token) { return locked.contains(token.id); });
     const std::vector<Token> ours = held(store, free);
     if (!ours.empty()) {
-      Statement& rows = store.rows().get_list(texts::extend, ours.size());
+      Statement& rows = store.rows().get_list(queries::extend, ours.size());
       rows.add(lease.count());
       rows.add_list(ours, [](const Token& token) { return token.id; }).run();
     }

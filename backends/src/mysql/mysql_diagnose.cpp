@@ -5,7 +5,7 @@
 #include "common/backups.hpp"
 #include "common/findings.hpp"
 #include "mysql/mysql_cluster.hpp"
-#include "mysql/mysql_queries.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_setup.hpp"
 #include "mysql/mysql_shape.hpp"

@@ -9,7 +9,7 @@
 #include "common/page_rows.hpp"
 #include "common/requests.hpp"
 #include "mysql/mysql_conditions.hpp"
-#include "mysql/mysql_queries.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -99,9 +99,9 @@ class Listing {
     const auto indexes = indexes_of(statements_, "biz_outbox_event");
     std::vector<const Narrow*> narrow;
     for (const Narrow& one : kNarrow)
-      if (is_said(one) && indexes.contains(std::string(one.index))) narrow.push_back(&one);
+      if (one.serves(filter_) && indexes.contains(std::string(one.index))) narrow.push_back(&one);
     for (const Narrow* one : narrow)
-      if (!has_more(*one, kFew)) return read(conditions_, one->index);
+      if (!has_more(*one, backends::kFewEvents)) return read(conditions_, one->index);
     const bool unfinished = !may_have(filter_, Status::succeeded);
     if (!unfinished && (!narrow.empty() || filter_.statuses.empty())) return by_id(narrow);
     if (!indexes.contains("idx_status_lock_until")) return read(conditions_, "idx_status_retry_time");
@@ -112,25 +112,17 @@ class Listing {
 
  private:
   /// An index that has a condition and, most of them, the time.
-  struct Narrow {
-    std::string_view index;
-    std::optional<std::string> EventFilter::*value;  ///< nullptr: the time alone
+  struct Narrow : backends::FilterIndex {
     std::string_view condition;
     bool has_time;
   };
   static constexpr std::array<Narrow, 4> kNarrow{{
-      {"idx_event_type_create_time", &EventFilter::event_type, "event_type = ?", true},
-      {"idx_topic_create_time", &EventFilter::topic, "topic = ?", true},
-      {"idx_create_time", nullptr, "", true},
-      {"idx_aggregate", &EventFilter::aggregate_type, "aggregate_type = ?", false},
+      {backends::kTypeIndex, "event_type = ?", true},
+      {backends::kTopicIndex, "topic = ?", true},
+      {backends::kTimeIndex, "", true},
+      {backends::kAggregateIndex, "aggregate_type = ?", false},
   }};
-  static constexpr std::int64_t kFew = 10'000;      ///< events that are quickly read and sorted
-  static constexpr std::int64_t kSome = 400'000;    ///< entries of an index that are quickly looked through
-  static constexpr std::uint64_t kWindow = 20'000;  ///< ids that are quickly walked
-
-  [[nodiscard]] bool is_said(const Narrow& one) const {
-    return one.value != nullptr ? (filter_.*one.value).has_value() : filter_.created_from || filter_.created_until;
-  }
+  static constexpr std::int64_t kSome = 400'000;  ///< entries of an index that are quickly looked through
 
   [[nodiscard]] Conditions conditions_of_index(const Narrow& one) const {
     Conditions conditions;
@@ -190,6 +182,7 @@ class Listing {
     if (narrow.empty()) return read(conditions_, "PRIMARY");
     const std::optional<std::int64_t> begin = page_.after_id ? page_.after_id : first_id();
     if (!begin) return {};
+    constexpr std::uint64_t kWindow = backends::kIdWindow;
     constexpr std::uint64_t kLast = std::numeric_limits<std::uint64_t>::max();
     const auto from = static_cast<std::uint64_t>(*begin);
     Conditions near = conditions_;

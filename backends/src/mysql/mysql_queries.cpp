@@ -1,12 +1,11 @@
-#include "mysql/mysql_queries.hpp"
-
 #include <algorithm>
 #include <utility>
 
-#include "common/questions.hpp"
+#include "common/queries.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
 #include "mysql/mysql_conditions.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "waybill_sql_mysql.hpp"
 

@@ -1,7 +1,5 @@
 #include "common/sql_repository.hpp"
-#include "mysql/mysql_delivery.hpp"
-#include "mysql/mysql_queries.hpp"
-#include "mysql/mysql_upkeep.hpp"
+#include "mysql/mysql_operations.hpp"
 
 namespace waybill {
 

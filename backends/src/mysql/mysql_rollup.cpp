@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/rollup.hpp"
-#include "mysql/mysql_upkeep.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -97,7 +97,7 @@ std::int64_t lock_rollup_cursor(Statements& statements) {
   return counter(statements, kCursor);
 }
 
-RollupResult roll_up(Store& store, std::size_t limit, backends::Manner /*manner*/, bool audits) {
+RollupResult roll_up(Store& store, std::size_t limit, backends::Priority /*priority*/, bool audits) {
   const auto table = [&]() -> Statements& { return store.table().require(backends::Table::Use::daily_counts); };
   // Before the transaction, for which purges wait. The events are read first: a purge meanwhile then adds a day at
   // most.

@@ -7,13 +7,13 @@
 namespace waybill::mysql {
 namespace {
 
-namespace texts = sql::mysql;
+namespace queries = sql::mysql;
 using Level = Finding::Level;
 
 Finding writes_finding(Connection& connection) {
   if (connection.refusal_under_statement_log() != 0)
     return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};
-  const Query row(connection.statements().get(texts::write_settings));
+  const Query row(connection.statements().get(queries::write_settings));
   if (row->next() && row->integer(0) != 0)  // no fault in itself: monitors ask replicas
     return {Level::ok, "writes", "the server is read-only: a replica, or a failover is under way",
             "for a relay, name the primary in the URL; it waits until it may write"};
@@ -50,7 +50,8 @@ std::vector<NeededRights> needed_rights(backends::Table& table) {
 /// The server judges a statement that is prepared and never run: the catalogue would not tell of roles and wildcards.
 std::string lacking_rights(Statements& plain, const NeededRights& needed) {
   std::string lacking;
-  for (const std::string_view text : {texts::may_select, texts::may_insert, texts::may_update, texts::may_delete}) {
+  for (const std::string_view text :
+       {queries::may_select, queries::may_insert, queries::may_update, queries::may_delete}) {
     const std::string_view right = text.substr(0, text.find(' '));
     if (needed.rights.find(right) == std::string_view::npos) continue;
     try {
@@ -65,7 +66,7 @@ std::string lacking_rights(Statements& plain, const NeededRights& needed) {
 }
 
 Finding rights_finding(Statements& plain, backends::Table& table) {
-  const Query names(plain.get(texts::grant_names));
+  const Query names(plain.get(queries::grant_names));
   (void)names->next();
   const std::string database(names->text(0));
   const std::string account(names->text(1));
@@ -85,7 +86,7 @@ Finding rights_finding(Statements& plain, backends::Table& table) {
 }
 
 Finding engine_finding(Statements& plain, const std::string& table) {
-  const Query row(plain.get(texts::table_engine).add(std::string_view(table)));
+  const Query row(plain.get(queries::table_engine).add(std::string_view(table)));
   if (!row->next() || row->text(1) == "YES") return {Level::ok, "engine", "has transactions", {}};
   return {Level::error, "engine",
           table + " is " + std::string(row->text(0)) + ": events of transactions that roll back are delivered",

@@ -111,9 +111,9 @@ std::string server_definition(const ColumnShape& column) {
   else if (!column.collation.empty())
     text += (column.collation.find('_') == std::string::npos ? " CHARACTER SET " : " COLLATE ") + column.collation;
   text += column.not_null ? " NOT NULL" : " NULL";
-  if (!column.fallback.empty()) text += " DEFAULT " + column.fallback;
-  return text + (column.on_update.empty() ? "" : " " + column.on_update) + (column.counts ? " AUTO_INCREMENT" : "") +
-         column.rest;
+  if (!column.default_value.empty()) text += " DEFAULT " + column.default_value;
+  return text + (column.on_update.empty() ? "" : " " + column.on_update) +
+         (column.auto_increment ? " AUTO_INCREMENT" : "") + column.rest;
 }
 
 }  // namespace
@@ -157,9 +157,9 @@ void mend_table(Statements& statements, const backends::TableDrift& drift) {
     const ColumnShape& mended = column.mended;
     if (column.nulls.count != 0) {
       // The default comes first, or writers that are at work would add more such rows before the table is altered.
-      if (!mended.fallback.starts_with('('))
-        run("ALTER TABLE " + table + " ALTER `" + mended.name + "` SET DEFAULT " + mended.fallback);
-      run("UPDATE " + table + " SET `" + mended.name + "` = " + mended.fallback + " WHERE `" + mended.name +
+      if (!mended.default_value.starts_with('('))
+        run("ALTER TABLE " + table + " ALTER `" + mended.name + "` SET DEFAULT " + mended.default_value);
+      run("UPDATE " + table + " SET `" + mended.name + "` = " + mended.default_value + " WHERE `" + mended.name +
           "` IS NULL");
     }
     add((column.real ? "MODIFY " : "ADD ") + server_definition(mended));

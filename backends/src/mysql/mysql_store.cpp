@@ -22,20 +22,6 @@ void pause_before(int attempt) {
   std::this_thread::sleep_for(std::chrono::milliseconds{std::uniform_int_distribution<int>{1, most}(random)});
 }
 
-/// Sets a flag for as long as it lives.
-class AtWork {
- public:
-  explicit AtWork(bool& flag) : flag_(flag), before_(std::exchange(flag, true)) {}
-  ~AtWork() { flag_ = before_; }
-  AtWork(const AtWork&) = delete;
-  AtWork& operator=(const AtWork&) = delete;
-  [[nodiscard]] bool is_outermost() const { return !before_; }
-
- private:
-  bool& flag_;
-  bool before_;
-};
-
 }  // namespace
 
 Store::Session::Session(const MysqlOptions& options)
@@ -109,8 +95,8 @@ void Store::run_guarded(const char* doing, const Task& task) {
   for (int attempt = 1;; ++attempt) {
     try {
       if (broken_ || session_ == nullptr) open();
-      const AtWork running(at_work_);
-      if (running.is_outermost()) follow_primary();  // Within a task the connection must stay.
+      const backends::WorkLevel level(depth_);
+      if (depth_ == 1) follow_primary();  // A task that is already running must keep its connection.
       connection().follow_clock();
       return task();
     } catch (const ServerError& error) {

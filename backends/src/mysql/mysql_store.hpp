@@ -109,7 +109,7 @@ class Store final : public backends::OpenStore {
   MysqlOptions options_;
   std::unique_ptr<Session> session_;
   bool broken_{false};
-  bool at_work_{false};    ///< a task is running, which may call the store again
+  int depth_{0};           ///< The number of tasks that are running. A task may call the store again.
   bool read_only_{false};  ///< the server was, when it was last asked
   std::chrono::steady_clock::time_point ask_role_again_{};
   Memory memory_{DigitWatch(options_.log)};

@@ -3,7 +3,7 @@
 #include "common/adopted_store.hpp"
 #include "common/own_table.hpp"
 #include "mysql/mysql_locks.hpp"
-#include "mysql/mysql_queries.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_writer.hpp"
 

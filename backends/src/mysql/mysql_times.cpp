@@ -4,7 +4,7 @@
 #include <map>
 
 #include "common/column_times.hpp"
-#include "mysql/mysql_delivery.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "mysql/mysql_zone.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -104,7 +104,7 @@ class ServerTimes final : public backends::StoreTimes {
 
   Offsets offsets() override {
     const std::optional<Duration> server = server_offset(base());
-    const Zone zone = is_ours_ ? driver().own_zone : told_zone(driver(), *store_.options().table);
+    const Zone zone = is_ours_ ? driver().own_zone : configured_zone(driver(), *store_.options().table);
     if (zone) return {zone->offset_at(store_.now_in_transaction()), server, true};
     if (is_ours_) return {Duration{0}, server, false};
     const std::string& known_there = store_.options().table->time_zone;

@@ -1,11 +1,9 @@
-#include "mysql/mysql_upkeep.hpp"
-
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/repetitions.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
-#include "mysql/mysql_queries.hpp"
+#include "mysql/mysql_operations.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -66,7 +64,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
   });
 }
 
-std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Manner /*manner*/) {
+std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority /*priority*/) {
   return store.write("archive", [&] {
     Statements& statements = store.table().require(backends::Table::Use::archive);
     const std::vector<std::int64_t> ids = removable(store.table(), before, limit);
@@ -79,7 +77,7 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
   });
 }
 
-std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Manner /*manner*/) {
+std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority /*priority*/) {
   const std::size_t purged = store.write("purge", [&] {
     backends::Table& table = store.table();
     const std::size_t count =

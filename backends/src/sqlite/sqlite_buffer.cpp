@@ -4,7 +4,7 @@
 #include <limits>
 #include <vector>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "waybill_sql_sqlite.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "sqlite/sqlite_units.hpp"
@@ -88,7 +88,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool
 }
 
 Event ClaimScanner::read(const Statement& row) {
-  if (has_odd_books(row)) odd_.push_back(row.integer(0));
+  if (has_invalid_token_columns(row)) odd_.push_back(row.integer(0));
   Event event = backends::read_event(row);
   budget_.take(event);
   return event;

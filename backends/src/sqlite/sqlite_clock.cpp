@@ -1,7 +1,7 @@
 // Leases and retry times of a file, for the watch over the clock.
 
 #include "common/stored_waits.hpp"
-#include "sqlite/sqlite_delivery.hpp"
+#include "sqlite/sqlite_operations.hpp"
 
 namespace waybill::sqlite {
 namespace {

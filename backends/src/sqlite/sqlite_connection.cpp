@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_time_forms.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"

@@ -1,17 +1,16 @@
-#include "sqlite/sqlite_delivery.hpp"
-
 #include <sqlite3.h>
 
 #include <algorithm>
 #include <array>
 #include <thread>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/event_row.hpp"
+#include "common/settling.hpp"
 #include "common/subscription_changes.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_types.hpp"
-#include "sqlite/sqlite_upkeep.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -19,9 +18,9 @@
 namespace waybill::sqlite {
 namespace {
 
-namespace texts = sql::sqlite;
+namespace queries = sql::sqlite;
 
-constexpr std::int64_t kTrimEvery = 100;  // attempts
+using backends::Batching;
 
 bool has_wal_room(Store& store, std::uint64_t incoming) {
   return store.connection().wal_bytes() + incoming <= wal_share(store.options().max_bytes);
@@ -68,23 +67,6 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
           " leaves no room behind it; end long reads and try again; nothing was written");
 }
 
-/// How settlements are written: successes of one version in one statement, which cannot say which of them were
-/// fenced, or each in its own.
-enum class Rows { together, one_by_one };
-/// Of successes written together, some were fenced. Never leaves this file.
-struct SomeFenced {};
-
-/// `work` with successes together; when some of them turn out to be fenced, the transaction is rolled back and `work`
-/// is done again row by row.
-template <class Work>
-auto settling(Work work) -> decltype(work(Rows::together)) {
-  try {
-    return work(Rows::together);
-  } catch (const SomeFenced&) {
-    return work(Rows::one_by_one);
-  }
-}
-
 std::size_t successes_in_front(std::span<const Settlement> settlements) {
   const Token& first = settlements.front().token;
   const auto end = std::find_if(settlements.begin(), settlements.end(), [&](const Settlement& one) {
@@ -93,35 +75,35 @@ std::size_t successes_in_front(std::span<const Settlement> settlements) {
   return static_cast<std::size_t>(end - settlements.begin());
 }
 
-std::string_view settle_text(Command command) {
+std::string_view settle_query(Command command) {
   switch (command) {
     case Command::succeed:
-      return texts::settle_succeed;
+      return queries::settle_succeed;
     case Command::fail:
-      return texts::settle_fail;
+      return queries::settle_fail;
     case Command::reject:
-      return texts::settle_reject;
+      return queries::settle_reject;
     case Command::release:
-      return texts::settle_release;
+      return queries::settle_release;
     case Command::expire:
-      return texts::settle_expire;
+      return queries::settle_expire;
     default:
       throw StorageError(ErrorCode::invalid, "settle: '" + std::string(to_string(command)) + "' is no outcome");
   }
 }
 
-void remember(Store& store, const Settlement& settlement, Timestamp now) {
+void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
   const std::string reason = clip_reason(settlement.reason);
-  Statement& row = store.rows().get(texts::add_attempt);
+  Statement& row = store.rows().get(queries::add_attempt);
   row.add(settlement.token.id, store.table().traits().name, now, to_string(settlement.command), settlement.route);
   row.add(settlement.took.count(), reason).run();
   const std::int64_t newest = row.inserted_id();
-  if (newest % kTrimEvery == 0 && newest > store.options().attempts)
-    store.rows().get(texts::trim_attempts).add(newest - store.options().attempts).run();
+  if (newest % backends::kTrimEvery == 0 && newest > store.options().attempts)
+    store.rows().get(queries::trim_attempts).add(newest - store.options().attempts).run();
 }
 
 /// Whether a power cut may take a claim: its owner goes with it. Not so where the claim's time is a place in a replay,
-/// which subscribers remember.
+/// which subscribers record_attempt.
 bool may_lose_claims(Store& store) {
   return store.options().profile == SqliteProfile::device &&
          store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
@@ -136,7 +118,7 @@ Sync sync_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return Sync::later;
   const Settlement& lone = settlements.front();
   const bool rides = lone.command == Command::succeed && is_written_directly(store) &&
-                     lone.token.id > store.session().thrift.unsynced_behind;
+                     lone.token.id > store.session().deferred.unsynced_behind;
   return rides ? Sync::later : Sync::now;
 }
 
@@ -147,20 +129,20 @@ auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<
   const Sync sync = sync_for(store, settlements);
   auto result = store.write_for(purpose, doing, work, sync);
   if (sync == Sync::later && !settlements.empty())
-    store.session().thrift.unsynced_behind = store.session().mark.value();
+    store.session().deferred.unsynced_behind = store.session().mark.value();
   return result;
 }
 
 /// Of a claim that was not written. True: the event is given back as it was, so there is nothing to write. Else the
 /// claim is written now, unless somebody else has had the event meanwhile.
 bool ends_unwritten(Store& store, const Settlement& settlement) {
-  const std::optional<Thrift::Probe>& probe = store.session().thrift.probe;
+  const std::optional<DeferredWrites::Probe>& probe = store.session().deferred.probe;
   if (!probe || probe->token != settlement.token) return false;
   const Token& token = probe->token;
-  const std::optional<Event> row = first_event(store.rows().get(texts::find_by_id).add(token.id));
+  const std::optional<Event> row = first_event(store.rows().get(queries::find_by_id).add(token.id));
   if (!row || row->version != token.version - 1) return false;
   if (settlement.command == Command::release && settlement.next_retry_time == row->next_retry_time) return true;
-  Statement& claim = store.rows().get(texts::claim_rows);
+  Statement& claim = store.rows().get(queries::claim_rows);
   claim.add(token.owner, probe->claimed.lock_until, probe->claimed.last_publish_time)
       .add_list(std::array{token.id})
       .run();
@@ -170,35 +152,36 @@ bool ends_unwritten(Store& store, const Settlement& settlement) {
 SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
   if (ends_unwritten(store, settlement)) return SettleStatus::applied;
   const Token& token = settlement.token;
-  Statement& row = store.rows().get(settle_text(settlement.command));
+  Statement& row = store.rows().get(settle_query(settlement.command));
   const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
   row.add(token.id, token.version, token.owner, now);
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
-  if (settlement.command == Command::expire) mend_books(store.rows(), token.id);  // or no token would ever fit
+  if (settlement.command == Command::expire)
+    repair_token_columns(store.rows(), token.id);  // or no token would ever fit
   if (row.run() == 0) return SettleStatus::fenced;
-  if (is_failure(settlement.command) && store.keeps_attempts()) remember(store, settlement, now);
-  if (settlement.cancel_if_dead) store.rows().get(texts::cancel_dead).add(token.id, now).run();
+  if (is_failure(settlement.command) && store.keeps_attempts()) record_attempt(store, settlement, now);
+  if (settlement.cancel_if_dead) store.rows().get(queries::cancel_dead).add(token.id, now).run();
   store.scanner().hint(token.id);
   return SettleStatus::applied;
 }
 
 void succeed_together(Store& store, std::span<const Settlement> settlements, Timestamp now) {
   const Token& token = settlements.front().token;
-  Statement& rows = store.rows().get(texts::settle_succeed_rows);
+  Statement& rows = store.rows().get(queries::settle_succeed_rows);
   rows.add_list(settlements, [](const Settlement& one) { return one.token.id; }).add(token.version, token.owner, now);
-  if (rows.run() != settlements.size()) throw SomeFenced{};
+  if (rows.run() != settlements.size()) throw backends::SomeFenced{};
   for (const Settlement& settlement : settlements) store.scanner().hint(settlement.token.id);
 }
 
-std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Rows rows) {
+std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Batching rows) {
   std::vector<SettleStatus> statuses;
   statuses.reserve(settlements.size());
   store.reserve().expect_rows(settlements.size());
   const Timestamp time = store.now();
   const std::span<const Settlement> all = settlements;
   while (!settlements.empty()) {
-    const std::size_t run = rows == Rows::together ? successes_in_front(settlements) : 0;
+    const std::size_t run = rows == Batching::together ? successes_in_front(settlements) : 0;
     if (run > 1) {
       succeed_together(store, settlements.first(run), time);
       statuses.insert(statuses.end(), run, SettleStatus::applied);
@@ -216,7 +199,8 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
 void set_twins_aside(Store& store, ClaimResult& claimed) {
   if (claimed.events.empty() || !has_byte_numbers(store.rows())) return;
   const auto set_aside = [&](const Event& event) {
-    const std::optional<Event> twin = first_event(store.rows().get(texts::earlier_twin).add(event.id, event.event_no));
+    const std::optional<Event> twin =
+        first_event(store.rows().get(queries::earlier_twin).add(event.id, event.event_no));
     if (!twin) return false;
     const bool same = content_difference(*twin, event).empty();
     const std::string reason = std::string(same ? "duplicate of" : "conflict with") + " event " +
@@ -232,7 +216,7 @@ void set_twins_aside(Store& store, ClaimResult& claimed) {
 bool is_at_rest(Store& store, const ClaimResult& claimed) {
   return claimed.events.empty() && !claimed.more && !claimed.next_due && !claimed.rescan_in &&
          is_written_directly(store) && !store.scanner().has_passed_rows() &&
-         !first_integer(store.rows().get(texts::expired).add(Timestamp::max(), 1));
+         !first_integer(store.rows().get(queries::expired).add(Timestamp::max(), 1));
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
@@ -249,7 +233,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
     return store.scanner().claim(request, store.now(), writes);
   });
   if (!writes && !result.events.empty()) {
-    store.session().thrift.probe = Thrift::Probe{token_of(result.events.front()), result.events.front()};
+    store.session().deferred.probe = DeferredWrites::Probe{token_of(result.events.front()), result.events.front()};
     store.scanner().hint(result.events.front().id);
   }
   if (store.table().traits().other_writers) set_twins_aside(store, result);
@@ -263,7 +247,7 @@ void prepare_claim(Store& store, const ClaimRequest& request) {
   if (request.ordering != Ordering::aggregate) return;
   if (store.guarded("claim", [&] { return store.session().order_index; })) return;
   store.fitting(1, purge_for_room, [&](std::size_t) {
-    store.write("claim", [&] { ensure_index(store.rows(), "idx_outbox_order", texts::order_index); });
+    store.write("claim", [&] { ensure_index(store.rows(), "idx_outbox_order", queries::order_index); });
   });
   store.session().order_index = true;
 }
@@ -320,7 +304,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};
   auto statuses = all_fitting(store, settlements, [&](std::span<const Settlement> part) {
-    return settling([&](Rows rows) {
+    return backends::settle_with_fallback([&](Batching rows) {
       return write_delivery(store, Purpose::settle, "settle", part, [&] { return settle_within(store, part, rows); });
     });
   });
@@ -340,7 +324,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   if (store.guarded("exchange", [&] { return store.session().claim_room; }) < request.limit) return apart();
   ExchangeResult result;
   try {
-    result = settling([&](Rows rows) {
+    result = backends::settle_with_fallback([&](Batching rows) {
       return write_delivery(store, Purpose::change, "exchange", settlements, [&] {
         ExchangeResult both;
         both.settled = settle_within(store, settlements, rows);
@@ -362,7 +346,7 @@ std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tok
       std::vector<SettleStatus> statuses;
       const Timestamp time = store.now();
       for (const Token& token : part) {
-        Statement& row = store.rows().get(texts::extend);
+        Statement& row = store.rows().get(queries::extend);
         row.add(token.id, token.version, token.owner, time, time + lease);
         statuses.push_back(row.run() == 0 ? SettleStatus::fenced : SettleStatus::applied);
       }

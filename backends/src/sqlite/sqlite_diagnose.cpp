@@ -6,12 +6,12 @@
 #include <filesystem>
 
 #include "common/backups.hpp"
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/findings.hpp"
 #include "sqlite/sqlite_backup.hpp"
 #include "sqlite/sqlite_losses.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_quarantine.hpp"
-#include "sqlite/sqlite_queries.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "sqlite/sqlite_types.hpp"

@@ -2,7 +2,7 @@
 
 #include <fstream>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "sqlite/sqlite_backup.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "waybill_sql_sqlite.hpp"

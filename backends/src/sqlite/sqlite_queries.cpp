@@ -1,5 +1,3 @@
-#include "sqlite/sqlite_queries.hpp"
-
 #include <algorithm>
 #include <limits>
 #include <list>
@@ -7,9 +5,11 @@
 
 #include "common/event_row.hpp"
 #include "common/glance_row.hpp"
-#include "common/questions.hpp"
+#include "common/page_rows.hpp"
+#include "common/queries.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -18,6 +18,7 @@ namespace waybill::sqlite {
 namespace {
 
 namespace texts = sql::sqlite;
+using backends::kIdWindow;
 using backends::Table;
 using backends::View;
 
@@ -140,32 +141,23 @@ std::string_view driving_query(const EventFilter& filter) {
   return backends::possible_statuses(filter).contains(Status::succeeded) ? texts::list_by_id : std::string_view{};
 }
 
-constexpr std::int64_t kFew = 10'000;     // events that are quickly read and sorted
-constexpr std::int64_t kWindow = 20'000;  // ids that are quickly walked
-
-/// An index of the whole set (`indexes=full`).
-struct Narrow {
-  std::string_view index;
-  std::optional<std::string> EventFilter::*value;  ///< nullptr: the time alone
+/// An index, with the queries that count and list events by it.
+struct Narrow : backends::FilterIndex {
   std::string_view count;
   std::string_view list;
 };
 
 constexpr std::array<Narrow, 4> kNarrow{{
-    {"idx_event_type_create_time", &EventFilter::event_type, texts::count_of_type, texts::list_by_type},
-    {"idx_topic_create_time", &EventFilter::topic, texts::count_of_topic, texts::list_by_topic},
-    {"idx_create_time", nullptr, texts::count_of_time, texts::list_by_time},
-    {"idx_aggregate", &EventFilter::aggregate_type, texts::count_of_aggregate_type, texts::list_by_aggregate_type},
+    {backends::kTypeIndex, texts::count_of_type, texts::list_by_type},
+    {backends::kTopicIndex, texts::count_of_topic, texts::list_by_topic},
+    {backends::kTimeIndex, texts::count_of_time, texts::list_by_time},
+    {backends::kAggregateIndex, texts::count_of_aggregate_type, texts::list_by_aggregate_type},
 }};
-
-bool is_said(const Narrow& one, const EventFilter& filter) {
-  return one.value != nullptr ? (filter.*one.value).has_value() : filter.created_from || filter.created_until;
-}
 
 /// Whether narrow_query() may know a way.
 bool is_narrow(const EventFilter& filter) {
   return filter.aggregate_id ||
-         std::any_of(kNarrow.begin(), kNarrow.end(), [&](const Narrow& one) { return is_said(one, filter); });
+         std::any_of(kNarrow.begin(), kNarrow.end(), [&](const Narrow& one) { return one.serves(filter); });
 }
 
 /// The first ids of the page, near which it mostly ends.
@@ -176,8 +168,8 @@ Span first_ids(Statements& statements, const Page& page) {
     const Query end(statements.get(texts::end_of_ids, order.end, {{"end", order.end}}));
     if (end->next() && !end->is_null(0)) span.first = end->integer(0);
   }
-  span.last = page.newest_first ? std::max(span.first, span.last + kWindow) - kWindow
-                                : std::min(span.first, span.last - kWindow) + kWindow;
+  span.last = page.newest_first ? std::max(span.first, span.last + kIdWindow) - kIdWindow
+                                : std::min(span.first, span.last - kIdWindow) + kIdWindow;
   return span;
 }
 
@@ -186,13 +178,13 @@ Span first_ids(Statements& statements, const Page& page) {
 std::string_view narrow_query(Statements& statements, const EventFilter& filter, const Page& page, Span& span) {
   if (filter.aggregate_id && has_index(statements, "idx_aggregate")) return texts::list_by_aggregate_id;
   for (const Narrow& one : kNarrow) {
-    if (!is_said(one, filter) || !has_index(statements, one.index)) continue;
+    if (!one.serves(filter) || !has_index(statements, one.index)) continue;
     Statement& ask = statements.get(one.count);
     one.value != nullptr ? ask.add(filter.*one.value) : ask.add(nullptr);
     ask.add(filter.created_from.value_or(Timestamp::min()), filter.created_until.value_or(Timestamp::max()));
     const Query count(ask);
     (void)count->next();
-    if (count->integer(0) < kFew) return one.list;
+    if (count->integer(0) < backends::kFewEvents) return one.list;
     const std::int64_t first = count->integer(1);
     const std::int64_t last = count->integer(2);
     span = page.newest_first ? Span{std::min(span.first, last), std::max(span.last, first)}

@@ -1,7 +1,5 @@
 #include "common/sql_repository.hpp"
-#include "sqlite/sqlite_delivery.hpp"
-#include "sqlite/sqlite_queries.hpp"
-#include "sqlite/sqlite_upkeep.hpp"
+#include "sqlite/sqlite_operations.hpp"
 
 namespace waybill {
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/rollup.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_schema.hpp"
-#include "sqlite/sqlite_upkeep.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -164,11 +164,11 @@ std::optional<RollupResult> keep_rollup(Statements& statements, const RollupLook
 // To count a day of many events takes a while, so it is done without the write lock first. Should others keep changing
 // the counts meanwhile (a purge at work, say), it is done under the lock: soon when that is quick, else only after a
 // long time.
-RollupResult roll_up(Store& store, std::size_t limit, backends::Manner manner, bool audits) {
+RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits) {
   constexpr int kLooksWithoutLock = 3;
   constexpr std::chrono::milliseconds kQuickLook{50};
   constexpr std::chrono::minutes kLongTime{1};
-  const bool background = manner == backends::Manner::background;
+  const bool background = priority == backends::Priority::background;
   store.guarded("rollup", [&] {
     Statements& statements = store.table().require(backends::Table::Use::daily_counts);
     if (background) return;  // every append would pay for the index

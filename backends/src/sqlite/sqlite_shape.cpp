@@ -23,7 +23,7 @@ TableShape read_file_table(Statements& statements, const std::string& table) {
   std::string script;
   for (const std::string& part : parts_of(statements, table)) script += part + "\n;";
   TableShape shape = backends::shape_in(script, table);
-  if (const ColumnShape* id = shape.column("id"); id != nullptr && id->counts)
+  if (const ColumnShape* id = shape.column("id"); id != nullptr && id->auto_increment)
     shape.last_id = first_integer(statements.get(sql::sqlite::last_event_id).add(table)).value_or(0);
   return shape;
 }
@@ -45,7 +45,7 @@ std::string file_collation_for(const ColumnShape& real, const ColumnShape& /*wan
 // A CHECK that a tool has dropped does not come back: it would refuse values that its writers have sent since.
 std::string file_definition(const ColumnShape& column) {
   return column.name + " " + column.type + (column.not_null ? " NOT NULL" : "") +
-         (column.fallback.empty() ? "" : " DEFAULT " + column.fallback) + column.rest;
+         (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) + column.rest;
 }
 
 /// SQLite can't alter a column. Views, triggers and foreign keys of other tables go on naming the new table.
@@ -83,7 +83,7 @@ void mend_columns(Statements& statements, const backends::TableDrift& drift) {
     const std::string name = "\"" + real.name + "\"";
     add(columns, name);
     add(values,
-        mended != nullptr && found->nulls.count != 0 ? "coalesce(" + name + ", " + mended->fallback + ")" : name);
+        mended != nullptr && found->nulls.count != 0 ? "coalesce(" + name + ", " + mended->default_value + ")" : name);
   }
   if (!has_key)
     throw StorageError(ErrorCode::schema, table.name + " can't be mended while id is not its primary key; nothing " +
@@ -123,7 +123,7 @@ std::string current_schema() {
 bool counts_its_ids(Statements& statements) {
   const TableShape outbox = read_file_table(statements, backends::kOutboxName);
   const ColumnShape* id = outbox.column("id");
-  return id == nullptr || id->counts;
+  return id == nullptr || id->auto_increment;
 }
 
 backends::ShapeRules shape_rules() {

@@ -6,7 +6,7 @@
 #include <thread>
 #include <utility>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "sqlite/sqlite_buffer.hpp"
 #include "sqlite/sqlite_losses.hpp"
 #include "sqlite/sqlite_quarantine.hpp"
@@ -108,17 +108,6 @@ class PacedHold {
   bool shared_{false};
 };
 
-class WorkLevel {
- public:
-  explicit WorkLevel(int& depth) : depth_(++depth) {}
-  ~WorkLevel() { --depth_; }
-  WorkLevel(const WorkLevel&) = delete;
-  WorkLevel& operator=(const WorkLevel&) = delete;
-
- private:
-  int& depth_;
-};
-
 }  // namespace
 
 Store::Session::Session(const SqliteOptions& options)
@@ -130,7 +119,7 @@ Store::Session::Session(const SqliteOptions& options)
       scanner(table->rows()) {}
 
 Store::Store(SqliteOptions options) : options_(completed(std::move(options))) {
-  const WorkLevel level(depth_);
+  const backends::WorkLevel level(depth_);
   open(options_.verify);
   if (options_.mode != OpenMode::read_only) table().check_at_start(options_.log);
 }
@@ -180,7 +169,7 @@ bool Store::open_once(bool damage_seen) {
 // A damaged file is set aside at once: the next program to open it would know of no reason to look. Who has appended
 // to it must hear that those events are gone; for anybody else it is as if the damage was found at the opening.
 void Store::run_recovering(const Task& task) {
-  const WorkLevel level(depth_);
+  const backends::WorkLevel level(depth_);
   if (broken_) open(options_.verify);
   try {
     return task();

@@ -6,7 +6,6 @@
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_mark.hpp"
 #include "sqlite/sqlite_reserve.hpp"
-#include "sqlite/sqlite_thrift.hpp"
 #include "sqlite/sqlite_wakeup.hpp"
 
 namespace waybill::sqlite {
@@ -14,7 +13,20 @@ namespace waybill::sqlite {
 /// The one that the options name. Throws StorageError `schema` when waybill can't work on it.
 [[nodiscard]] std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options);
 
-/// Many may share a file, within and across processes.
+/// Holds the writes that one connection has deferred under SqliteProfile::device. Each sync costs a disk block or more.
+struct DeferredWrites {
+  /// A claim that was handed out without being written: see ClaimRequest::probe.
+  struct Probe {
+    Token token;
+    DeliveryState claimed;
+  };
+
+  std::optional<Probe> probe{};
+  /// The id of the newest event when a settlement was last left unsynced. Appending a newer event syncs it.
+  std::int64_t unsynced_behind{0};
+};
+
+/// One connection to a SQLite file. Any number of them may share the file, within and across processes.
 class Store final : public backends::OpenStore {
  public:
   using Options = SqliteOptions;
@@ -34,7 +46,7 @@ class Store final : public backends::OpenStore {
     bool published_index{false};       ///< known to be there
     bool changed{true};                ///< this instance changed something since its last claim
     bool cut_off{false};               ///< nobody had closed the file when it was opened
-    Thrift thrift{};
+    DeferredWrites deferred{};
   };
 
   explicit Store(SqliteOptions options);

@@ -5,7 +5,7 @@
 #include "common/adopted_store.hpp"
 #include "common/own_table.hpp"
 #include "sqlite/sqlite_errors.hpp"
-#include "sqlite/sqlite_queries.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/limits.hpp"

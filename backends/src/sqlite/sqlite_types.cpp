@@ -8,7 +8,7 @@
 
 namespace waybill::sqlite {
 
-bool has_odd_books(const Statement& row) {
+bool has_invalid_token_columns(const Statement& row) {
   constexpr int kRetryCount = 13;
   constexpr int kMaxRetryCount = 14;
   constexpr int kVersion = 23;
@@ -22,10 +22,12 @@ bool has_odd_books(const Statement& row) {
          !fits(kVersion, Small::max() - 1);
 }
 
-void mend_books(Statements& statements, std::int64_t id) { statements.get(sql::sqlite::mend_books).add(id).run(); }
+void repair_token_columns(Statements& statements, std::int64_t id) {
+  statements.get(sql::sqlite::mend_books).add(id).run();
+}
 
 Event mended(Statements& statements, std::int64_t id) {
-  mend_books(statements, id);
+  repair_token_columns(statements, id);
   Event event = first_event(statements.get(sql::sqlite::find_by_id).add(id)).value_or(Event{});
   event.publish_status = Status::pending;  // it was found claimable, even if whole numbers use up its budget
   return event;

@@ -9,10 +9,10 @@
 
 namespace waybill::sqlite {
 
-/// Whether a row of kEventColumns needs mend_books() before it is claimed.
-[[nodiscard]] bool has_odd_books(const Statement& row);
+/// Whether a row of kEventColumns needs repair_token_columns() before it is claimed.
+[[nodiscard]] bool has_invalid_token_columns(const Statement& row);
 /// Within a write transaction: version, counts and owner become values that a token can match.
-void mend_books(Statements& statements, std::int64_t id);
+void repair_token_columns(Statements& statements, std::int64_t id);
 /// The same for a row that is about to be claimed; returns it as it is then.
 [[nodiscard]] Event mended(Statements& statements, std::int64_t id);
 /// Whether some event number is a BLOB, which the unique index takes for another one than the same text.

@@ -2,9 +2,9 @@
 
 #include <sqlite3.h>
 
-#include "common/books.hpp"
 #include "common/column_times.hpp"
-#include "sqlite/sqlite_delivery.hpp"
+#include "common/counters.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "waybill/wait.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -50,7 +50,7 @@ class FileTimes final : public backends::StoreTimes {
   bool counts_only() const override { return counts_only_; }
 
   Offsets offsets() override {
-    const auto zone = counts_only() ? nullptr : told_zone(store_.rows().driver(), *model());
+    const auto zone = counts_only() ? nullptr : configured_zone(store_.rows().driver(), *model());
     return {zone ? zone->offset_at(store_.now()) : Duration{0}, std::nullopt, zone != nullptr};
   }
 

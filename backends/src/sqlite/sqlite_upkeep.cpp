@@ -1,15 +1,13 @@
-#include "sqlite/sqlite_upkeep.hpp"
-
 #include <algorithm>
 #include <thread>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/repetitions.hpp"
 #include "common/stored_ages.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "sqlite/sqlite_buffer.hpp"
-#include "sqlite/sqlite_queries.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -18,7 +16,7 @@ namespace {
 
 namespace texts = sql::sqlite;
 using backends::EventTable;
-using backends::Manner;
+using backends::Priority;
 
 // Bounds that keep a transaction short.
 constexpr std::int64_t kBytesReturned = 8 << 20;
@@ -39,7 +37,7 @@ struct Chore {
   Store::LastResort last_resort;
   std::function<std::vector<Found>()> search;     ///< may read the whole table, so it runs without the lock
   std::function<std::size_t(const Ids&)> change;  ///< those that it is still meant for; called even for none
-  Manner manner{Manner::asked};
+  Priority priority{Priority::foreground};
 };
 
 /// Behind a transaction in the background. A checkpoint holds writers, too, so it comes while it is small, and apart.
@@ -52,7 +50,7 @@ void make_way(Store& store) {
 std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Found> found) {
   std::size_t changed = 0;
   std::size_t most = kPartEvents;
-  const bool background = chore.manner == Manner::background;
+  const bool background = chore.priority == Priority::background;
   const std::size_t most_bytes = background ? kBackgroundBytes : kPartBytes;
   do {
     Ids ids;
@@ -76,7 +74,7 @@ std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Fo
 std::size_t look_after(Store& store, const Chore& chore) {
   const std::vector<Found> found = store.read(chore.doing, chore.search);
   const std::size_t changed = change_in_parts(store, chore, found);
-  if (changed != 0 || found.empty() || chore.manner == Manner::background) return changed;
+  if (changed != 0 || found.empty() || chore.priority == Priority::background) return changed;
   // Others were quicker with each of them, but 0 would say that there are no more.
   const auto search_and_change = [&] {
     Ids ids;
@@ -123,11 +121,11 @@ void vacuum_some(Store& store, std::int64_t most = INT64_MAX) {
 }
 
 /// Within each transaction of a purge.
-void end_purge(Store& store, bool is_last, Timestamp before, Manner manner) {
+void end_purge(Store& store, bool is_last, Timestamp before, Priority priority) {
   std::int64_t attempts = store.reserve().spare_pages();
-  if (manner == Manner::background) attempts = std::min<std::int64_t>(attempts, kPartEvents);
+  if (priority == Priority::background) attempts = std::min<std::int64_t>(attempts, kPartEvents);
   if (is_last) store.rows().get(texts::forget_attempts).add(before, store.table().traits().name, attempts).run();
-  if (manner == Manner::asked) vacuum_some(store);
+  if (priority == Priority::foreground) vacuum_some(store);
 }
 
 /// Gives some unused pages back to the disk; how many.
@@ -142,7 +140,7 @@ std::size_t shrink(Store& store, std::int64_t pages = INT64_MAX) {
 }
 
 /// Of a table with an archive and daily counts.
-std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Manner manner) {
+std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Priority priority) {
   bool is_last = false;
   const auto search = [&] {
     std::vector<Found> found;
@@ -158,10 +156,10 @@ std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Mann
       purge_finished(store.table().upkeep(), table, ids);
       count += ids.size();
     }
-    end_purge(store, is_last, before, manner);
+    end_purge(store, is_last, before, priority);
     return count;
   };
-  return look_after(store, {"purge", Purpose::remove, nullptr, search, change, manner});
+  return look_after(store, {"purge", Purpose::remove, nullptr, search, change, priority});
 }
 
 }  // namespace
@@ -194,7 +192,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
   return look_after(store, {doing, Purpose::change, purge_for_room, search, change});
 }
 
-std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Manner manner) {
+std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority) {
   const auto search = [&] {
     store.table().require(backends::Table::Use::archive);
     std::vector<Found> found;
@@ -212,13 +210,13 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
     }
     return ids.size();
   };
-  return look_after(store, {"archive", Purpose::change, nullptr, search, change, manner});
+  return look_after(store, {"archive", Purpose::change, nullptr, search, change, priority});
 }
 
-std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Manner manner) {
+std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority) {
   std::size_t purged = 0;
   if (store.guarded("purge", [&] { return store.table().traits().archive; })) {
-    purged = purge_booked(store, before, limit, manner);
+    purged = purge_booked(store, before, limit, priority);
   } else {
     // Counted without the lock, so that the search under it ends with the last of them.
     const std::size_t due =
@@ -227,14 +225,14 @@ std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, back
       const auto remove = [&] {
         const std::size_t count = store.table().remove_finished(before, most);
         if (count != 0) add_to_counter(store.table().upkeep(), "purged", static_cast<std::int64_t>(count));
-        end_purge(store, due < limit, before, manner);
+        end_purge(store, due < limit, before, priority);
         return count;
       };
       purged = store.write_for(Purpose::remove, "purge", remove);
     });
-    if (manner == Manner::background) make_way(store);
+    if (priority == Priority::background) make_way(store);
   }
-  if (manner == Manner::background) return purged;
+  if (priority == Priority::background) return purged;
   while (purged == 0 && store.reserve().is_low() && shrink(store) != 0) continue;  // there it goes in small steps
   // The file gets shorter when the WAL has been moved into it.
   if (purged < limit) store.connection().try_checkpoint(store.options().busy_timeout);
@@ -264,7 +262,7 @@ bool purge_for_room(Store& store) {
   constexpr std::size_t kAtOnce = 200;
   if (shrink(store) != 0) return true;
   if (!store.table().traits().bounded) return false;
-  const std::size_t purged = purge_booked(store, Timestamp::max(), kAtOnce, Manner::asked);
+  const std::size_t purged = purge_booked(store, Timestamp::max(), kAtOnce, Priority::foreground);
   if (purged != 0 && store.options().log)
     store.options().log(LogLevel::warning, "the disk is full: the " + std::to_string(purged) +
                                                " oldest finished events were purged, so that the others can go on");

@@ -1,14 +1,14 @@
 add_library(waybill_bench STATIC
   bench.cpp
+  comparison.cpp
   drain.cpp
-  duel.cpp
   interrupt.cpp
   loop.cpp
-  measure_restart.cpp
-  measure_routes.cpp
-  measure_subscriptions.cpp
-  measure_threads.cpp
-  measure_throughput.cpp
+  measures/restart.cpp
+  measures/routes.cpp
+  measures/subscriptions.cpp
+  measures/threads.cpp
+  measures/throughput.cpp
   process.cpp
   report.cpp
   samples.cpp
@@ -22,13 +22,13 @@ target_link_libraries(waybill_bench PUBLIC waybill::core waybill::backends PRIVA
 
 if(WAYBILL_WITH_HTTP)
   find_package(CURL REQUIRED)
-  target_sources(waybill_bench PRIVATE loopback.cpp measure_http.cpp)
+  target_sources(waybill_bench PRIVATE loopback.cpp measures/http.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_bench PRIVATE waybill::transports CURL::libcurl)
 endif()
 if(WAYBILL_WITH_MYSQL)
   target_sources(waybill_bench PRIVATE
-    measure_mysql.cpp
+    measures/mysql.cpp
     mysql_client.cpp
     naive_mysql.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_MYSQL=1)
@@ -38,21 +38,21 @@ if(WAYBILL_WITH_SQLITE)
   find_package(SQLite3 REQUIRED)
   target_sources(waybill_bench PRIVATE
     fixture.cpp
-    measure_brokers.cpp
-    measure_claims.cpp
-    measure_processes.cpp
-    measure_relay.cpp
-    measure_retention.cpp
-    measure_wear.cpp
+    measures/brokers.cpp
+    measures/claims.cpp
+    measures/processes.cpp
+    measures/relay.cpp
+    measures/retention.cpp
+    measures/wear.cpp
     naive.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SQLITE=1)
   target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3 waybill::transports)
   if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_SERVE)
     target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SERVE=1)
-    target_sources(waybill_bench PRIVATE measure_ingest.cpp)
+    target_sources(waybill_bench PRIVATE measures/ingest.cpp)
   endif()
   if(WAYBILL_WITH_ZMQ)
-    target_sources(waybill_bench PRIVATE measure_zmq.cpp)
+    target_sources(waybill_bench PRIVATE measures/zmq.cpp)
     target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_ZMQ=1)
   endif()
 endif()

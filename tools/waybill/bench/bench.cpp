@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <cstdio>
 #include <fstream>
 #include <ostream>
 #include <sstream>
@@ -144,12 +143,6 @@ std::string cpu_model() {
   return "unknown";
 }
 
-std::string with_decimals(double value, int decimals) {
-  std::array<char, 40> text{};
-  std::snprintf(text.data(), text.size(), "%.*f", decimals, value);
-  return text.data();
-}
-
 void describe(Context& context) {
   std::vector<Condition>& list = context.report.conditions;
   list.push_back({"store", context.store.url().redacted()});
@@ -159,9 +152,9 @@ void describe(Context& context) {
   if (context.store.is_sqlite()) {
     list.push_back({"SQLite", sqlite3_libversion()});
     list.push_back({"synchronous", context.full_sync ? "FULL" : "NORMAL"});
-    list.push_back({"file system", context.workspace.file_system() + ", 4 KiB append + fdatasync " +
-                                       with_decimals(context.workspace.sync_milliseconds(), 2) +
-                                       " ms (median of 200)"});
+    list.push_back({"file system",
+                    context.workspace.file_system() + formatted(", 4 KiB append + fdatasync %.2f ms (median of 200)",
+                                                                context.workspace.sync_milliseconds())});
   }
 #endif
 #ifdef WAYBILL_WITH_MYSQL
@@ -176,7 +169,7 @@ void describe(Context& context) {
   list.push_back({"rounds", std::to_string(context.rounds) + (context.options.quick ? ", quick: smaller counts" : "") +
                                 ", the sides in turns; medians"});
 #ifndef NDEBUG
-  list.push_back({"build", "with assertions (Debug?): the numbers of ours are too low"});
+  list.push_back({"build", "with assertions (Debug?), so waybill's results are too low"});
 #endif
 }
 
@@ -214,6 +207,12 @@ void Context::progress(const std::string& text) const {
 
 std::string Context::program() const {
   return options.command.empty() ? std::filesystem::read_symlink("/proc/self/exe").string() : options.command;
+}
+
+std::filesystem::path Context::new_store(const std::string& stem) {
+  std::filesystem::path file = workspace.fresh(stem);
+  store.create(file);
+  return file;
 }
 
 std::span<const MeasureInfo> measures() noexcept { return kInfos; }

@@ -72,14 +72,16 @@ struct Context {
   unsigned rounds{7};
   bool full_sync{true};
   Samples samples{};
-  std::map<std::string, std::vector<Round>> fought{};
+  std::map<std::string, std::vector<Round>> compared{};
   std::optional<History> history{};
 
   void progress(const std::string& text) const;
   /// The waybill command, for measures of the whole program.
   [[nodiscard]] std::string program() const;
-  /// Which rounds the ratio of a measure came from, with its events/s, CPU and bytes.
-  void add(Measurement line) { report.measurements.push_back(std::move(line)); }
+  /// Creates an empty store under a new name in the workspace, and returns its path.
+  [[nodiscard]] std::filesystem::path new_store(const std::string& stem);
+  /// Adds a line to the report. The reference is valid until the next line is added.
+  Measurement& add(Measurement line) { return report.measurements.emplace_back(std::move(line)); }
 };
 
 }  // namespace waybill::bench

@@ -99,8 +99,7 @@ const History& history_of(Context& context, bool crowded) {
   std::uint64_t number = 1;
   if (!context.history) {
     context.workspace.require_room(2 * kBytesPerRow * (sizes.finished + (crowded ? sizes.pending : 0)));
-    History files{context.workspace.fresh("history-ours"), context.workspace.fresh("history-naive")};
-    context.store.create(files.ours);
+    History files{context.new_store("history-ours"), context.workspace.fresh("history-naive")};
     NaiveLoop::create(files.naive);
     context.history = files;
     add_everywhere(context, {RowKind::finished, number, sizes.finished}, "finished");

@@ -5,6 +5,9 @@
 #ifdef WAYBILL_WITH_MYSQL
 #include "mysql_client.hpp"
 #endif
+#include <algorithm>
+
+#include "interrupt.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "workspace.hpp"
 
@@ -35,6 +38,21 @@ std::vector<Settlement> delivered(std::span<const Event> events) {
     outcomes.push_back(std::move(outcome));
   }
   return outcomes;
+}
+
+void deliver_exactly(Loop& loop, std::size_t events, std::size_t batch) {
+  for (std::size_t done = 0; done < events;) {
+    check_interrupt();
+    const std::size_t claimed = loop.relay(std::min(batch, events - done));
+    if (claimed == 0) throw std::runtime_error("a claim came back empty although events wait");
+    done += claimed;
+  }
+}
+
+Url with_option(Url url, const std::string& name, const std::string& value) {
+  std::erase_if(url.query, [&](const auto& option) { return option.first == name; });
+  url.query.emplace_back(name, value);
+  return url;
 }
 
 void OurLoop::append(std::span<const NewEvent> events) {

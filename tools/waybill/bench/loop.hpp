@@ -69,5 +69,9 @@ class OurStore {
 [[nodiscard]] ClaimRequest claim_request(std::size_t limit);
 /// All of them delivered.
 [[nodiscard]] std::vector<Settlement> delivered(std::span<const Event> events);
+/// Claims and settles exactly `events` events. Throws std::runtime_error if the backlog has fewer.
+void deliver_exactly(Loop& loop, std::size_t events, std::size_t batch);
+/// Returns `url` with the option set to `value`, in place of any value that it had.
+[[nodiscard]] Url with_option(Url url, const std::string& name, const std::string& value);
 
 }  // namespace waybill::bench

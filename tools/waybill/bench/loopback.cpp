@@ -73,6 +73,16 @@ class Client {
   std::string answer_;
 };
 
+std::uint16_t free_port() {
+  const Socket socket;
+  sockaddr_in address = loopback(0);
+  socklen_t size = sizeof(address);
+  auto* const name = reinterpret_cast<sockaddr*>(&address);
+  if (::bind(socket.fd, name, size) != 0 || ::getsockname(socket.fd, name, &size) != 0)
+    throw std::runtime_error("no port is free");
+  return ntohs(address.sin_port);
+}
+
 }  // namespace
 
 void send_requests(std::uint16_t port, const std::vector<std::string>& requests, std::size_t connections) {
@@ -93,20 +103,13 @@ void send_requests(std::uint16_t port, const std::vector<std::string>& requests,
   }
 }
 
-std::uint16_t free_port() {
-  const Socket socket;
-  sockaddr_in address = loopback(0);
-  socklen_t size = sizeof(address);
-  auto* const name = reinterpret_cast<sockaddr*>(&address);
-  if (::bind(socket.fd, name, size) != 0 || ::getsockname(socket.fd, name, &size) != 0)
-    throw std::runtime_error("no port is free");
-  return ntohs(address.sin_port);
-}
-
-bool answers(std::uint16_t port) {
-  const Socket socket;
-  const sockaddr_in address = loopback(port);
-  return ::connect(socket.fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+LoopbackServer::LoopbackServer(const std::string& name, const std::function<void(const std::string&)>& run)
+    : port_(free_port()), child_([&] { run(std::to_string(port_)); }) {
+  const sockaddr_in address = loopback(port_);
+  const auto listens = [&] {
+    return ::connect(Socket{}.fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+  };
+  child_.wait_until(listens, kChildTimeout, name + " listened");
 }
 
 }  // namespace waybill::bench

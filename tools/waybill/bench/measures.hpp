@@ -2,6 +2,8 @@
 // Each measure adds its lines to the report. Those below the line need SQLite.
 
 #include "context.hpp"
+#include "interrupt.hpp"
+#include "process.hpp"
 
 namespace waybill::bench {
 
@@ -16,8 +18,6 @@ void measure_routes(Context& context);
 void measure_http(Context& context);
 void measure_subscriptions(Context& context);
 void measure_many_subscriptions(Context& context);
-/// For a store in which an ordered relay has passed many blocked events, and delivered all others.
-void measure_restart(Context& context, const std::string& name, const std::filesystem::path& file);
 
 // Those of the MySQL store:
 void measure_mysql_relays(Context& context);
@@ -42,5 +42,16 @@ void measure_ingest(Context& context);  // and HTTP
 // Those of ZeroMQ, from SQLite:
 void measure_zmq(Context& context);
 void measure_zmq_latency(Context& context);
+
+// Parts that several measures share:
+
+/// Measures the restart of an ordered relay that has passed many blocked events and delivered all the others.
+void measure_restart(Context& context, const std::string& name, const std::filesystem::path& file);
+/// Returns the events per second of `producers` threads that append one event at a time through one Appender.
+[[nodiscard]] double through_appender(Context& context, const std::filesystem::path& file, std::size_t producers,
+                                      std::size_t count);
+/// Appends `count` events with a few milliseconds between them, and returns monotonic_ns() of each commit.
+[[nodiscard]] std::vector<std::int64_t> append_slowly(Context& context, IEventRepository& store, std::size_t count,
+                                                      const std::string& title);
 
 }  // namespace waybill::bench

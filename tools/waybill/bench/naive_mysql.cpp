@@ -8,7 +8,7 @@
 namespace waybill::bench {
 namespace {
 
-constexpr const char* kSeedsOwn =
+constexpr const char* kPlainAggregateIndex =
     "ALTER TABLE biz_outbox_event DROP KEY idx_aggregate, ADD KEY idx_aggregate (aggregate_type, aggregate_id)";
 
 constexpr const char* kMysqlInsert =
@@ -34,7 +34,7 @@ void NaiveMysqlLoop::create(const Url& database) {
   options.full_indexes = true;
   options.mode = OpenMode::create;
   static_cast<void>(open_mysql(options));
-  MysqlClient(database).run(kSeedsOwn);
+  MysqlClient(database).run(kPlainAggregateIndex);
 }
 
 void NaiveMysqlLoop::append(std::span<const NewEvent> events) {

@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <ctime>
 #include <fstream>
+#include <future>
 #include <stdexcept>
 #include <system_error>
 #include <thread>
@@ -103,6 +104,14 @@ std::int64_t monotonic_ns() {
 
 double seconds_since(steady_clock::time_point start) {
   return std::chrono::duration<double>(steady_clock::now() - start).count();
+}
+
+double seconds_in_threads(std::size_t count, const std::function<void(std::size_t)>& work) {
+  const auto start = steady_clock::now();
+  std::vector<std::future<void>> threads;
+  for (std::size_t i = 0; i < count; ++i) threads.push_back(std::async(std::launch::async, work, i));
+  for (std::future<void>& thread : threads) thread.get();
+  return seconds_since(start);
 }
 
 std::int64_t now_microseconds() {
@@ -197,6 +206,12 @@ ProgramRun run_program(const std::vector<std::string>& command, const std::files
   run.exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
   run.cpu_seconds = seconds_of(usage.ru_utime) + seconds_of(usage.ru_stime);
   return run;
+}
+
+std::string first_line(const std::filesystem::path& file) {
+  std::string line;
+  std::getline(std::ifstream(file), line);
+  return line;
 }
 
 }  // namespace waybill::bench

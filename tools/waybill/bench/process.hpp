@@ -27,12 +27,14 @@ struct IoCounters {
 [[nodiscard]] std::int64_t monotonic_ns();
 
 [[nodiscard]] double seconds_since(std::chrono::steady_clock::time_point start);
+/// Calls `work` with 0 to `count` - 1, each on a thread of its own, and returns the seconds taken. Rethrows a failure.
+[[nodiscard]] double seconds_in_threads(std::size_t count, const std::function<void(std::size_t)>& work);
 
 /// Since 1970.
 [[nodiscard]] std::int64_t now_microseconds();
 
 /// For what a child has to do; then the measure is given up.
-inline constexpr std::chrono::seconds kPatience{300};
+inline constexpr std::chrono::seconds kChildTimeout{300};
 
 /// Sleeps, and throws Interrupted when a signal came.
 void pause_for(std::chrono::microseconds length);
@@ -96,5 +98,6 @@ struct ProgramRun {
 /// Runs a program with its output in a file, and waits. Killed when a signal comes (throws Interrupted).
 [[nodiscard]] ProgramRun run_program(const std::vector<std::string>& command, const std::filesystem::path& output,
                                      const std::filesystem::path& errors);
+[[nodiscard]] std::string first_line(const std::filesystem::path& file);
 
 }  // namespace waybill::bench

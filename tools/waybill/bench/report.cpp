@@ -1,7 +1,6 @@
 #include "report.hpp"
 
 #include <array>
-#include <cstdio>
 #include <nlohmann/json.hpp>
 
 namespace waybill::bench {
@@ -12,10 +11,7 @@ using Row = std::array<std::string, kColumns>;
 
 /// Four significant digits at most: 12345.6 -> `12346`, 1.2345 -> `1.23`.
 std::string number(double value) {
-  std::array<char, 40> text{};
-  const int digits = std::abs(value) >= 100 ? 0 : std::abs(value) >= 10 ? 1 : 2;
-  std::snprintf(text.data(), text.size(), "%.*f", digits, value);
-  return text.data();
+  return formatted("%.*f", std::abs(value) >= 100 ? 0 : std::abs(value) >= 10 ? 1 : 2, value);
 }
 
 std::string with_unit(const std::optional<double>& value, const std::string& unit) {
@@ -64,15 +60,18 @@ bool Measurement::reached() const {
   return ours && *ours < goal->limit;
 }
 
+void Measurement::compare_cost(double baseline, std::string baseline_is) {
+  other = baseline;
+  other_is = std::move(baseline_is);
+  if (const double cost = ours.value_or(0); cost > 0) ratio = spread_of({baseline / cost});
+}
+
 Measurement compare_rates(std::string name, std::string title, const std::vector<double>& ours,
-                          const std::vector<double>& other, std::string other_is) {
+                          const std::vector<double>& other, std::string other_is, std::optional<Goal> goal,
+                          std::string note) {
   std::vector<double> ratios;
   for (std::size_t round = 0; round < ours.size(); ++round) ratios.push_back(ours[round] / other[round]);
-  Measurement line;
-  line.name = std::move(name);
-  line.title = std::move(title);
-  line.unit = "events/s";
-  line.ours = median(ours);
+  Measurement line{std::move(name), std::move(title), "events/s", median(ours), goal, std::move(note)};
   line.other = median(other);
   line.other_is = std::move(other_is);
   line.ratio = spread_of(ratios);

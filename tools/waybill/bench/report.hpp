@@ -1,6 +1,8 @@
 #pragma once
 // What was measured, as a table for people or as one JSON object.
 
+#include <array>
+#include <cstdio>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,25 +18,43 @@ struct Goal {
   double limit{0};
 };
 
+[[nodiscard]] inline Goal at_least(double ratio) { return {Goal::Kind::ratio_at_least, ratio}; }
+[[nodiscard]] inline Goal below(double limit) { return {Goal::Kind::ours_below, limit}; }
+
 /// One line of the table.
 struct Measurement {
-  std::string name;   ///< of the measure it belongs to
-  std::string title;  ///< what was measured
-  std::string unit;   ///< of `ours` and `other`
-  std::optional<double> ours;
-  std::optional<double> other;    ///< the hand-written loop, or what `other_is` says
-  std::string other_is{"naive"};  ///< JSON and notes
-  std::optional<Spread> ratio;    ///< of the rounds; above 1 is better than the other
-  std::optional<Goal> goal;
-  std::string note;                                     ///< printed below the line
-  std::vector<std::pair<std::string, double>> details;  ///< JSON only; the key carries the unit
+  std::string name;  ///< The measure that the line belongs to, as --only names it.
+  std::string title;
+  std::string unit{};  ///< The unit of `ours` and `other`.
+  std::optional<double> ours{};
+  std::optional<Goal> goal{};
+  std::string note{};             ///< The table prints it below the line.
+  std::optional<double> other{};  ///< The result of the baseline that `other_is` names.
+  std::string other_is{"naive"};
+  std::optional<Spread> ratio{};                          ///< Above 1, waybill is better than the baseline.
+  std::vector<std::pair<std::string, double>> details{};  ///< Only JSON shows them. Each key includes its unit.
 
   [[nodiscard]] bool reached() const;
+  /// Sets the baseline and the ratio for a figure of which less is better. `ours` must be set.
+  void compare_cost(double baseline, std::string baseline_is);
 };
 
-/// Rates in events a second, one of each a round; `ratio` is that of the rounds.
+/// Returns a line that compares rates in events per second. `ours` and `other` have one value for each round.
 [[nodiscard]] Measurement compare_rates(std::string name, std::string title, const std::vector<double>& ours,
-                                        const std::vector<double>& other, std::string other_is);
+                                        const std::vector<double>& other, std::string other_is,
+                                        std::optional<Goal> goal = {}, std::string note = {});
+
+/// Formats like printf. The result is cut at 255 bytes.
+template <class... Values>
+[[nodiscard]] std::string formatted(const char* format, Values... values) {
+  std::array<char, 256> text{};
+  std::snprintf(text.data(), text.size(), format, values...);
+  return text.data();
+}
+
+[[nodiscard]] inline std::string percentiles_note(const std::vector<double>& times) {
+  return formatted("p50 %.2f, p99 %.2f, max %.2f ms", median(times), percentile(times, 0.99), largest(times));
+}
 
 struct Condition {
   std::string name;

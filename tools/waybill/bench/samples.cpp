@@ -52,4 +52,10 @@ std::vector<NewEvent> Samples::many(std::size_t count) {
   return events;
 }
 
+std::vector<Event> Samples::claimed(std::size_t count) {
+  std::vector<Event> events(count);
+  for (Event& event : events) static_cast<EventContent&>(event) = one();
+  return events;
+}
+
 }  // namespace waybill::bench

@@ -27,6 +27,8 @@ class Samples {
   [[nodiscard]] NewEvent one();
   [[nodiscard]] NewEvent of_aggregate(std::string aggregate_id);
   [[nodiscard]] std::vector<NewEvent> many(std::size_t count);
+  /// Returns the same events as many(), in the form that a transport takes.
+  [[nodiscard]] std::vector<Event> claimed(std::size_t count);
 
  private:
   [[nodiscard]] std::uint64_t random();

@@ -13,6 +13,7 @@
 #include <system_error>
 #include <vector>
 
+#include "process.hpp"
 #include "statistics.hpp"
 #include "waybill/error.hpp"
 
@@ -73,7 +74,7 @@ double Workspace::sync_milliseconds() {
   for (int i = 0; i < 200; ++i) {
     const auto start = std::chrono::steady_clock::now();
     if (::write(fd, block.data(), block.size()) < 0 || ::fdatasync(fd) != 0) break;
-    times.push_back(std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - start).count());
+    times.push_back(1e3 * seconds_since(start));
   }
   ::close(fd);
   std::error_code ignored;

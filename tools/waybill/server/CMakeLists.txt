@@ -20,12 +20,12 @@ if(WAYBILL_WITH_SERVE)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_server PRIVATE
     access.cpp
+    connection_limiter.cpp
+    eviction.cpp
     http_server.cpp
-    seats.cpp
     sockets.cpp
     spool.cpp
     traffic.cpp
-    usher.cpp
     watch_pages.cpp
     workers.cpp)
   target_link_libraries(waybill_server PRIVATE PkgConfig::WAYBILL_MICROHTTPD OpenSSL::Crypto)

@@ -17,11 +17,11 @@
 #include <mutex>
 #include <optional>
 
-#include "server/epoll_nudge.hpp"
+#include "server/connection_limiter.hpp"
+#include "server/epoll_wakeup.hpp"
 #include "server/sockets.hpp"
 #include "server/sparse_log.hpp"
 #include "server/spool.hpp"
-#include "server/usher.hpp"
 #include "server/workers.hpp"
 #include "waybill/error.hpp"
 
@@ -31,14 +31,15 @@ namespace {
 constexpr std::size_t kMemoryPerConnection = 32 << 10;  // for the request's line and headers
 constexpr std::size_t kBodiesInMemory = 12 << 20;       // of all connections, while they come and go
 constexpr std::size_t kBodiesAtAll = 1 << 30;           // besides one of `max_body`
-constexpr std::chrono::seconds kLastWords{2};           // for answers to be sent at the end
+constexpr std::chrono::seconds kShutdownGrace{2};       // for answers to be sent at the end
 
 /// A request that comes in, and then waits for its answer.
 struct Incoming {
-  Incoming(Usher& its_usher, Seat& its_seat, SpoolSpace& space) : usher(its_usher), seat(its_seat), spool(space) {}
+  Incoming(ConnectionLimiter& its_limiter, Slot& its_slot, SpoolSpace& space)
+      : limiter(its_limiter), slot(its_slot), spool(space) {}
 
-  Usher& usher;
-  Seat& seat;
+  ConnectionLimiter& limiter;
+  Slot& slot;
   HttpRequest request;
   Spool spool;  ///< the request's body, later that of a long answer
   std::size_t announced{0};
@@ -50,7 +51,7 @@ struct Incoming {
 };
 
 /// Counts requests. Thread-safe; whoever was waited for may still be in add() when the waiter ends it all.
-class Underway {
+class RequestCount {
  public:
   void add(int by) {
     const std::lock_guard lock{mutex_};
@@ -107,7 +108,7 @@ class Suspended {
   void wait_for_none() { count_.wait_for_none(); }
 
  private:
-  Underway count_;
+  RequestCount count_;
   std::mutex mutex_;
   bool is_waking_{false};
   std::vector<MHD_Connection*> answered_;
@@ -117,7 +118,7 @@ ssize_t read_answer(void* state, std::uint64_t offset, char* into, std::size_t m
   auto& incoming = *static_cast<Incoming*>(state);
   const auto from = static_cast<std::size_t>(offset);
   const std::size_t count = std::min(most, incoming.spool.size() - from);
-  incoming.usher.advance(incoming.seat, count);
+  incoming.limiter.advance(incoming.slot, count);
   return incoming.spool.read(from, {into, count}) ? static_cast<ssize_t>(count) : MHD_CONTENT_READER_END_WITH_ERROR;
 }
 
@@ -126,8 +127,8 @@ MHD_Result add_field(void* fields, MHD_ValueKind, const char* name, const char* 
   return MHD_YES;
 }
 
-Seat& seat_of(MHD_Connection* connection) {
-  return *static_cast<Seat*>(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context);
+Slot& slot_of(MHD_Connection* connection) {
+  return *static_cast<Slot*>(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context);
 }
 
 /// For GnuTLS.
@@ -139,7 +140,7 @@ std::string priorities_from(TlsVersion lowest) {
 
 HttpResponse too_long() { return {413, "the body is too long\n"}; }
 
-HttpResponse come_again(const char* why) { return {.status = 503, .body = why, .headers = {{"Retry-After", "1"}}}; }
+HttpResponse retry_later(const char* why) { return {.status = 503, .body = why, .headers = {{"Retry-After", "1"}}}; }
 
 }  // namespace
 
@@ -163,10 +164,10 @@ struct HttpServer::Impl {
   }
   ~Impl() {
     ending = true;
-    suspended.wait_for_none(kLastWords);
+    suspended.wait_for_none(kShutdownGrace);
     has_no_time_left = true;
     suspended.wait_for_none();  // none may be when the daemon stops
-    unsent.wait_for_none(kLastWords);
+    unsent.wait_for_none(kShutdownGrace);
     MHD_stop_daemon(daemon);
   }
   Impl(const Impl&) = delete;
@@ -185,7 +186,7 @@ struct HttpServer::Impl {
   static void* on_request_line(void* self, const char*, MHD_Connection* connection);
   static MHD_Result on_request(void* self, MHD_Connection* connection, const char* url, const char* method, const char*,
                                const char* data, std::size_t* size, void** state);
-  static void on_connection(void* self, MHD_Connection* connection, void** seat, MHD_ConnectionNotificationCode code);
+  static void on_connection(void* self, MHD_Connection* connection, void** slot, MHD_ConnectionNotificationCode code);
   static void on_completed(void* self, MHD_Connection* connection, void** state, MHD_RequestTerminationCode);
   static void on_log(void* self, const char* format, va_list arguments);
 
@@ -196,13 +197,13 @@ struct HttpServer::Impl {
   SparseLog old_clients{log};
   const ListeningSocket listener{options.address};
   MHD_Daemon* daemon{nullptr};
-  std::optional<EpollNudge> nudge;
+  std::optional<EpollWakeup> wakeup;
   std::atomic<bool> ending{false};
   std::atomic<bool> has_no_time_left{false};  ///< for requests that still wait in a lane
-  Usher usher{listener.descriptor(), options, troubles};
+  ConnectionLimiter limiter{listener.descriptor(), options, troubles};
   SpoolSpace space{kBodiesInMemory, kBodiesAtAll + options.max_body};
   Suspended suspended;
-  Underway unsent;                            ///< requests that wait for their answer, and whose answer is on its way
+  RequestCount unsent;                        ///< requests that wait for their answer, and whose answer is on its way
   std::map<std::string_view, Workers> lanes;  ///< for the server's thread only
 };
 
@@ -210,7 +211,7 @@ void HttpServer::Impl::start(int socket) {
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(options.idle).count();
   const auto as_value = [](auto number) { return static_cast<std::intptr_t>(number); };
   std::vector<MHD_OptionItem> items{{MHD_OPTION_LISTEN_SOCKET, socket, nullptr},
-                                    {MHD_OPTION_CONNECTION_LIMIT, as_value(usher.capacity()), nullptr},
+                                    {MHD_OPTION_CONNECTION_LIMIT, as_value(limiter.capacity()), nullptr},
                                     {MHD_OPTION_CONNECTION_TIMEOUT, as_value(seconds), nullptr},
                                     {MHD_OPTION_CONNECTION_MEMORY_LIMIT, as_value(kMemoryPerConnection), nullptr}};
   const std::string priorities = priorities_from(options.lowest_tls);
@@ -231,21 +232,21 @@ void HttpServer::Impl::start(int socket) {
                             &on_completed, this, MHD_OPTION_URI_LOG_CALLBACK, &on_request_line, this, MHD_OPTION_ARRAY,
                             items.data(), MHD_OPTION_END);
   if (daemon != nullptr && options.certificate.empty())
-    nudge.emplace(MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
+    wakeup.emplace(MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
 }
 
-void HttpServer::Impl::on_connection(void* self, MHD_Connection* connection, void** seat,
+void HttpServer::Impl::on_connection(void* self, MHD_Connection* connection, void** slot,
                                      MHD_ConnectionNotificationCode code) {
-  Usher& usher = static_cast<Impl*>(self)->usher;
+  ConnectionLimiter& limiter = static_cast<Impl*>(self)->limiter;
   if (code == MHD_CONNECTION_NOTIFY_STARTED)
-    *seat = &usher.admit(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
+    *slot = &limiter.admit(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
   else
-    usher.leave(*static_cast<Seat*>(*seat));
+    limiter.leave(*static_cast<Slot*>(*slot));
 }
 
 void* HttpServer::Impl::on_request_line(void* self, const char*, MHD_Connection* connection) {
   auto& impl = *static_cast<Impl*>(self);
-  impl.usher.enter(seat_of(connection), Phase::head);
+  impl.limiter.enter(slot_of(connection), Phase::head);
   impl.warn_of_old_tls(connection);
   return nullptr;
 }
@@ -253,7 +254,7 @@ void* HttpServer::Impl::on_request_line(void* self, const char*, MHD_Connection*
 void HttpServer::Impl::warn_of_old_tls(MHD_Connection* connection) {
   const MHD_ConnectionInfo* tls = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_PROTOCOL);
   if (tls == nullptr || tls->protocol >= GNUTLS_TLS1_2) return;
-  old_clients.tell(LogLevel::warning, "the client " + seat_of(connection).address + " uses TLS " +
+  old_clients.tell(LogLevel::warning, "the client " + slot_of(connection).address + " uses TLS " +
                                           (tls->protocol == GNUTLS_TLS1_1 ? "1.1" : "1.0") +
                                           ", which is not safe; --tls-min-version 1.2 refuses it");
 }
@@ -265,7 +266,7 @@ void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void
     impl.suspended.resume_others();  // its client may have gone before it was looked at
     impl.unsent.add(-1);
   }
-  impl.usher.enter(seat_of(connection), Phase::idle);
+  impl.limiter.enter(slot_of(connection), Phase::idle);
 }
 
 // Called once with the headers, then with each part of the body, once more at its end, and again when the answer is
@@ -274,7 +275,7 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
                                         const char*, const char* data, std::size_t* size, void** state) {
   auto& impl = *static_cast<Impl*>(self);
   if (*state != nullptr) return impl.take(connection, *static_cast<Incoming*>(*state), data, *size);
-  *state = std::make_unique<Incoming>(impl.usher, seat_of(connection), impl.space).release();
+  *state = std::make_unique<Incoming>(impl.limiter, slot_of(connection), impl.space).release();
   auto& incoming = *static_cast<Incoming*>(*state);
   HttpRequest& request = incoming.request;
   request.method = method;
@@ -284,7 +285,7 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
   const std::string_view length = request.header("Content-Length");
   std::from_chars(length.data(), length.data() + length.size(), incoming.announced);
   if (incoming.announced > impl.options.max_body) return impl.send(connection, incoming, too_long());
-  impl.usher.enter(incoming.seat, Phase::body);
+  impl.limiter.enter(incoming.slot, Phase::body);
   return MHD_YES;
 }
 
@@ -310,16 +311,16 @@ void HttpServer::Impl::receive(Incoming& incoming, std::string_view part) {
   incoming.received += part.size();
   if (incoming.received > options.max_body) incoming.refusal = too_long();
   if (incoming.is_wanted && !incoming.refusal) {
-    if (incoming.spool.append(part)) return usher.advance(incoming.seat, part.size());
+    if (incoming.spool.append(part)) return limiter.advance(incoming.slot, part.size());
     incoming.refusal = no_room();
   }
   incoming.spool.clear();
-  usher.enter(incoming.seat, Phase::unwanted);
+  limiter.enter(incoming.slot, Phase::unwanted);
 }
 
 // The library leaves a suspended connection alone. Whoever resumes it, this thread looks at it after the return.
 void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
-  usher.enter(incoming.seat, Phase::handler);
+  limiter.enter(incoming.slot, Phase::handler);
   unsent.add(1);
   suspended.add(connection);
   const auto resume = [this, connection] { suspended.resume(connection); };
@@ -329,11 +330,11 @@ void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
     incoming.answer = options.begin(incoming.request, resume);
     if (incoming.answer) return;
   }
-  const auto response = std::make_shared<HttpResponse>(come_again("too many requests of this kind wait\n"));
+  const auto response = std::make_shared<HttpResponse>(retry_later("too many requests of this kind wait\n"));
   incoming.answer = [response] { return std::move(*response); };
   const Load load = options.load ? options.load(incoming.request, length) : Load{};
   Workers& lane = lanes[load.lane];
-  if (load.bytes > 0 && lane.waiting() > usher.capacity() / 2) return resume();  // the other seats are for others
+  if (load.bytes > 0 && lane.waiting() > limiter.capacity() / 2) return resume();  // the other slots are for others
   lane.run(load.bytes, [this, &incoming, response, resume] {
     *response = guarded(incoming.request, [&] { return handle(incoming); });
     resume();
@@ -358,7 +359,7 @@ HttpResponse HttpServer::Impl::spooled(Incoming& incoming, HttpResponse response
 
 HttpResponse HttpServer::Impl::no_room() {
   troubles.tell(LogLevel::warning, "HTTP: no room for a long body: too many are under way, or $TMPDIR (/tmp) is full");
-  return come_again("there is no room for so long a body now\n");
+  return retry_later("there is no room for so long a body now\n");
 }
 
 HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAnswer& answer) const noexcept {
@@ -371,7 +372,7 @@ HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAns
 }
 
 MHD_Result HttpServer::Impl::send(MHD_Connection* connection, Incoming& incoming, const HttpResponse& response) {
-  usher.enter(incoming.seat, Phase::reader);
+  limiter.enter(incoming.slot, Phase::reader);
   if (options.answered) options.answered(response.status);
   // The library only reads it.
   const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> answer(
@@ -383,7 +384,7 @@ MHD_Result HttpServer::Impl::send(MHD_Connection* connection, Incoming& incoming
   if (answer == nullptr) return MHD_NO;
   MHD_add_response_header(answer.get(), "Content-Type", response.content_type.c_str());
   MHD_add_response_header(answer.get(), "X-Content-Type-Options", "nosniff");
-  if (usher.has_long_queue()) MHD_add_response_header(answer.get(), "Connection", "close");
+  if (limiter.has_long_queue()) MHD_add_response_header(answer.get(), "Connection", "close");
   for (const auto& [name, value] : response.headers) MHD_add_response_header(answer.get(), name.c_str(), value.c_str());
   return MHD_queue_response(connection, response.status, answer.get());
 }

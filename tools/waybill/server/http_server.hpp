@@ -64,7 +64,7 @@ struct HttpServerOptions {
   std::string private_key{};  ///< PEM text
   TlsVersion lowest_tls{TlsVersion::v1_0};
   std::size_t max_body{16 << 20};                   ///< bytes; a longer one is answered 413
-  unsigned max_connections{512};                    ///< one more waits until one ends or gives way: seats.hpp
+  unsigned max_connections{512};                    ///< one more waits until one ends or gives way: eviction.hpp
   Duration head{std::chrono::seconds{9}};           ///< for the TLS handshake and a request's headers
   Duration idle{std::chrono::seconds{30}};          ///< a connection that says nothing for so long is closed
   Duration longest{std::chrono::seconds{150}};      ///< for a body to come in, beyond `idle`

@@ -102,7 +102,7 @@ bool has_unread_bytes(int socket) {
   return ::ioctl(socket, FIONREAD, &count) == 0 && count > 0;
 }
 
-unsigned secure_descriptors(unsigned wanted) {
+unsigned reserve_descriptors(unsigned wanted) {
   std::error_code without_proc;
   const auto used =
       static_cast<rlim_t>(std::distance(std::filesystem::directory_iterator{"/proc/self/fd", without_proc}, {}));

@@ -33,6 +33,6 @@ class ListeningSocket {
 [[nodiscard]] std::string peer_of(int socket);
 [[nodiscard]] bool has_unread_bytes(int socket);
 /// How many more files this process can open, `wanted` at most. Raises its soft limit as far as that takes.
-[[nodiscard]] unsigned secure_descriptors(unsigned wanted);
+[[nodiscard]] unsigned reserve_descriptors(unsigned wanted);
 
 }  // namespace waybill::server

@@ -1,0 +1,103 @@
+#include "common/queries.hpp"
+
+#include <algorithm>
+
+#include "common/counters.hpp"
+#include "common/event_row.hpp"
+#include "common/requests.hpp"
+#include "waybill/byte_budget.hpp"
+
+namespace waybill::backends {
+
+// The archive last, so that an event on its way there is not missed.
+std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbers) {
+  Statements& statements = table.rows();
+  std::vector<Event> events;
+  for (const bool archived : {false, true})
+    in_parts(numbers, [&](std::span<const std::string> part) {
+      const std::string_view text = statements.text(archived ? "find_archived_numbers" : "find_numbers");
+      const Query rows(statements.get_list(text, part.size()).add_list(part));
+      while (rows->next()) events.emplace_back(read_event(*rows)).archived = archived;
+    });
+  return events;
+}
+
+std::vector<Attempt> attempts_of(Table& table, std::int64_t event_id) {
+  return rows_of(table.rows().named("attempts").add_id(event_id).add(table.traits().name), [](const Statement& row) {
+    Attempt attempt;
+    attempt.time = row.time(0);
+    for (const Command command : {Command::fail, Command::reject, Command::expire})
+      if (row.text(1) == to_string(command)) attempt.outcome = command;
+    attempt.route = row.text(2);
+    attempt.took = Duration{row.integer(3)};
+    attempt.reason = row.text(4);
+    return attempt;
+  });
+}
+
+std::vector<ChannelBacklog> count_by_channel(Table& table) {
+  return rows_of(table.view(View::unfinished).named("backlog_by_channel"), [](const Statement& row) {
+    return ChannelBacklog{std::string(row.text(0)), row.optional_text(1), row.count(2)};
+  });
+}
+
+std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id) {
+  if (!id) return std::nullopt;
+  if (*id == 0 && table.traits().late_ids) return first_time(table.view(View::unfinished).named("adopted_oldest"));
+  Statement& look = table.view(View::unfinished).named("create_time_of");
+  return first_time(table.add_key(look, *id));
+}
+
+Stats stats_of(Table& table, Statement& counts) {
+  Stats stats;
+  std::optional<std::int64_t> first_pending;
+  for (const Query rows(counts); rows->next();) {
+    if (rows->count(0) >= stats.by_status.size()) continue;  // no status of ours
+    stats.by_status[static_cast<std::size_t>(rows->count(0))] += rows->count(1);
+    stats.dead += rows->count(2);
+    if (!rows->is_null(3)) first_pending = rows->integer(3);
+  }
+  stats.oldest_pending = create_time_of(table, first_pending);
+  return stats;
+}
+
+Stats with_gone(Table& table, Stats stats) {
+  Statements& upkeep = table.upkeep();
+  stats.purged = static_cast<std::uint64_t>(counter(upkeep, "purged"));
+  stats.dropped = static_cast<std::uint64_t>(counter(upkeep, "dropped"));
+  if (table.traits().archive)
+    stats.archived = static_cast<std::uint64_t>(upkeep.integer(upkeep.text("count_archived")));
+  return stats;
+}
+
+PublishedPage read_published(Statements& statements, const PublishedRequest& request, const PublishedRows& published) {
+  PublishedPage page{.seen = request.after};
+  for (const Query held(statements.named("held").add(request.owner)); held->next();)
+    note_held(request, held->text(0), held->optional_text(1), {held->time(2), held->integer(3)}, page);
+  if (const Query oldest(published("last_publish_time, id", {Timestamp{Duration{-1}}, 0}, 1)); oldest->next())
+    page.oldest = Position{oldest->time(0), oldest->integer(1)};
+  // In parts, sized by the event before: a server sends all that is asked for.
+  constexpr std::size_t kFirstPart = 16;
+  ByteBudget budget(request.max_bytes);
+  std::size_t left = request.limit;
+  for (std::size_t part = std::min(left, kFirstPart); part > 0;) {
+    std::size_t count = 0;
+    std::size_t last_bytes = 0;
+    for (const Query rows(published(kEventColumns, page.seen, part).streamed()); rows->next(); ++count) {
+      if (budget.spent()) continue;
+      Event event = read_event(*rows);
+      last_bytes = content_bytes(event);
+      budget.take(event);
+      add_published(request, std::move(event), page);
+    }
+    left -= count;
+    part = count < part ? 0 : std::min(left, budget.room_for(last_bytes));
+  }
+  page.more = left == 0 || budget.spent();
+  // The last event in the order of publication that was archived or purged.
+  const std::string gone = first_text(statements.named("note").add("gone")).value_or("");
+  page.complete = parse_position(gone).value_or(Position{}) <= request.after;
+  return page;
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,42 @@
+#pragma once
+// The operations of the SQLite store. common/sql_repository.hpp calls them and describes their contract.
+
+#include "common/clock_watch.hpp"
+#include "common/store_times.hpp"
+#include "sqlite/sqlite_store.hpp"
+#include "waybill/glance.hpp"
+
+namespace waybill::sqlite {
+
+[[nodiscard]] std::vector<AppendResult> append_events(Store& store, backends::Batch batch);
+[[nodiscard]] std::size_t room_for_events(Store& store, std::size_t payload_bytes);
+[[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);
+[[nodiscard]] std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements);
+[[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
+                                             const ClaimRequest& request);
+[[nodiscard]] std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease);
+[[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
+[[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
+
+[[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
+/// Returns whether the event with this id matches the filter now. Call it within read() or write().
+[[nodiscard]] bool still_matches(Store& store, const EventFilter& filter, std::int64_t id);
+[[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
+[[nodiscard]] Backlog count_backlog(Store& store);
+[[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
+[[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
+[[nodiscard]] std::vector<Finding> findings_of(Store& store);
+/// Returns the findings for `doctor` that concern biz_outbox_event alone.
+[[nodiscard]] std::vector<Finding> outbox_findings(Statements& statements);
+
+std::size_t change_events(Store& store, const EventFilter& filter, Command command, std::string_view reason,
+                          std::size_t limit);
+std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
+std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
+std::size_t return_unused(Store& store, std::size_t pages);
+RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits);
+/// Frees disk space as the last resort of Store::fitting(). Returns false if no finished event is left to remove.
+bool purge_for_room(Store& store);
+
+}  // namespace waybill::sqlite

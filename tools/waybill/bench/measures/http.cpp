@@ -1,0 +1,182 @@
+// HTTP to an nginx of our own that takes everything: an event a request beside the bare library, batches beside that.
+
+#include "waybill/transports/http.hpp"
+
+#include <curl/curl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <fstream>
+#include <memory>
+#include <sstream>
+#include <stdexcept>
+
+#include "drain.hpp"
+#include "loopback.hpp"
+#include "measures.hpp"
+
+namespace waybill::bench {
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr std::size_t kInFlight = 16;  // the transport's default
+
+double rate_since(steady_clock::time_point start, std::size_t events) {
+  return static_cast<double>(events) / seconds_since(start);
+}
+
+std::filesystem::path find_nginx() {
+  const char* path = std::getenv("PATH");
+  std::istringstream folders((path == nullptr ? "" : std::string(path) + ":") + "/usr/sbin:/usr/local/sbin");
+  for (std::string folder; std::getline(folders, folder, ':');)
+    if (const auto program = std::filesystem::path(folder) / "nginx"; ::access(program.c_str(), X_OK) == 0)
+      return program;
+  return {};
+}
+
+/// Replaces this process with an nginx that answers every request with 204.
+void exec_nginx(const std::filesystem::path& program, const std::filesystem::path& folder, const std::string& port) {
+  std::filesystem::create_directories(folder);
+  std::ofstream(folder / "conf") << "daemon off; master_process off; pid pid; error_log stderr crit;\n"
+                                    "events { worker_connections 256; }\n"
+                                    "http { access_log off; keepalive_requests 1000000000; client_max_body_size 0;\n"
+                                    "client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t;\n"
+                                    "uwsgi_temp_path t; scgi_temp_path t;\n"
+                                    "server { listen 127.0.0.1:"
+                                 << port << "; location / { return 204; } } }\n";
+  ::execl(program.c_str(), "nginx", "-p", folder.c_str(), "-c", "conf", "-e", "stderr", nullptr);
+  throw std::runtime_error("can't run " + program.string());
+}
+
+/// What somebody would write by hand: handles that are used again, each with the same request as soon as it is free.
+class BareCurl {
+ public:
+  BareCurl(const std::string& url, const std::string& body) {
+    // The fields that the transport sends for such an event.
+    for (const char* header :
+         {"Content-Type: application/json", "Expect:", "ce-specversion: 1.0", "ce-id: EVT00000001000000000",
+          "ce-source: order-service", "ce-type: ORDER_CREATED", "ce-subject: ORDER/order-12345",
+          "ce-time: 2026-12-01T12:00:00.000000Z", "ce-aggregatetype: ORDER", "ce-aggregateid: order-12345",
+          "ce-eventversion: 1", "ce-topic: order.created", "Idempotency-Key: EVT00000001000000000"})
+      headers_ = curl_slist_append(headers_, header);
+    for (std::size_t i = 0; i < kInFlight; ++i) {
+      CURL* easy = easies_.emplace_back(curl_easy_init());
+      curl_easy_setopt(easy, CURLOPT_URL, url.c_str());
+      curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers_);
+      curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE, static_cast<long>(body.size()));
+      curl_easy_setopt(easy, CURLOPT_COPYPOSTFIELDS, body.c_str());
+    }
+  }
+  ~BareCurl() {
+    for (CURL* easy : easies_) curl_easy_cleanup(easy);
+    curl_multi_cleanup(multi_);
+    curl_slist_free_all(headers_);
+  }
+  BareCurl(const BareCurl&) = delete;
+  BareCurl& operator=(const BareCurl&) = delete;
+
+  [[nodiscard]] double send(std::size_t requests) {
+    const auto start = steady_clock::now();
+    std::size_t begun = 0;
+    for (CURL* easy : easies_)
+      if (begun < requests && ++begun > 0) curl_multi_add_handle(multi_, easy);
+    for (std::size_t done = 0; done < requests;) {
+      int running = 0;
+      curl_multi_perform(multi_, &running);
+      int queued = 0;
+      while (const CURLMsg* message = curl_multi_info_read(multi_, &queued)) {
+        CURL* easy = message->easy_handle;
+        if (message->data.result != CURLE_OK) throw std::runtime_error("libcurl: nginx did not answer");
+        curl_multi_remove_handle(multi_, easy);
+        ++done;
+        if (begun < requests && ++begun > 0) curl_multi_add_handle(multi_, easy);
+      }
+      if (done < requests) curl_multi_poll(multi_, nullptr, 0, 1000, nullptr);
+    }
+    return rate_since(start, requests);
+  }
+
+ private:
+  CURLM* multi_{curl_multi_init()};
+  curl_slist* headers_{nullptr};
+  std::vector<CURL*> easies_;
+};
+
+std::unique_ptr<ITransport> transport_to(const LoopbackServer& nginx, HttpMode mode) {
+  HttpOptions options;
+  options.target = Url::parse(nginx.url("/events"));
+  options.mode = mode;
+  return make_http_transport(std::move(options));
+}
+
+/// In batches as a relay claims them.
+double deliver(ITransport& transport, std::span<const Event> events) {
+  const auto start = steady_clock::now();
+  for (std::size_t at = 0; at < events.size(); at += kRelayBatch)
+    for (const Outcome& outcome :
+         transport.deliver(events.subspan(at, std::min(kRelayBatch, events.size() - at)), kChildTimeout))
+      if (outcome.kind != Outcome::Kind::delivered)
+        throw std::runtime_error("nginx did not take it: " + outcome.reason);
+  return rate_since(start, events.size());
+}
+
+/// Without an nginx: to nobody.
+double drain_store(Context& context, const LoopbackServer* nginx, std::size_t events) {
+  const std::filesystem::path file = context.new_store("http");
+  const auto repository = context.store.open(file);
+  for (std::size_t done = 0; done < events; done += kRelayBatch)
+    static_cast<void>(repository->append(context.samples.many(kRelayBatch)));
+  const double rate =
+      nginx != nullptr ? drain(context, file, transport_to(*nginx, HttpMode::binary)) : drain_to_nobody(context, file);
+  context.store.remove(file);
+  return rate;
+}
+
+struct Rates {
+  std::vector<double> bare;
+  std::vector<double> each;
+  std::vector<double> batch;
+  std::vector<double> relay;
+  std::vector<double> slower;  ///< of the store and the transport, each alone
+};
+
+Measurement compare(const std::string& title, const std::vector<double>& ours, const std::vector<double>& other,
+                    const std::string& other_is, double goal) {
+  return compare_rates("http", title, ours, other, other_is, at_least(goal), "against " + other_is);
+}
+
+}  // namespace
+
+void measure_http(Context& context) {
+  const std::filesystem::path program = find_nginx();
+  if (program.empty()) {
+    context.add({.name = "http", .title = "HTTP", .note = "not measured: nginx is not installed"});
+    return;
+  }
+  const std::filesystem::path folder = context.workspace.fresh("nginx");
+  const LoopbackServer nginx("nginx", [&](const std::string& port) { exec_nginx(program, folder, port); });
+  const std::size_t count = context.options.quick ? 5'000 : 20'000;
+  const std::vector<Event> events = context.samples.claimed(count);
+  BareCurl bare(nginx.url("/events"), events.front().event_payload);
+  const auto one_by_one = transport_to(nginx, HttpMode::binary);
+  const auto batches = transport_to(nginx, HttpMode::batch);
+  Rates rates;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("HTTP: round " + std::to_string(round + 1));
+    check_interrupt();
+    rates.bare.push_back(bare.send(count));
+    rates.each.push_back(deliver(*one_by_one, events));
+    rates.batch.push_back(deliver(*batches, events));
+    rates.relay.push_back(drain_store(context, &nginx, count));
+    rates.slower.push_back(std::min(rates.each.back(), drain_store(context, nullptr, count)));
+  }
+  context.add(compare("HTTP to nginx, an event a request, 16 in flight", rates.each, rates.bare,
+                      "bare libcurl multi, the same request again and again", 0.8));
+  context.add(compare("HTTP to nginx, mode=batch", rates.batch, rates.each, "an event a request", 8));
+  context.add(compare("relay --overlap to nginx, an event a request", rates.relay, rates.slower,
+                      "the slower of store and transport alone", 0.9));
+}
+
+}  // namespace waybill::bench

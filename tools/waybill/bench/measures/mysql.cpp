@@ -1,0 +1,323 @@
+// What only a server shows: several relays at once, claims beside a long history, deadlocks.
+
+#include <atomic>
+#include <chrono>
+#include <future>
+#include <thread>
+
+#include "drain.hpp"
+#include "measures.hpp"
+#include "mysql_client.hpp"
+
+namespace waybill::bench {
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr std::uint64_t kRowsAtOnce = 50'000;
+
+/// A database of its own for as long as the object lives.
+class ScratchDatabase {
+ public:
+  ScratchDatabase(Context& context, const std::string& stem) : context_(context), file_(context.new_store(stem)) {}
+  ~ScratchDatabase() { context_.store.remove(file_); }
+  ScratchDatabase(const ScratchDatabase&) = delete;
+  ScratchDatabase& operator=(const ScratchDatabase&) = delete;
+
+  [[nodiscard]] std::unique_ptr<IEventRepository> open() const { return context_.store.open(file_); }
+  [[nodiscard]] const std::filesystem::path& file() const noexcept { return file_; }
+  [[nodiscard]] MysqlClient client() const { return MysqlClient(context_.store.mysql().url_of(file_)); }
+
+  void append(std::uint64_t count) const {
+    const auto repository = open();
+    for (std::uint64_t done = 0; done < count; done += 1000) {
+      check_interrupt();
+      static_cast<void>(repository->append(context_.samples.many(std::min<std::uint64_t>(1000, count - done))));
+    }
+  }
+
+  /// Rows by SQL, numbered from `first` on: `aggregate` and `state` (publish_status, retry_count) in terms of n.
+  void fill(std::uint64_t first, std::uint64_t count, const std::string& aggregate, const std::string& state) const {
+    MysqlClient client = this->client();
+    client.run(context_.store.mysql().is_mariadb() ? "SET max_recursive_iterations = 1000000"
+                                                   : "SET cte_max_recursion_depth = 1000000");
+    for (std::uint64_t done = 0; done < count; done += kRowsAtOnce) {
+      check_interrupt();
+      const std::uint64_t from = first + done;
+      const std::uint64_t to = first + std::min(count, done + kRowsAtOnce) - 1;
+      client.run(
+          "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+          "publish_channel, topic, event_payload, publish_status, retry_count) "
+          "WITH RECURSIVE numbers (n) AS (SELECT " +
+          std::to_string(from) + " UNION ALL SELECT n + 1 FROM numbers WHERE n < " + std::to_string(to) +
+          ") SELECT CONCAT('FILL', LPAD(n, 16, '0')), 'ORDER', " + aggregate +
+          ", 'ORDER_CREATED', 'order-service', 'MQ', 'order.created', JSON_OBJECT('n', n, 'note', REPEAT('x', 230)), " +
+          state + " FROM numbers");
+    }
+    client.run("ANALYZE TABLE biz_outbox_event");
+  }
+
+ private:
+  Context& context_;
+  std::filesystem::path file_;
+};
+
+/// Claims and settles as a relay does until nothing is left; how many events.
+std::size_t settle_all(IEventRepository& repository, const ClaimRequest& request) {
+  std::vector<Settlement> outcomes;
+  std::size_t events = 0;
+  for (;;) {
+    check_interrupt();
+    const ExchangeResult result = repository.exchange(outcomes, request);
+    if (result.claimed.events.empty() && !result.claimed.more && outcomes.empty()) return events;
+    outcomes = delivered(result.claimed.events);
+    events += outcomes.size();
+  }
+}
+
+ClaimRequest owned_by(const std::string& owner) {
+  ClaimRequest request = claim_request(kBatch);
+  request.owner = owner;
+  return request;
+}
+
+double drain_rate(Context& context, std::size_t relays, std::uint64_t backlog) {
+  const ScratchDatabase database(context, "relays");
+  database.append(backlog);
+  std::vector<std::unique_ptr<IEventRepository>> repositories;
+  for (std::size_t i = 0; i < relays; ++i) repositories.push_back(database.open());
+  std::atomic<std::size_t> events{0};
+  const double seconds = seconds_in_threads(
+      relays, [&](std::size_t i) { events += settle_all(*repositories[i], owned_by("relay-" + std::to_string(i))); });
+  return static_cast<double>(events) / seconds;
+}
+
+/// Takes its time for each event, one after the other, and notes when it had the last.
+class SlowReceiver final : public ITransport {
+ public:
+  SlowReceiver(Duration each, std::atomic<std::int64_t>& last) : each_(each), last_(last) {}
+  std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
+    std::this_thread::sleep_for(each_ * events.size());
+    last_ = monotonic_ns();
+    return {events.size(), Outcome::delivered()};
+  }
+
+ private:
+  Duration each_;
+  std::atomic<std::int64_t>& last_;
+};
+
+/// From the start of the relays, so with the time that they take to share the partitions out.
+double shared_rate(Context& context, std::size_t relays, Duration each, std::uint64_t backlog) {
+  const ScratchDatabase database(context, "partitions");
+  database.append(backlog);
+  std::atomic<std::int64_t> last{0};
+  std::vector<std::future<RunSummary>> runs;
+  const std::int64_t start = monotonic_ns();
+  for (std::size_t at = 0; at < relays; ++at) {
+    RunnerOptions options;
+    options.relay.claim = owned_by("relay-" + std::to_string(at));
+    if (relays > 1) options.partition_group = "bench";
+    runs.push_back(std::async(std::launch::async, [&, options] {
+      return run_to_the_end(context.store, database.file(), std::make_unique<SlowReceiver>(each, last), options);
+    }));
+  }
+  std::uint64_t events = 0;
+  for (auto& run : runs) events += run.get().total.delivered;
+  check_interrupt();
+  if (events != backlog) throw std::runtime_error("the relays did not deliver every event once");
+  return static_cast<double>(events) * 1e9 / static_cast<double>(last - start);
+}
+
+void compare_partitions(Context& context, Duration each, std::uint64_t backlog, double goal) {
+  std::vector<double> one;
+  std::vector<double> four;
+  const bool is_slow = each > Duration{0};
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("partitions: round " + std::to_string(round + 1));
+    one.push_back(shared_rate(context, 1, each, backlog));
+    four.push_back(shared_rate(context, 4, each, is_slow ? 8 * backlog : backlog));
+  }
+  const std::string title = "4 relays with partitions, " + (is_slow ? format_duration(each) : "no time") + " an event";
+  context.add(compare_rates("partitions", title, four, one, "one relay", at_least(goal), "against one relay"));
+}
+
+/// Waits while the server writes out what loading left in memory, a minute at most: a table grows its history over
+/// weeks, and a claim does not compete with that. Returns the seconds.
+double let_the_server_rest(MysqlClient client) {
+  const auto dirty_pages = [&] {
+    const auto rows = client.query("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'");
+    return rows.empty() ? 0 : std::stoull(rows.front().at(1));
+  };
+  const auto start = steady_clock::now();
+  for (auto before = dirty_pages(); seconds_since(start) < 60;) {
+    check_interrupt();
+    std::this_thread::sleep_for(std::chrono::seconds{2});
+    const auto after = dirty_pages();
+    if (after + 100 > before) break;
+    before = after;
+  }
+  return seconds_since(start);
+}
+
+/// Milliseconds of claims; settling is not timed.
+std::vector<double> time_claims(Context& context, IEventRepository& repository, std::size_t claims) {
+  std::vector<double> times;
+  for (std::size_t i = 0; i < claims; ++i) {
+    check_interrupt();
+    static_cast<void>(repository.append(context.samples.many(kBatch)));
+    const auto start = steady_clock::now();
+    const ClaimResult claimed = repository.claim(claim_request(kBatch));
+    times.push_back(seconds_since(start) * 1e3);
+    static_cast<void>(repository.settle(delivered(claimed.events)));
+  }
+  return times;
+}
+
+Measurement claim_line(const std::string& title, const std::vector<double>& times, double limit) {
+  return {"mysql-claim", title, "ms", percentile(times, 0.99), below(limit), percentiles_note(times)};
+}
+
+std::uint64_t deadlocks(MysqlClient& client) {
+  const auto rows = client.query("SELECT count FROM information_schema.innodb_metrics WHERE name = 'lock_deadlocks'");
+  return rows.empty() ? 0 : std::stoull(rows.front().front());
+}
+
+/// Repeats `step` on a thread of its own until `end` is set or it fails. The result is the error, or empty.
+std::future<std::string> repeat_until(const std::atomic<bool>& end, std::function<void()> step) {
+  return std::async(std::launch::async, [&end, step = std::move(step)]() -> std::string {
+    try {
+      while (!end && !interrupted()) step();
+      return {};
+    } catch (const std::exception& error) {
+      return error.what();
+    }
+  });
+}
+
+}  // namespace
+
+void measure_mysql_relays(Context& context) {
+  const std::uint64_t backlog = context.options.quick ? 10'000 : 40'000;
+  std::vector<double> one;
+  std::vector<double> two;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("two relays: round " + std::to_string(round + 1));
+    one.push_back(drain_rate(context, 1, backlog));
+    two.push_back(drain_rate(context, 2, backlog));
+  }
+  context.add(compare_rates("two-relays", "two relays on one table", two, one, "one relay", at_least(1.25),
+                            "against one relay; " + std::to_string(backlog) + " events"));
+}
+
+void measure_mysql_claim(Context& context) {
+  const Sizes& sizes = context.sizes;
+  const std::uint64_t pending = context.options.quick ? 10'000 : 100'000;
+  const ScratchDatabase database(context, "crowd");
+  context.progress("writing " + std::to_string(sizes.finished + pending) + " rows");
+  database.fill(1, sizes.finished, "CONCAT('order-', n % 100000)", "2, 0");
+  database.fill(1 + sizes.finished, pending, "CONCAT('order-', n % 100000)", "0, 0");
+  const auto repository = database.open();
+  // So many that p99 is not one or two of them.
+  const std::size_t claims = context.options.quick ? 200 : 1000;
+  context.progress("waiting for the server to write the rows out");
+  const double rest = let_the_server_rest(database.client());
+  context.progress("claims");
+  const std::vector<double> alone = time_claims(context, *repository, claims);
+  Measurement& line = context.add(claim_line("claim 100 in a crowd, p99", alone, 10));
+  line.note += "; the server rested " + std::to_string(static_cast<int>(rest)) + " s after loading";
+  MysqlClient snapshot = database.client();
+  snapshot.run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+  snapshot.run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
+  context.progress("claims beside an old snapshot");
+  const std::vector<double> beside = time_claims(context, *repository, claims);
+  context.add(claim_line("the same beside an old snapshot", beside, 2 * percentile(alone, 0.99)));
+}
+
+void measure_mysql_ordered(Context& context) {
+  const Sizes& sizes = context.sizes;
+  const ScratchDatabase database(context, "ordered");
+  const std::uint64_t followers = sizes.blocked * sizes.followers;
+  context.progress("writing " + std::to_string(sizes.blocked + followers + sizes.healthy) + " rows");
+  const std::string blocked = "CONCAT('blocked-', n % " + std::to_string(sizes.blocked) + ")";
+  database.fill(1, sizes.blocked, blocked, "3, 5");
+  database.fill(1 + sizes.blocked, followers, blocked, "0, 0");
+  database.fill(1 + sizes.blocked + followers, sizes.healthy, "CONCAT('order-', n % 10000)", "0, 0");
+  ClaimRequest request = owned_by("relay");
+  request.ordering = Ordering::aggregate;
+  context.progress("ordered drain");
+  const auto repository = database.open();
+  const auto start = steady_clock::now();
+  const std::size_t events = settle_all(*repository, request);
+  const double seconds = seconds_since(start);
+  const double rate = static_cast<double>(events) / seconds;
+  context.add({"mysql-ordered", "ordered drain behind blocked ones", "us/event", 1e6 / rate, below(1e6 / 3000),
+               formatted("%zu of %zu events, %.0f events/s, %.1f s in all", events, sizes.healthy, rate, seconds)});
+  measure_restart(context, "mysql-ordered", database.file());
+}
+
+void measure_mysql_partitions(Context& context) {
+  compare_partitions(context, std::chrono::milliseconds{5}, context.options.quick ? 400 : 1000, 3.2);
+  compare_partitions(context, Duration{0}, context.options.quick ? 10'000 : 40'000, 1.0);
+}
+
+namespace {
+
+void count_deadlocks(Context& context, bool partitions) {
+  const std::size_t relays = partitions ? 4 : 3;
+  const auto length = std::chrono::seconds(context.options.quick ? 20 : 600);
+  const ScratchDatabase database(context, "deadlocks");
+  MysqlClient watcher = database.client();
+  const std::uint64_t before = deadlocks(watcher);
+  std::atomic<bool> end{false};
+  std::atomic<std::uint64_t> settled{0};
+  std::vector<std::unique_ptr<IEventRepository>> stores;
+  std::vector<std::future<std::string>> workers;
+  for (int i = 0; i < 9; ++i) stores.push_back(database.open());
+  for (std::uint64_t producer = 0; producer < 4; ++producer)
+    workers.push_back(repeat_until(
+        end, [&store = *stores[producer], samples = Samples(1 + producer * 100'000'000'000, producer + 1)]() mutable {
+          static_cast<void>(store.append(samples.many(1 + samples.one().event_payload.size() % 20)));
+          std::this_thread::sleep_for(std::chrono::milliseconds{10});
+        }));
+  for (std::size_t relay = 0; relay < relays; ++relay)
+    workers.push_back(
+        repeat_until(end, [&settled, &store = *stores[4 + relay], relay, partitions, turn = 0U]() mutable {
+          ClaimRequest request = owned_by("relay-" + std::to_string(relay));
+          if (partitions) request.partitions.bits = std::uint64_t{0xFFFF} << (16 * relay);
+          const ClaimResult claimed = store.claim(request);
+          std::vector<Settlement> outcomes = delivered(claimed.events);
+          for (Settlement& outcome : outcomes) {
+            if (++turn % 20 != 0) continue;
+            outcome.command = Command::fail;
+            outcome.next_retry_time = store.now();
+            outcome.reason = "refused";
+          }
+          static_cast<void>(store.settle(outcomes));
+          settled += outcomes.size();
+          if (claimed.events.empty()) std::this_thread::sleep_for(std::chrono::milliseconds{5});
+        }));
+  workers.push_back(repeat_until(end, [&store = *stores[8]] {
+    static_cast<void>(store.archive(store.now() - std::chrono::seconds{5}, 500));
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+  }));
+  const auto start = steady_clock::now();
+  while (steady_clock::now() - start < length && !interrupted()) std::this_thread::sleep_for(std::chrono::seconds{1});
+  end = true;
+  std::string failures;
+  for (auto& worker : workers) failures += worker.get();
+  check_interrupt();
+  if (!failures.empty()) throw std::runtime_error("deadlocks: " + failures);
+  const auto count = static_cast<double>(deadlocks(watcher) - before);
+  const std::string note = std::to_string(length.count()) + " s of 4 producers, " + std::to_string(relays) +
+                           " relays and an archiver; " + std::to_string(settled.load()) + " events settled";
+  context.add(
+      {partitions ? "partition-deadlocks" : "deadlocks", "deadlocks seen by the server", "", count, below(1), note});
+}
+
+}  // namespace
+
+void measure_mysql_deadlocks(Context& context) { count_deadlocks(context, false); }
+void measure_mysql_partition_deadlocks(Context& context) { count_deadlocks(context, true); }
+
+}  // namespace waybill::bench

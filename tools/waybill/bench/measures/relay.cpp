@@ -1,0 +1,87 @@
+// The real command: `waybill relay --drain` into a file, beside the store's own claim and settle rate.
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <fstream>
+#include <stdexcept>
+
+#include "fixture.hpp"
+#include "measures.hpp"
+
+namespace waybill::bench {
+namespace {
+
+std::uint64_t lines_in(const std::filesystem::path& file) {
+  std::ifstream stream(file, std::ios::binary);
+  std::array<char, 65536> block{};
+  std::uint64_t lines = 0;
+  while (stream.read(block.data(), block.size()) || stream.gcount() > 0)
+    lines += static_cast<std::uint64_t>(std::count(block.data(), block.data() + stream.gcount(), '\n'));
+  return lines;
+}
+
+/// Events per second of the same loop without anybody to deliver to.
+double own_rate(Context& context, const std::filesystem::path& file, std::uint64_t events) {
+  context.progress("relay: the store's own claim and settle rate");
+  OurLoop loop(context.store.open(file));
+  const auto start = std::chrono::steady_clock::now();
+  deliver_exactly(loop, events, kBatch);
+  loop.finish();
+  return static_cast<double>(events) / seconds_since(start);
+}
+
+ProgramRun drain(Context& context, const std::filesystem::path& file, std::uint64_t events) {
+  context.progress("relay: waybill relay --drain");
+  const std::filesystem::path output = context.workspace.folder() / "relay-out.ndjson";
+  const std::filesystem::path errors = context.workspace.folder() / "relay-errors.txt";
+  const ProgramRun run =
+      run_program({context.program(), "relay", "--store", context.store.url_of(file), "--to", "stdout:", "--drain",
+                   "--overlap", "--owner", claim_request(kBatch).owner, "--batch", std::to_string(kBatch)},
+                  output, errors);
+  if (run.exit_status != 0)
+    throw std::runtime_error("waybill relay ended with status " + std::to_string(run.exit_status) + ": " +
+                             first_line(errors));
+  const std::uint64_t lines = lines_in(output);
+  if (lines != events)
+    throw std::runtime_error("waybill relay wrote " + std::to_string(lines) + " lines for " + std::to_string(events) +
+                             " events");
+  std::filesystem::remove(output);
+  return run;
+}
+
+}  // namespace
+
+void measure_relay(Context& context) {
+  const std::uint64_t events = context.sizes.drain;
+  context.workspace.require_room(events * 3'000);
+  const std::filesystem::path file = context.new_store("relay");
+  const std::filesystem::path own = context.workspace.fresh("relay-own");
+  context.progress("relay: writing " + std::to_string(events) + " pending rows");
+  fill(file, {RowKind::pending, 1, events});
+  copy_database(file, own);
+  // Before and after, as the disk's speed drifts.
+  const IoCounters unwritten = io_counters();
+  const double before = own_rate(context, own, events / 4);
+  const std::uint64_t written = io_counters().wchar - unwritten.wchar;
+  const ProgramRun run = drain(context, file, events);
+  const double after = own_rate(context, own, events / 4);
+  remove_database(file);
+  remove_database(own);
+
+  const double rate = static_cast<double>(events) / run.seconds;
+  Measurement& line = context.add({"relay", "relay --overlap to a file", "events/s", rate, at_least(0.9)});
+  line.other = 2 / (1 / before + 1 / after);
+  line.other_is = "the store's own claim and settle rate, before and after";
+  line.ratio = Spread{rate / *line.other, rate / std::max(before, after), rate / std::min(before, after)};
+  line.note =
+      std::to_string(events) + formatted(" events, against the store's own claim and settle rate; CPU %.1f us/event",
+                                         run.cpu_seconds * 1e6 / static_cast<double>(events));
+  line.details = {{"own_rate_before", before}, {"own_rate_after", after}, {"cpu_seconds", run.cpu_seconds}};
+
+  const double bytes = 4 * static_cast<double>(written) / static_cast<double>(events);
+  context.add({"relay", "bytes that claim and settle write", "B/event", bytes, below(1200)});
+  context.add({"relay", "its peak memory (RSS)", "MB", static_cast<double>(run.peak_rss_bytes) / 1e6, below(64)});
+}
+
+}  // namespace waybill::bench

@@ -1,0 +1,49 @@
+// An ordered relay that starts again behind many blocked events.
+
+#include <chrono>
+#include <stdexcept>
+
+#include "measures.hpp"
+
+namespace waybill::bench {
+namespace {
+
+constexpr std::size_t kClaimsAfterRestart = 100;
+
+/// Milliseconds of each batch, with the claims before it that brought nothing; settling is not timed.
+std::vector<double> times_of_batches(IEventRepository& store, const ClaimRequest& request) {
+  std::vector<double> times;
+  for (double waited = 0; times.size() < kClaimsAfterRestart;) {
+    check_interrupt();
+    const auto start = std::chrono::steady_clock::now();
+    const ClaimResult claimed = store.claim(request);
+    waited += 1e3 * seconds_since(start);
+    if (claimed.events.empty() && !claimed.more)
+      throw std::runtime_error("a claim came back empty although events wait");
+    if (!claimed.events.empty()) times.push_back(std::exchange(waited, 0));
+    static_cast<void>(store.settle(delivered(claimed.events)));
+  }
+  return times;
+}
+
+}  // namespace
+
+void measure_restart(Context& context, const std::string& name, const std::filesystem::path& file) {
+  context.progress("ordered claims after a restart");
+  for (std::size_t done = 0; done < kClaimsAfterRestart; done += 10)
+    static_cast<void>(context.store.open(file)->append(context.samples.many(10 * kBatch)));
+  ClaimRequest request = claim_request(kBatch);
+  request.ordering = Ordering::aggregate;
+  const auto start = std::chrono::steady_clock::now();
+  const auto store = context.store.open(file);
+  const double opening = 1e3 * seconds_since(start);
+  const std::vector<double> ordered = times_of_batches(*store, request);
+  const std::vector<double> unordered = times_of_batches(*context.store.open(file), claim_request(kBatch));
+
+  context.add({name, "first event after a restart", "ms", opening + ordered.front(), below(300)});
+  Measurement& later =
+      context.add({name, "later claims, p50", "ms", median(ordered), at_least(0.33), "against an unordered claim"});
+  later.compare_cost(median(unordered), "an unordered claim");
+}
+
+}  // namespace waybill::bench

@@ -1,0 +1,115 @@
+// A month of a store's life under a clock that is moved by hand, with the janitor of `relay` and `serve`.
+
+#include <algorithm>
+#include <atomic>
+#include <future>
+#include <stdexcept>
+#include <thread>
+
+#include "measures.hpp"
+#include "waybill/backends/sqlite.hpp"
+#include "waybill/janitor.hpp"
+
+namespace waybill::bench {
+namespace {
+
+constexpr std::size_t kMonthDays = 30;
+constexpr std::size_t kDaysInOutbox = 3;
+constexpr std::size_t kDaysKept = 14;
+constexpr std::size_t kPassesADay = 4;
+constexpr Duration kBetweenPasses = std::chrono::hours{24 / kPassesADay};
+
+/// It runs between its leaps, for the janitor times its steps.
+class MonthClock final : public IClock {
+ public:
+  [[nodiscard]] Timestamp now() const override { return SystemClock{}.now() + passes_.load() * kBetweenPasses; }
+  void advance() { ++passes_; }
+
+ private:
+  std::atomic<int> passes_{0};
+};
+
+void write_and_deliver(OurLoop& loop, Samples& samples, std::size_t events) {
+  constexpr std::size_t kAtOnce = 1000;
+  for (std::size_t done = 0; done < events; done += kAtOnce) {
+    check_interrupt();
+    loop.append(samples.many(std::min(kAtOnce, events - done)));
+    loop.relay(kAtOnce);
+  }
+  loop.finish();
+}
+
+/// Takes the write lock every millisecond of a pass and writes nothing, so that all of its time is waiting.
+void pass_beside_a_writer(Janitor& janitor, IEventRepository& writer, std::vector<double>& waits_ms) {
+  auto pass = std::async(std::launch::async, [&] { return janitor.pass(); });
+  do {
+    const auto begun = std::chrono::steady_clock::now();
+    (void)writer.replace_note("bench", "never said", "");
+    waits_ms.push_back(1e3 * seconds_since(begun));
+  } while (pass.wait_for(std::chrono::milliseconds{1}) != std::future_status::ready);
+  if (const JanitorReport report = pass.get(); !report.errors.empty()) throw StorageError(report.errors.front());
+  check_interrupt();
+}
+
+/// In words; throws unless it is what the retention says.
+std::string require_retained(IEventRepository& store, std::size_t a_day) {
+  const Stats stats = store.stats({});
+  const std::vector<DailyCount> days = store.daily_stats({});
+  std::uint64_t counted = 0;
+  for (const DailyCount& day : days) counted += day.count;
+  std::string seen = std::to_string(stats.of(Status::succeeded)) + " in the outbox, " + std::to_string(stats.archived) +
+                     " archived, " + std::to_string(stats.purged) + " purged, " + std::to_string(counted) +
+                     " in the daily counts";
+  if (stats.of(Status::succeeded) != kDaysInOutbox * a_day || stats.archived != (kDaysKept - kDaysInOutbox) * a_day ||
+      stats.purged != (kMonthDays - kDaysKept) * a_day || counted != kMonthDays * a_day)
+    throw std::runtime_error("the store does not hold what its retention says: " + seen);
+  return seen;
+}
+
+}  // namespace
+
+void measure_retention(Context& context) {
+  const std::size_t a_day = context.options.quick ? 1000 : 100'000;
+  context.workspace.require_room(std::uint64_t{1000} * kDaysKept * a_day);
+  const std::filesystem::path file = context.new_store("retention");
+  const auto clock = std::make_shared<MonthClock>();
+  SqliteOptions options = sqlite_options(Url::parse(context.store.url_of(file)), {});
+  options.clock = clock;
+  OurLoop loop(open_sqlite(options));
+  const auto kept = open_sqlite(options);
+  // Half a pass more, so that the time which the run takes moves no event across.
+  const Retention retention{std::chrono::days{kDaysInOutbox} + kBetweenPasses / 2,
+                            std::chrono::days{kDaysKept} + kBetweenPasses / 2};
+  // Its rests are cut short: that saves most of the time, and makes no wait shorter.
+  Janitor janitor(*kept, {retention, "bench", kBetweenPasses}, [](Duration) {
+    std::this_thread::sleep_for(std::chrono::microseconds{200});
+    return !interrupted();
+  });
+  std::vector<double> waits_ms;
+  std::vector<double> megabytes;
+  for (std::size_t day = 1; day <= kMonthDays; ++day) {
+    context.progress("retention: day " + std::to_string(day));
+    for (std::size_t pass = 0; pass < kPassesADay; ++pass) {
+      write_and_deliver(loop, context.samples, a_day / kPassesADay);
+      clock->advance();
+      pass_beside_a_writer(janitor, loop.repository(), waits_ms);
+    }
+    megabytes.push_back(static_cast<double>(std::filesystem::file_size(file)) / 1e6);
+  }
+  context.add({"retention",
+               "file after 30 days of " + std::to_string(a_day) + " events",
+               "MB",
+               megabytes.back(),
+               {},
+               "archived after 3 days, purged after 14: " + require_retained(*kept, a_day)});
+  const double growth = 100 * (megabytes.back() / megabytes[kDaysKept + 1] - 1);
+  context.add({"retention", "its growth since day 16", "%", growth, below(2)});
+  std::sort(waits_ms.begin(), waits_ms.end());
+  context.add({"retention", "a writer's wait during upkeep, p99", "ms", waits_ms[waits_ms.size() * 99 / 100]});
+  constexpr double kLongestWaitMs = 20;
+  const auto too_long = waits_ms.end() - std::upper_bound(waits_ms.begin(), waits_ms.end(), kLongestWaitMs);
+  context.add({"retention", "the longest", "ms", waits_ms.back(), below(kLongestWaitMs),
+               formatted("%td of %zu were over 20 ms", too_long, waits_ms.size())});
+}
+
+}  // namespace waybill::bench

@@ -1,0 +1,102 @@
+// Routes do not wait for each other: three destinations beside a fourth that hangs, and beside one that does not.
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <stdexcept>
+#include <thread>
+
+#include "measures.hpp"
+#include "waybill/relay_runner.hpp"
+
+namespace waybill::bench {
+namespace {
+
+constexpr std::array<const char*, 4> kTopics{"first", "second", "third", "fourth"};
+constexpr std::size_t kHealthy = 3;
+
+/// What the destinations got; the fourth keeps a batch until it is let go.
+struct Deliveries {
+  std::array<std::atomic<std::size_t>, kTopics.size()> delivered{};
+  std::atomic<bool> hanging{false};
+};
+
+class CountingTransport final : public ITransport {
+ public:
+  CountingTransport(Deliveries& shared, std::size_t route) : shared_(shared), route_(route) {}
+  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration) override {
+    while (route_ == kHealthy && shared_.hanging) std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    shared_.delivered[route_] += events.size();
+    return std::vector<Outcome>(events.size(), Outcome::delivered());
+  }
+
+ private:
+  Deliveries& shared_;
+  std::size_t route_;
+};
+
+std::vector<Route> open_routes(Deliveries& shared, std::size_t only) {
+  std::vector<Route> routes;
+  for (std::size_t at = 0; at < kTopics.size(); ++at)
+    routes.push_back(Route{RoutePattern::parse(kTopics[at]), kTopics[at],
+                           at == only ? std::make_unique<CountingTransport>(shared, at) : nullptr});
+  return routes;
+}
+
+void append_backlog(Context& context, IEventRepository& repository, std::size_t each) {
+  for (std::size_t done = 0; done < each; done += kBatch)
+    for (const char* topic : kTopics) {
+      std::vector<NewEvent> events = context.samples.many(kBatch);
+      for (NewEvent& event : events) event.topic = topic;
+      static_cast<void>(repository.append(events));
+    }
+}
+
+/// Events a second of the first three destinations together.
+double healthy_rate(Context& context, std::size_t each, bool hanging) {
+  const std::filesystem::path file = context.new_store("routes");
+  append_backlog(context, *context.store.open(file), each);
+  Deliveries shared;
+  shared.hanging = hanging;
+  RunnerOptions options;
+  options.relay.claim = claim_request(kBatch);
+  options.workers.assign(kTopics.size(), 1);
+  NoTelemetry telemetry;
+  RelayRunner runner([&] { return context.store.open(file); },
+                     [&](std::size_t only) { return open_routes(shared, only); }, options, telemetry);
+  const auto start = std::chrono::steady_clock::now();
+  std::thread running([&] { static_cast<void>(runner.run()); });
+  const auto done = [&] {
+    for (std::size_t at = 0; at < kHealthy; ++at)
+      if (shared.delivered[at] < each) return false;
+    return true;
+  };
+  while (!done() && !interrupted()) std::this_thread::sleep_for(std::chrono::milliseconds{1});
+  const double seconds = seconds_since(start);
+  const std::size_t hung = shared.delivered[kHealthy];
+  shared.hanging = false;
+  runner.stop();
+  running.join();
+  context.store.remove(file);
+  check_interrupt();
+  if (hanging && hung > 0) throw std::runtime_error("routes: the destination that hangs took events");
+  return static_cast<double>(kHealthy * each) / seconds;
+}
+
+}  // namespace
+
+void measure_routes(Context& context) {
+  const std::size_t each = context.options.quick ? 5'000 : 20'000;
+  std::vector<double> beside;
+  std::vector<double> alone;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("routes: round " + std::to_string(round + 1));
+    alone.push_back(healthy_rate(context, each, false));
+    beside.push_back(healthy_rate(context, each, true));
+  }
+  const std::string other = "the three beside a fourth that takes its events";
+  context.add(compare_rates("routes", "three routes beside one that hangs", beside, alone, other, at_least(0.9),
+                            "against " + other + "; " + std::to_string(each) + " events each"));
+}
+
+}  // namespace waybill::bench

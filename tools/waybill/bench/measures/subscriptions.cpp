@@ -1,0 +1,140 @@
+// What further subscriptions cost: ten that want everything, and a thousand that want a topic each.
+
+#include "waybill/subscriptions.hpp"
+
+#include <chrono>
+#include <future>
+#include <stdexcept>
+
+#include "drain.hpp"
+#include "measures.hpp"
+#include "waybill/subscription_runner.hpp"
+
+namespace waybill::bench {
+namespace {
+
+constexpr std::size_t kSubscribedTopics = 1000;
+
+std::string numbered_topic(std::size_t number) { return "topic." + std::to_string(number % kSubscribedTopics); }
+
+/// A store with subscriptions, and events that came after them.
+std::filesystem::path subscribed_store(Context& context, std::size_t subscriptions, bool by_topic,
+                                       std::uint64_t events) {
+  std::filesystem::path file = context.new_store("subscriptions");
+  const auto store = context.store.open(file);
+  for (std::size_t at = 0; at < subscriptions; ++at) {
+    Subscription one{.name = "s" + std::to_string(at), .to = "nobody:"};
+    if (by_topic) one.wants.topics = {numbered_topic(at)};
+    static_cast<void>(Subscriptions(*store).add(one));
+  }
+  for (std::uint64_t done = 0; done < events; done += kSubscribedTopics) {
+    check_interrupt();
+    std::vector<NewEvent> batch = context.samples.many(kSubscribedTopics);
+    for (std::size_t at = 0; at < batch.size(); ++at) batch[at].topic = numbered_topic(at);
+    static_cast<void>(store->append(batch));
+  }
+  return file;
+}
+
+SubscriptionOptions to_nobody() {
+  SubscriptionOptions options;
+  options.relay.claim = claim_request(kRelayBatch);
+  options.relay.stopwatch = [] { return Duration{monotonic_ns() / 1000}; };
+  options.open = [](const Subscription&, Timestamp) { return std::make_unique<NullTransport>(); };
+  return options;
+}
+
+struct FanOut {
+  std::vector<double> deliveries;  ///< a second
+  std::vector<double> bytes;       ///< an event
+};
+
+/// As the command runs them: beside a route that finishes the events.
+void fan_out(Context& context, std::size_t subscriptions, std::uint64_t events, FanOut& figures) {
+  const std::filesystem::path file = subscribed_store(context, subscriptions, false, events);
+  const IoCounters before = io_counters();
+  const auto start = std::chrono::steady_clock::now();
+  std::size_t deliveries = 0;
+  {
+    NoTelemetry telemetry;
+    SubscriptionRunner runner(context.store.open(file), {to_nobody()}, telemetry);
+    runner.drain();
+    auto running = std::async(std::launch::async, [&] { return runner.run(); });
+    static_cast<void>(run_to_the_end(context.store, file, std::make_unique<NullTransport>(), {}));
+    deliveries = running.get().total.delivered;
+  }
+  figures.deliveries.push_back(static_cast<double>(deliveries) / seconds_since(start));
+  figures.bytes.push_back(static_cast<double>(io_counters().wchar - before.wchar) / static_cast<double>(events));
+  context.store.remove(file);
+  check_interrupt();
+  if (deliveries != subscriptions * events) throw std::runtime_error("the subscriptions did not get every event once");
+}
+
+/// A relay with all events queued, which claims for one subscription at a time.
+class OneClaimAtATime {
+ public:
+  OneClaimAtATime(Context& context, std::size_t subscriptions, std::uint64_t events)
+      : context_(context), file_(subscribed_store(context, subscriptions, true, events)) {
+    while (relay_.step(0).result.more) check_interrupt();
+  }
+  ~OneClaimAtATime() { context_.store.remove(file_); }
+  OneClaimAtATime(const OneClaimAtATime&) = delete;
+  OneClaimAtATime& operator=(const OneClaimAtATime&) = delete;
+
+  /// Milliseconds of the step that also records the batch before.
+  double claim() {
+    const auto start = std::chrono::steady_clock::now();
+    const SubscriptionRelay::Step step = relay_.step(1);
+    const double took = 1e3 * seconds_since(start);
+    if (step.deliveries.empty()) throw std::runtime_error("a claim came back empty although events wait");
+    step.deliveries.front()();
+    return took;
+  }
+
+ private:
+  Context& context_;
+  std::filesystem::path file_;
+  std::unique_ptr<IEventRepository> store_{context_.store.open(file_)};
+  NoTelemetry telemetry_;
+  SubscriptionRelay relay_{*store_, to_nobody(), [] { return 0.0; }, telemetry_};
+};
+
+}  // namespace
+
+void measure_subscriptions(Context& context) {
+  const std::uint64_t events = context.sizes.drain / (context.store.is_mysql() ? 50 : 10);
+  FanOut one;
+  FanOut ten;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("subscriptions: round " + std::to_string(round + 1));
+    fan_out(context, 1, events, one);
+    fan_out(context, 10, events, ten);
+  }
+  context.add(compare_rates("subscriptions", "deliveries to 10 subscriptions", ten.deliveries, one.deliveries,
+                            "one subscription", at_least(4),
+                            "against one; with the claim and settlement that finish each event"));
+  if (!context.store.is_sqlite()) return;
+  Measurement& bytes =
+      context.add({"subscriptions", "bytes written for them", "B/event", median(ten.bytes), at_least(0.4)});
+  bytes.compare_cost(median(one.bytes), "one subscription");
+}
+
+void measure_many_subscriptions(Context& context) {
+  const std::uint64_t events = context.sizes.drain;
+  context.workspace.require_room(events * 1'500);
+  context.progress("subscriptions: writing " + std::to_string(events) + " events twice");
+  OneClaimAtATime few(context, 10, events);
+  OneClaimAtATime many(context, context.options.quick ? 100 : kSubscribedTopics, events);
+  std::vector<double> of_few;
+  std::vector<double> of_many;
+  for (std::uint64_t turn = 0; turn < std::max<std::uint64_t>(10, 10 * events / kSubscribedTopics / kRelayBatch);
+       ++turn) {
+    of_few.push_back(few.claim());
+    of_many.push_back(many.claim());
+  }
+  Measurement& line = context.add({"many-subscriptions", "claim with many subscriptions, p50", "ms", median(of_many),
+                                   at_least(1), "against 10 subscriptions"});
+  line.compare_cost(median(of_few), "10 subscriptions");
+}
+
+}  // namespace waybill::bench

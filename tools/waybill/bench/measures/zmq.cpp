@@ -1,0 +1,203 @@
+// ZeroMQ: what fan-out costs a relay, how soon a subscriber has what another process commits, how fast a replay is.
+
+#include "waybill/transports/zmq.hpp"
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <memory>
+
+#include "drain.hpp"
+#include "fixture.hpp"
+#include "measures.hpp"
+#include "waybill/relay_runner.hpp"
+#include "waybill/transports/subscriber.hpp"
+
+namespace waybill::bench {
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr std::size_t kMostSubscribers = 4;
+constexpr std::size_t kMostLatencies = 2000;
+
+/// Between the publisher and its subscribers, which are processes of their own. Times are monotonic_ns().
+struct FanOutState {
+  std::array<std::atomic<bool>, kMostSubscribers> ready{};
+  std::array<std::atomic<std::uint64_t>, kMostSubscribers> received{};
+  std::array<std::atomic<std::uint64_t>, kMostSubscribers> replayed{};
+  std::array<std::atomic<std::int64_t>, kMostLatencies> received_at{};
+};
+
+/// A publisher's endpoints, in the workspace.
+struct Place {
+  explicit Place(Context& context) : pub(context.workspace.fresh("pub")), replay(context.workspace.fresh("replay")) {}
+
+  [[nodiscard]] std::unique_ptr<ITransport> publish(const Context& context, const std::filesystem::path& file) const {
+    ZmqPubOptions options;
+    options.endpoint = "ipc://" + pub.string();
+    options.replay = "ipc://" + replay.string();
+    options.open_store = [store = context.store, file] { return store.open(file); };
+    return make_zmq_pub_transport(std::move(options));
+  }
+  /// Counts until it is killed; with times for events numbered from kFirstSample.
+  void subscribe(FanOutState& shared, std::size_t number, bool from_start) const {
+    SubscriberOptions options;
+    options.from_start = from_start;
+    SubscriberCallbacks callbacks;
+    callbacks.event = [&shared, number](const ReceivedEvent& event) {
+      const std::uint64_t index = number_of(event.event_no) - kFirstSample;
+      if (index < kMostLatencies) shared.received_at[index] = monotonic_ns();
+      if (event.replayed) ++shared.replayed[number];
+      ++shared.received[number];
+    };
+    const auto subscriber = make_subscriber("zmq+pub+ipc://" + pub.string(), options, callbacks);
+    for (;;) {
+      subscriber->poll(std::chrono::milliseconds(100));
+      shared.ready[number] = shared.ready[number] || subscriber->is_live();
+    }
+  }
+
+  std::filesystem::path pub;
+  std::filesystem::path replay;
+};
+
+std::filesystem::path copy_of(Context& context, const std::filesystem::path& file) {
+  const std::filesystem::path copy = context.workspace.fresh("zmq-drain");
+  copy_database(file, copy);
+  return copy;
+}
+
+double rate_of_the_store(Context& context, const std::filesystem::path& full) {
+  const std::filesystem::path file = copy_of(context, full);
+  const double rate = drain_to_nobody(context, file);
+  remove_database(file);
+  return rate;
+}
+
+/// Adds what had to be replayed because a subscriber was too slow for the live stream.
+double drain_to_subscribers(Context& context, const std::filesystem::path& full, std::size_t subscribers,
+                            std::uint64_t events, std::uint64_t& replayed) {
+  const std::filesystem::path file = copy_of(context, full);
+  const Place place(context);
+  Shared<FanOutState> shared;
+  std::vector<std::unique_ptr<Child>> children;  // before this process has a ZeroMQ context: they are forks of it
+  for (std::size_t number = 0; number < subscribers; ++number)
+    children.push_back(std::make_unique<Child>([&, number] { place.subscribe(*shared, number, false); }));
+  auto transport = place.publish(context, file);
+  for (std::size_t number = 0; number < subscribers; ++number)
+    children[number]->wait_until([&] { return shared->ready[number].load(); }, kChildTimeout, "a subscriber was there");
+  // The relay's destructor closes the transport, so the last subscriber must have got everything before.
+  struct Kept final : ITransport {
+    ITransport& inner;
+    explicit Kept(ITransport& transport) : inner(transport) {}
+    std::vector<Outcome> deliver(std::span<const Event> batch, Duration budget) override {
+      return inner.deliver(batch, budget);
+    }
+  };
+  const double rate = drain(context, file, std::make_unique<Kept>(*transport));
+  for (std::size_t number = 0; number < subscribers; ++number) {
+    children[number]->wait_until([&] { return shared->received[number] >= events; }, kChildTimeout,
+                                 "it had every event");
+    replayed += shared->replayed[number];
+  }
+  remove_database(file);
+  return rate;
+}
+
+void compare_drains(Context& context, const std::filesystem::path& full, std::size_t subscribers,
+                    std::uint64_t events) {
+  std::vector<double> ours;
+  std::vector<double> nobody;
+  std::uint64_t replayed = 0;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("ZeroMQ: " + std::to_string(subscribers) + " subscribers, round " + std::to_string(round + 1));
+    nobody.push_back(rate_of_the_store(context, full));
+    ours.push_back(drain_to_subscribers(context, full, subscribers, events, replayed));
+  }
+  const std::string title = "relay --overlap to zmq+pub, " + std::to_string(subscribers) +
+                            (subscribers == 1 ? " subscriber" : " subscribers");
+  context.add(
+      compare_rates("zmq", title, ours, nobody, "a relay to a transport that takes everything", at_least(0.9),
+                    std::to_string(100 * replayed / (events * subscribers * context.rounds)) + " % came by replay"));
+}
+
+double replay_rate(Context& context, const std::filesystem::path& full, std::uint64_t events) {
+  const std::filesystem::path file = copy_of(context, full);
+  static_cast<void>(drain_to_nobody(context, file));
+  const Place place(context);
+  Shared<FanOutState> shared;
+  const Child child([&] { place.subscribe(*shared, 0, true); });
+  const auto transport = place.publish(context, file);
+  child.wait_until([&] { return shared->received[0] > 0; }, kChildTimeout, "the replay had begun");
+  const std::uint64_t first = shared->received[0];
+  const auto start = steady_clock::now();
+  child.wait_until([&] { return shared->received[0] >= events; }, kChildTimeout, "it had every event");
+  const double seconds = seconds_since(start);
+  remove_database(file);
+  return static_cast<double>(events - first) / seconds;
+}
+
+/// The relay as the command runs it.
+void run_relay(const Context& context, const Place& place, const std::filesystem::path& file) {
+  RunnerOptions options;
+  options.relay.claim = claim_request(kRelayBatch);
+  NoTelemetry telemetry;
+  RelayRunner runner([&] { return context.store.open(file); },
+                     [&](std::size_t) {
+                       std::vector<Route> routes;
+                       routes.push_back(route_to(place.publish(context, file)));
+                       return routes;
+                     },
+                     options, telemetry);
+  static_cast<void>(runner.run());
+}
+
+std::vector<double> latencies(Context& context, const std::filesystem::path& file) {
+  const Place place(context);
+  Shared<FanOutState> shared;
+  const Child relay([&] { run_relay(context, place, file); });
+  const Child reader([&] { place.subscribe(*shared, 0, false); });
+  reader.wait_until([&] { return shared->ready[0].load(); }, kChildTimeout, "the subscriber was there");
+  const auto repository = context.store.open(file);
+  const std::size_t count = std::min(context.sizes.wakeups, kMostLatencies);
+  const std::vector<std::int64_t> committed_at = append_slowly(context, *repository, count, "ZeroMQ latency");
+  reader.wait_until([&] { return shared->received[0] >= count; }, kChildTimeout, "it had every event");
+  std::vector<double> milliseconds;
+  for (std::size_t i = 0; i < count; ++i)
+    milliseconds.push_back(std::max(0.0, static_cast<double>(shared->received_at[i] - committed_at[i]) / 1e6));
+  return milliseconds;
+}
+
+}  // namespace
+
+void measure_zmq(Context& context) {
+  const std::uint64_t events = context.sizes.drain / 10;
+  const std::filesystem::path full = context.new_store("zmq");
+  fill(full, {RowKind::pending, 1, events});
+  for (const std::size_t subscribers : {std::size_t{1}, kMostSubscribers})
+    compare_drains(context, full, subscribers, events);
+  std::vector<double> rates;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("ZeroMQ: replay, round " + std::to_string(round + 1));
+    rates.push_back(replay_rate(context, full, events));
+  }
+  remove_database(full);
+  const std::vector<double> goal(rates.size(), 50'000);
+  context.add(
+      compare_rates("zmq", "replay of " + std::to_string(events) + " events", rates, goal, "the goal", at_least(1)));
+}
+
+void measure_zmq_latency(Context& context) {
+  const std::filesystem::path file = context.new_store("zmq-latency");
+  const std::vector<double> milliseconds = latencies(context, file);
+  remove_database(file);
+  const double p99 = percentile(milliseconds, 0.99);
+  Measurement& line =
+      context.add({"zmq-latency", "commit in another process to subscriber, p50", "ms", median(milliseconds)});
+  if (!context.full_sync) line.goal = below(1);
+  line.note = formatted("p99 %.2f, max %.2f ms", p99, largest(milliseconds));
+  context.add({"zmq-latency", "the same, p99", "ms", p99, below(5)});
+}
+
+}  // namespace waybill::bench

@@ -1,0 +1,57 @@
+#pragma once
+// Timeouts and eviction of a server's connections, by the rules of eviction.hpp.
+
+#include <atomic>
+#include <condition_variable>
+#include <list>
+#include <mutex>
+#include <optional>
+#include <thread>
+
+#include "server/eviction.hpp"
+#include "server/http_server.hpp"
+#include "server/sparse_log.hpp"
+
+namespace waybill::server {
+
+/// Shuts down connections that are overdue or have to give way; whoever owns them sees that and closes them.
+/// Thread-safe.
+class ConnectionLimiter {
+ public:
+  /// The listening socket, options and log must outlive it.
+  ConnectionLimiter(int listener, const HttpServerOptions& options, SparseLog& log);
+  ~ConnectionLimiter();
+  ConnectionLimiter(const ConnectionLimiter&) = delete;
+  ConnectionLimiter& operator=(const ConnectionLimiter&) = delete;
+
+  /// How many connections may be open: `max_connections`, or fewer under a low limit of open files.
+  [[nodiscard]] unsigned capacity() const noexcept { return capacity_; }
+  /// Whether clients have been waiting for kLongQueue.
+  [[nodiscard]] bool has_long_queue() const noexcept { return has_long_queue_; }
+
+  /// The slot is valid until leave(), which must come before the socket is closed.
+  [[nodiscard]] Slot& admit(int socket);
+  void leave(const Slot& slot);
+  void enter(Slot& slot, Phase phase);
+  void advance(Slot& slot, std::size_t bytes);
+
+ private:
+  void watch();
+  void end_overdue(Moment now);
+  void make_room(std::size_t waiting, Moment now);
+
+  const int listener_;
+  const HttpServerOptions& options_;
+  SparseLog& log_;
+  const unsigned capacity_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::list<Slot> slots_;
+  std::optional<Moment> queue_since_;  ///< nobody in the listener's queue came earlier; nullopt: it is empty
+  Moment last_answer_{};
+  std::atomic<bool> has_long_queue_{false};
+  bool ended_{false};
+  std::thread thread_;
+};
+
+}  // namespace waybill::server

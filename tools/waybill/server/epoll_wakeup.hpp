@@ -1,0 +1,35 @@
+#pragma once
+// A workaround for libmicrohttpd 0.9.75: when just 128 sockets are ready, it waits for one more before it serves them.
+
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <optional>
+
+#include "server/repeater.hpp"
+
+namespace waybill::server {
+
+/// Gives an epoll set an event without data, which the library passes over, four times a second. May outlive the set.
+class EpollWakeup {
+ public:
+  explicit EpollWakeup(int epoll) : event_fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    epoll_event event{};
+    event.events = EPOLLIN | EPOLLET;
+    if (::epoll_ctl(epoll, EPOLL_CTL_ADD, event_fd_, &event) == 0)
+      timer_.emplace(std::chrono::milliseconds{250}, [this] { ::eventfd_write(event_fd_, 1); });
+  }
+  ~EpollWakeup() {
+    timer_.reset();
+    if (event_fd_ >= 0) ::close(event_fd_);
+  }
+  EpollWakeup(const EpollWakeup&) = delete;
+  EpollWakeup& operator=(const EpollWakeup&) = delete;
+
+ private:
+  const int event_fd_;
+  std::optional<Repeater> timer_;
+};
+
+}  // namespace waybill::server
