@@ -219,7 +219,7 @@ TEST_CASE_METHOD(LaxTable, "adopted: doctor finds rows that no relay does") {
   CHECK(deliver_all(*store) == Numbers{"good"});
   CHECK_THAT(told_by_doctor(*store), Catch::Contains("column publish_status is NULL in the row with key 2"));
   if (shop->is_sqlite()) {
-    CHECK_THAT(told_by_doctor(*store), Catch::Contains("column id (the key) is no whole number in 3 rows"));
+    CHECK_THAT(told_by_doctor(*store), Catch::Contains("column id (the key) is not a whole number in 3 rows"));
     CHECK(store->stats({}).dead == 3);
   }
   shop->run("UPDATE lax SET publish_status = 9 WHERE id = 2");

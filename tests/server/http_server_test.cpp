@@ -256,7 +256,7 @@ TEST_CASE_METHOD(Echo, "it speaks TLS with a certificate and its key, and does n
   make_certificate(folder.path(), "b");
   options.certificate = read_file(folder.path() / "a.pem");
   options.private_key = read_file(folder.path() / "b.key");
-  REQUIRE_THROWS_WITH(start(), "the HTTP server does not start; do certificate and key fit?");
+  REQUIRE_THROWS_WITH(start(), "can't start the HTTP server; check that the key matches the certificate");
   options.private_key = read_file(folder.path() / "a.key");
   const auto server = start();
   ProcessOptions client;

@@ -193,9 +193,9 @@ class AdoptedTables(InFile):
     def test_a_zone_that_is_none_is_refused(self):
         self.create()
         for wrong in ("Asia/Shangai", "+15:00", "+08:0", "../../../etc/passwd", "Asia", "tzdata.zi"):
-            self.assertIn("is no offset like +08:00", self.call("stats", query=f"time_zone={wrong}").stderr)
+            self.assertIn("is neither an offset like +08:00", self.call("stats", query=f"time_zone={wrong}").stderr)
         self.adopt('time_zone = "Mars"')
-        self.assertIn("is no offset like +08:00", self.call("stats").stderr)
+        self.assertIn("is neither an offset like +08:00", self.call("stats").stderr)
 
 
 if __name__ == "__main__":

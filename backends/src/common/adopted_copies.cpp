@@ -6,7 +6,7 @@ namespace waybill::backends {
 namespace {
 
 constexpr std::size_t kMostCaughtUp = 50'000;
-/// A server takes its time to list triggers. SQLite is asked each time, since an idle relay would not come back.
+/// Listing triggers is slow on a server. SQLite is asked every time, since an idle relay would not look again.
 constexpr std::chrono::seconds kAskServerEvery{2};
 
 std::string each_of(const std::vector<std::string>& names, const std::string& form, const char* separator = ", ") {
@@ -55,8 +55,8 @@ RowCopies::RowCopies(Statements& statements, TableModel model, const TableFacts&
   parts_["trigger"] = table_ + "_" + tag_of(parts_["copying"]);
 }
 
-// A copy that the server refused would fail the application's INSERT. So texts get all the room there is, in case
-// their columns are widened later.
+// If the server refused a copy, the application's INSERT would fail. So text columns get the largest type, in case the
+// originals are widened later.
 std::string RowCopies::definition_of(const TableFacts::Column& column) const {
   const std::string name = quoted_name(column.name) + " ";
   if (statements_.driver().dialect == Dialect::sqlite) return name + column.type;
@@ -93,7 +93,7 @@ std::string RowCopies::copy_all(bool as_delivered) const {
   return render("copy_rows", {{"status", as_delivered ? "2" : "0"}, {"limit", ""}});
 }
 
-// The rows that are there are copied before the trigger is made: they come first, and no writer waits for them.
+// Existing rows are copied before the trigger is created, so that they come first and no writer waits for them.
 std::vector<std::string> RowCopies::script() const {
   return {render("create_copy_table"), copy_all(model_.skip_existing), render("create_copy_trigger"), copy_all(false)};
 }
@@ -112,7 +112,7 @@ void RowCopies::create(bool is_first, const LogSink& log) {
   execute(copy_all(false), doing);
 }
 
-// The old trigger goes last: a row may be copied twice meanwhile, but none is missed.
+// The old trigger is dropped last: a row may be copied twice meanwhile, but none is missed.
 void RowCopies::create_trigger(const LogSink& log) {
   const auto say = [&](LogLevel level, const std::string& text) {
     if (log) log(level, text);

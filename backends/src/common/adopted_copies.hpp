@@ -1,6 +1,6 @@
 #pragma once
-// A table without a status can't say which of its rows were delivered, and its writers may delete a row in the
-// transaction that inserts it. So a trigger copies each new row to a table beside it, and that one is adopted.
+// A table without a status column can't record which rows were delivered, and its writers may delete a row in the
+// transaction that inserts it. So a trigger copies each new row to a second table, and waybill adopts that one.
 
 #include "common/adopted_columns.hpp"
 #include "common/table_facts.hpp"
@@ -9,42 +9,41 @@
 
 namespace waybill::backends {
 
-/// Where the trigger is missing, the rows that have no copy are found by comparing the two tables. Tied to one
-/// connection.
+/// Manages that table and its trigger on one connection. Without the trigger, it finds new rows by comparing tables.
 class RowCopies {
  public:
   [[nodiscard]] static bool are_needed(const TableModel& model) {
     return !model.columns.contains("publish_status") && !model.columns.contains("published_time");
   }
   [[nodiscard]] static std::string name_beside(const std::string& delivery_table) { return delivery_table + "_copy"; }
-  /// `model` is spelt as in the table. Throws StorageError `schema` when that has no key.
+  /// `model` must spell the columns as the table does. Throws StorageError `schema` if the table has no key.
   RowCopies(Statements& statements, TableModel model, const TableFacts& original);
 
   [[nodiscard]] const std::string& table() const noexcept { return table_; }
-  /// The key of the user's table, whose columns the copies have too.
+  /// Returns the key columns of the user's table, which the copies also have.
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
-  /// What the table of copies is adopted by.
+  /// Returns the model under which the table of copies is adopted.
   [[nodiscard]] TableModel model() const;
 
-  /// Makes or completes table and trigger, and copies the rows that have no copy. `log` hears what it does to the
-  /// user's table. `is_first`: no `init` has been completed before.
+  /// Creates or completes the table and the trigger, and copies the rows that have no copy yet. Changes to the user's
+  /// table are logged. `is_first` says that no `init` has completed before.
   void create(bool is_first, const LogSink& log);
-  /// The same for a database that has neither, as statements.
+  /// Returns the statements that do what create() does in a database without the table and the trigger.
   [[nodiscard]] std::vector<std::string> script() const;
   /// Throws StorageError `schema` when the trigger was made for another mapping or filter.
   void require_current();
 
   [[nodiscard]] Finding finding();
-  /// Within a transaction, while nobody else does so. It does nothing while the trigger is there.
+  /// Copies new rows unless the trigger exists. Call it in a transaction, on one connection at a time.
   void catch_up();
-  /// Before these copies are deleted: a row without a copy would be delivered again.
+  /// Deletes the originals before their copies are deleted, since a row without a copy would be delivered again.
   void remove_originals(std::span<const std::int64_t> ids);
 
  private:
   [[nodiscard]] std::string render(std::string_view name, Names more = {}) const;
   [[nodiscard]] std::string copy_all(bool as_delivered) const;
   [[nodiscard]] std::string definition_of(const TableFacts::Column& column) const;
-  /// Those that `init` has made for this table of copies.
+  /// Returns the names of the triggers that `init` created for this table of copies.
   [[nodiscard]] std::vector<std::string> triggers();
   [[nodiscard]] bool has_trigger();
   void create_trigger(const LogSink& log);
@@ -54,7 +53,7 @@ class RowCopies {
   std::string original_;
   std::string table_;
   std::vector<std::string> key_;
-  std::vector<TableFacts::Column> columns_;  ///< those that are copied
+  std::vector<TableFacts::Column> columns_;  ///< Only the columns that are copied.
   Names parts_;
   std::string catch_up_text_;
   std::string remove_text_;

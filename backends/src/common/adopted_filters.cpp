@@ -7,12 +7,12 @@
 namespace waybill::backends {
 namespace {
 
-// No name and no filter has a brace.
+// Braces can separate the entries, because no name and no filter contains one.
 constexpr const char* kBetweenFilters = "}";
 constexpr const char* kBetweenFields = "{";
 
 struct KnownFilter {
-  std::string named;  ///< the delivery table that its model names
+  std::string named;  ///< The delivery table that the model asked for.
   std::string delivery_table;
   std::string scope;
   std::string filter;
@@ -23,7 +23,7 @@ std::string filters_note(const Driver& driver, const TableModel& model) {
   return driver.kept_name("filters of " + model.table);
 }
 
-/// The newest first.
+/// Parses the note, which lists the newest filter first.
 KnownFilters filters_in(std::string_view note) {
   KnownFilters filters;
   for (const std::string& entry : split_at(note, kBetweenFilters))
@@ -96,7 +96,7 @@ FilterState decide_filter(Statements& statements, const TableModel& model, const
   if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
     state.delivery_table = edited->delivery_table;
     state.scope = edited->scope;
-    state.remarks = "has rows in common with the filter " + edited->filter + ", so it goes on with its state";
+    state.remarks = "has rows in common with the filter " + edited->filter + ", so it keeps that filter's state";
   } else if (const KnownFilter* other = first_filter(filters, model, [](const KnownFilter&) { return true; })) {
     state.delivery_table = model.delivery_table.substr(0, 40) + "_" + tag_of(model.delivery_table + model.filter);
     state.scope = fitted(model.table + "/" + state.delivery_table);

@@ -1,5 +1,5 @@
 #pragma once
-// Where the state of an adopted table is kept when several filters divide its rows.
+// Decides where an adopted table's delivery state is kept when several filters divide its rows.
 
 #include "common/table_facts.hpp"
 #include "waybill/finding.hpp"
@@ -9,20 +9,20 @@ namespace waybill::backends {
 
 struct FilterState {
   std::string delivery_table;
-  std::string scope;                ///< that notes, attempts, counters and subscriptions are kept under
+  std::string scope;                ///< The name under which notes, attempts, counters and subscriptions are kept.
   std::vector<Finding> findings{};  ///< Warnings that the state is shared with another filter.
   std::string note_name{};
-  std::string note{};     ///< What `init` has to write there; empty: nothing.
-  std::string remarks{};  ///< What `init` has to say of it.
+  std::string note{};     ///< The value that `init` must write to that note, or empty.
+  std::string remarks{};  ///< What `init` logs about the decision.
 };
 
-/// As `init` has decided it. A note lists the filters that it has met.
+/// Returns the state that `init` assigned to the model's filter. A note lists all filters that `init` has seen.
 [[nodiscard]] FilterState state_of_filter(Statements& statements, const TableModel& model);
-/// For `init`, which writes the note. A new filter that has a row in common with a known one is taken for an edit of
-/// that, and goes on with its state. Any other gets a state of its own.
+/// Assigns a state to the filter; the caller writes the note. A new filter that shares a row with a known one counts as
+/// an edit of it and continues with its state. Any other filter gets a state of its own.
 [[nodiscard]] FilterState decide_filter(Statements& statements, const TableModel& model, const TableFacts& facts);
 
-/// The note that says which table a delivery table serves.
+/// Returns the name of the note that records which table a delivery table serves.
 [[nodiscard]] inline std::string served_note(const Driver& driver, const std::string& delivery_table) {
   return driver.kept_name("table of " + delivery_table);
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Where event numbers are made of a table's keys, a key that the database gives again must not repeat a number.
+// Keeps event numbers unique where they are made of a table's keys and the database reuses a key.
 
 #include <limits>
 
@@ -7,10 +7,10 @@
 
 namespace waybill::backends {
 
-/// A database gives a key again only when the rows with all higher keys are gone: after a TRUNCATE, a restore, or in
-/// SQLite after any DELETE of the newest row. So one note remembers the highest row that was registered. When that row
-/// has changed and an unknown row has a key that was used before, the used keys from there on get a new generation, and
-/// their numbers read `TABLE:KEY@GENERATION`.
+/// A database reuses a key only when all rows with higher keys are gone: after a TRUNCATE, a restore, or in SQLite
+/// after a DELETE of the newest row. So one note remembers the highest registered row. If that row has changed and an
+/// unknown row has a key that was used before, the used keys from there on get a new generation, and their numbers read
+/// `TABLE:KEY@GENERATION`.
 ///
 /// A second note has those ranges of keys, the newest first, each as three fields: its first key, its last key and its
 /// generation. A generation is a time in milliseconds, so that a restore does not repeat one.
@@ -24,26 +24,26 @@ class KeyReuse {
   static constexpr std::size_t kMostRanges = 8;
 
   [[nodiscard]] static std::string ranges_note(const TableModel& model);
-  /// For `init`: lets a restore find the table, even in a backup that was taken before any relay ran.
+  /// Writes the first note during `init`, so that a restore finds the table even if no relay ran before the backup.
   static void start(Statements& statements, const AdoptedTable& table);
-  /// renumber_lost_keys().
+  /// Implements renumber_lost_keys().
   static void after_restore(Statements& statements, Timestamp now);
 
-  /// `named` gives the table's statements.
+  /// `named` looks up the table's statements by name.
   KeyReuse(Statements& statements, const AdoptedTable& table, Named named);
-  /// Before rows are registered. Returns whether keys have been given again.
+  /// Checks for reused keys before rows are registered. Returns true if it started a new generation.
   bool notice(Timestamp now);
-  /// After some were.
+  /// Records the highest row after rows were registered.
   void remember();
 
  private:
   static constexpr std::int64_t kLowest = std::numeric_limits<std::int64_t>::min();
   struct Note {
-    std::int64_t used{kLowest};    ///< the highest key that may have had a number
-    std::int64_t newest{kLowest};  ///< the key of the row that is remembered; kLowest: none is
-    std::string fingerprint{};     ///< of that row; empty once it was seen to be gone
+    std::int64_t used{kLowest};    ///< The highest key that may have had a number.
+    std::int64_t newest{kLowest};  ///< The key of the remembered row, or kLowest if there is none.
+    std::string fingerprint{};     ///< That row's fingerprint, or empty once the row is known to be gone.
     std::string ranges_note{};
-    std::string table{};  ///< and its key, for a restore, which knows no mapping
+    std::string table{};  ///< Table and key are kept for a restore, which knows no mapping.
     std::string key{};
 
     [[nodiscard]] static Note of(const AdoptedTable& table);

@@ -1,5 +1,5 @@
-// What a row of an adopted table is known by: its key, its event number, and what tells it from another row that had
-// the same key before.
+// Identifies the rows of an adopted table: their keys, their event numbers, and the fingerprint that tells a row from
+// an earlier one with the same key.
 
 #include <algorithm>
 
@@ -12,7 +12,7 @@ namespace {
 
 using Columns = std::vector<std::string>;
 
-/// An index that finds a row by these columns alone; nullptr when there is none.
+/// Returns an index that finds one row by these columns, or nullptr.
 const TableFacts::Index* index_of_key(const TableFacts& facts, const Columns& key) {
   const auto find = [&](auto fits) {
     const auto found = std::find_if(facts.indexes.begin(), facts.indexes.end(), fits);
@@ -47,8 +47,9 @@ Columns key_of(const TableFacts& facts, const TableModel& model) {
   };
   if (!primary.empty() && std::all_of(key.begin(), key.end(), is_primary)) return primary;
   if (key.empty()) refuse_table(model, "it has no primary key; name a unique column with id = \"…\"");
-  refuse_table(model, "its column '" + list_of(key, "' with '") +
-                          "' is not unique and NOT NULL, so it can't be the key; make it so, or name another");
+  refuse_table(
+      model, "its column '" + list_of(key, "' with '") +
+                 "' is not unique and NOT NULL, so it can't be the key; add both constraints, or name another column");
 }
 
 void AdoptedTable::find_key() {
@@ -59,7 +60,7 @@ void AdoptedTable::find_key() {
   is_numbered_by_key_ = !has("event_no") && is_whole_number(facts_, named_by_);
 }
 
-/// The parts of a key are joined by colons, so only the last part may have one.
+/// Joins the parts of the key with colons. Colons in all parts but the last are escaped.
 std::string AdoptedTable::key_as_text() const {
   std::string text = as_text(*column(named_by_.back()));
   for (auto part = std::next(named_by_.rbegin()); part != named_by_.rend(); ++part)
@@ -70,14 +71,14 @@ std::string AdoptedTable::key_as_text() const {
 std::string AdoptedTable::number_by_key() const {
   std::string number = joined("'" + model_.table + ":'", key_as_text());
   if (!is_numbered_by_key_) return number;
-  // The user's table may give a key again at any time. The table of its copies does not.
+  // The user's table may reuse a key at any time, but the table of its copies never does.
   if (named_by_ != key_)
     number = joined(number, "CASE WHEN " + in_row(*column(named_by_.front())) + " = " + in_row(first_key()) +
                                 " THEN '' ELSE " + joined("'@'", text_of(in_row(first_key()))) + " END");
   return joined(number, generation());
 }
 
-/// What follows the key in an event number: see KeyReuse. The statement must have {generations} among its tables.
+/// Returns SQL for the suffix of an event number (see KeyReuse). The statement must join {generations}.
 std::string AdoptedTable::generation() const {
   const auto field = [](std::size_t range, std::size_t place) {
     return "SUBSTR(waybill_generations, " + std::to_string(1 + (3 * range + place) * KeyReuse::kFieldWidth) + ", " +
@@ -94,14 +95,14 @@ std::string AdoptedTable::generation() const {
 
 bool AdoptedTable::has_number_beside_key() const { return has("event_no") && key_ != Columns{mapped("event_no").name}; }
 
-/// The delivery table has the event number to compare with, unless that is made of the key. A server's bytes are not
-/// compared as text, since to convert them may fail an UPDATE.
+/// Rows are compared by event number, unless that is made of the key. They also need a fingerprint where the number is
+/// binary on a server, since converting it to text could fail an UPDATE.
 bool AdoptedTable::keeps_fingerprint() const {
   return !has_number_beside_key() || (dialect_ == Dialect::mysql && may_hold_bytes(mapped("event_no")));
 }
 
-/// A text that differs when a row was replaced by another with the same key. Also how that text begins, which depends
-/// on the columns that went into it.
+/// Returns SQL for a text that changes when another row takes over the key, and the prefix of that text, which
+/// identifies the columns that went into it.
 std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
   Columns names;
   const auto add = [&](const std::string& name) {
@@ -128,12 +129,12 @@ std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
   return {dialect_ == Dialect::mysql ? unicode("CONCAT_WS(' ', " + text + ")") : text, front};
 }
 
-/// A condition: the delivery row `d` was made for the row `t`, and not for an earlier one with its key. A new row is
-/// always pending. A delivery row counts as the row's when it can't tell: it was made under another mapping, or for a
-/// row that has to be mended.
+/// Returns the condition that the delivery row `d` belongs to the row `t`, not to an earlier row with its key. Only a
+/// pending row can be a new one. The condition also holds where the delivery row can't tell, because it was made under
+/// another mapping or for an invalid row.
 std::string AdoptedTable::is_same_row() const {
   const bool is_copy = named_by_ != key_;
-  // A writer that gives the same event number twice means the same event. A database that does so means nothing.
+  // A writer that repeats an event number means the same event. A key that the database repeats implies nothing.
   const bool key_is_writers_number = has("event_no") && !has_number_beside_key() && !is_whole_number(facts_, key_);
   if (is_copy || key_is_writers_number) return "1 = 1";
   const std::string is_old = "(NOT (" + status_list({&model_.status.pending}) + ") OR ";
@@ -171,7 +172,7 @@ void AdoptedTable::name_key() {
   Columns names;
   for (const std::string& name : key_) names.push_back(quoted_name(name));
   parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
-  // MySQL's ids have no sign, so a negative key is kept as its 64 bits. The link is said both ways, for both indexes.
+  // MySQL's ids are unsigned, so a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
   const bool recast = mysql && has_signed_ids();
   parts_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);
   parts_["link"] = recast ? render("d.id = {kept_key} AND {key} = CAST(d.id AS SIGNED)") : list_of(links, " AND ");
@@ -181,7 +182,7 @@ void AdoptedTable::name_key() {
   parts_["has_key"] = has_key();
   parts_["same"] = is_same_row();
   parts_["fingerprint"] = fingerprint().first;
-  // Under a name of its own, so that no column in the user's filter becomes ambiguous.
+  // The column is renamed so that no column in the user's filter becomes ambiguous.
   parts_["generations"] = !is_numbered_by_key_
                               ? ""
                               : " LEFT JOIN (SELECT value AS waybill_generations FROM waybill_note WHERE name = '" +

@@ -1,4 +1,4 @@
-// How the rows of an adopted table get into its delivery table, and how they leave it.
+// Registers the rows of an adopted table in its delivery table, and removes them from there again.
 
 #include <limits>
 
@@ -20,7 +20,7 @@ constexpr std::size_t kMost = 10000;
 constexpr int kRestFactor = 10;
 constexpr std::chrono::milliseconds kShortestRest{200};
 constexpr std::chrono::seconds kLongestRest{5};
-constexpr std::chrono::seconds kKeepDone{5};  ///< while a lost COMMIT may be looked up, and hints followed
+constexpr std::chrono::seconds kKeepDone{5};  ///< A lost COMMIT may be looked up, or a hint followed, for so long.
 constexpr std::size_t kMostTidied = 5000;
 
 steady_clock::time_point end_of_rest(steady_clock::time_point begun, steady_clock::duration shortest) {
@@ -33,7 +33,7 @@ steady_clock::time_point end_of_rest(steady_clock::time_point begun, steady_cloc
 bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
   was_locked_out_ = false;
   const bool is_resting = steady_clock::now() < rest_until_;
-  // Of a backlog, more is registered when claims run short: each search walks what is registered already.
+  // A backlog is registered further only when claims run short, since each search walks the registered rows.
   if (!complete_ && is_resting && has_enough_) return true;
   if (!complete_ || !is_resting) return lock_registration(waits) && look_at_all(request);
   if (!table_.key_is_id()) return false;
@@ -46,8 +46,8 @@ bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
   return !complete_;
 }
 
-// The caller rests by itself, and after a whole look it may wait for the next commit. So only a look that goes on with
-// a backlog may leave out the search for replaced rows.
+// The caller pauses by itself, and after a full search it may wait for the next commit. So only a search that continues
+// a backlog may skip the check for replaced rows.
 bool AdoptedStore::discover(bool waits) {
   if (waits || complete_) compare_again_ = {};
   const bool compares = steady_clock::now() >= compare_again_;
@@ -59,8 +59,8 @@ bool AdoptedStore::discover(bool waits) {
   return more;
 }
 
-// Ids that the delivery table gives must follow the order of the rows, notes about keys must follow the registrations,
-// and a row must be copied once. So there only one connection at a time registers rows.
+// Only one connection at a time may register rows where the delivery table assigns the ids (they must follow the order
+// of the rows), where notes track the keys, or where rows are copied (each must be copied once).
 bool AdoptedStore::lock_registration(bool waits) {
   if (table_.key_is_id() && !table_.is_numbered_by_key() && !copies_) return true;
   was_locked_out_ = !lock_note(served_note(rows_.driver(), table_.model().delivery_table), waits);
@@ -73,7 +73,7 @@ bool AdoptedStore::look_at_all(const ClaimRequest& request) {
   if (chunk_ == 0) chunk_ = usual_chunk;
   if (copies_) copies_->catch_up();
   tidy();
-  // Before the search: what is committed while it runs is behind this.
+  // Read before the search, so that rows committed during the search count as new afterwards.
   const std::int64_t newest = table_.key_is_id() ? newest_key() : 0;
   const KeyRange range{.last = complete_ ? std::nullopt : end_of_next_part()};
   const bool compares = begun >= compare_again_;
@@ -90,7 +90,7 @@ bool AdoptedStore::look_at_all(const ClaimRequest& request) {
   return false;
 }
 
-// Without an end, each search would read and sort the whole backlog for one chunk of it.
+// Without an upper bound, each search would read and sort the whole backlog to get one chunk of it.
 std::optional<std::int64_t> AdoptedStore::end_of_next_part() {
   if (!table_.key_is_id()) return std::nullopt;
   const std::int64_t lowest = traits().signed_ids ? std::numeric_limits<std::int64_t>::min() : 0;
@@ -100,7 +100,7 @@ std::optional<std::int64_t> AdoptedStore::end_of_next_part() {
 
 Statement& AdoptedStore::add_last_key(Statement& statement, const KeyRange& range) const {
   if (!table_.key_is_id()) return statement;
-  // Without a sign, -1 is the highest.
+  // For unsigned keys, -1 is the highest value.
   return add_key(statement, range.last.value_or(traits().signed_ids ? std::numeric_limits<std::int64_t>::max() : -1));
 }
 
@@ -123,8 +123,8 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRan
   return found;
 }
 
-// This search reads every unfinished row, so it has a rest of its own, which claims in order do not cut short. An event
-// in progress is not forgotten until it is settled, because its holder's token could fit the event that replaces it.
+// This search reads every unfinished row, so it has its own pause, which ordered claims do not shorten. An event in
+// progress is kept until it is settled, because its holder's token could match the event that replaces it.
 void AdoptedStore::forget_replaced(const KeyRange& range) {
   const auto begun = steady_clock::now();
   const std::vector<std::int64_t> ids =
@@ -146,7 +146,7 @@ std::vector<Event> AdoptedStore::give_up_flawed() {
   return dead;
 }
 
-/// Forgets what was delivered a while ago, and what was given up and changed by hand since.
+/// Removes the delivery rows of events that were delivered a while ago, or that died and were then changed manually.
 void AdoptedStore::tidy() {
   // Where the key is not the id, subscriptions know an event by its row here.
   const bool is_needed = !table_.key_is_id() && has_subscriptions(rows_, traits().name);

@@ -1,4 +1,4 @@
-// From a model to the tables that serve it: which they are, and how `init` makes them.
+// Works out which tables serve a model, and creates them for `init`.
 
 #include "common/adopted_filters.hpp"
 #include "common/adopted_key_reuse.hpp"
@@ -9,13 +9,13 @@
 namespace waybill::backends {
 namespace {
 
-/// A model without a layout, spelt as in its table.
+/// A model with its layout resolved and its names spelt as in the table.
 struct Described {
   TableModel model;
   TableFacts facts;
 };
 
-/// Of a product's layouts, the first that fits. What is wrong with the last is told, since that asks for the least.
+/// Picks the first of the product's layouts that fits. If none does, errors refer to the last, which needs the least.
 Described describe(Statements& statements, const TableModel& given) {
   std::vector<TableModel> models;
   for (TableModel& layout : product_layouts(given.layout)) {
@@ -34,7 +34,7 @@ Described describe(Statements& statements, const TableModel& given) {
     if (!given.layout.empty()) require_valid(*model);
     if (!given.layout.empty() && given.table.empty() && facts.columns.empty())
       refuse_table(*model, "there is no such table; if yours has another name, write [table] with layout = \"" +
-                               given.layout + "\" and its name in a file, and say --config FILE");
+                               given.layout + "\" and its name in a file, and pass it with --config FILE");
     // State is kept under the table's name, which must not depend on which of the layouts fits today.
     model->table = models.back().table;
     return {spelt_as_in(facts, *model), std::move(facts)};
@@ -63,7 +63,7 @@ void require_served(const TableModel& model, const std::optional<std::string>& s
                             "'; give this one a delivery_table of another name");
 }
 
-/// What `init` makes for a model.
+/// The tables and notes that `init` creates for a model.
 struct Plan {
   Plan(Statements& statements, const TableModel& given) {
     Described found = describe(statements, given);
@@ -85,11 +85,11 @@ struct Plan {
   FilterState filter;
   std::optional<AdoptedTable> table;
   std::unique_ptr<RowCopies> copies;
-  std::string script;      ///< of the delivery table
-  std::string assumption;  ///< about the zone of its times
+  std::string script;      ///< Creates the delivery table.
+  std::string assumption;  ///< Says which time zone is assumed, if any.
 };
 
-/// A text in a script, whatever the tool that runs the script takes for a quote or for the end of a statement.
+/// Writes a text as a hexadecimal literal, so that no tool that runs the script finds a quote or a delimiter in it.
 std::string in_hexadecimal(Dialect dialect, std::string_view text) {
   std::string digits;
   for (const char c : text) {
@@ -149,7 +149,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
   try {
     create(*known_table("biz_message_event"));
   } catch (const StorageError& error) {
-    // Somebody's own table of that name is no reason to have no outbox.
+    // A user's own table of that name must not prevent the outbox from being created.
     if (error.code() != ErrorCode::schema) throw;
     if (log) log(LogLevel::warning, std::string("`waybill work` is not possible here: ") + error.what());
   }

@@ -1,4 +1,4 @@
-// How the rows of an adopted table learn what became of their events, and what happens when the table refuses that.
+// Writes the state of events back to the rows of an adopted table, and handles a table that refuses the UPDATE.
 
 #include "common/adopted_store.hpp"
 #include "waybill/limits.hpp"
@@ -44,7 +44,7 @@ std::vector<std::int64_t> AdoptedStore::show_or_give_up(std::span<const std::int
   // The user may remove the cause of a refusal before the event is retried, so it is not remembered beyond this call.
   std::erase_if(refusals_, [&](const auto& one) { return std::count(ids.begin(), ids.end(), one.first.first) != 0; });
   if (!are_settled) return refused;
-  // A conflict clause or a trigger may drop a change without a word. Such a row would be delivered again and again.
+  // A conflict clause or a trigger may silently ignore the change. Such a row would be delivered again and again.
   in_parts(ids, [&](auto part) {
     for (const std::int64_t id : integers(rows_.get_list(text("adopted_unshown"), part.size()).add_list(part)))
       give_up_refused(id, "the UPDATE had no effect; see the table's triggers and conflict clauses");

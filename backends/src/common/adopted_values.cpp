@@ -1,5 +1,5 @@
-// What an adopted table's values are to an event, and which can be nothing to one. No expression here may fail,
-// whatever a row holds: it would fail for all rows of its statement. SQLite's waybill_…() are in sqlite_table.cpp.
+// SQL that converts an adopted table's values to event fields, and that detects invalid ones. No expression may fail on
+// any row, as that would fail the whole statement. SQLite's waybill_…() functions are in sqlite_table.cpp.
 
 #include <algorithm>
 #include <array>
@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t kUuidBytes = 16;
 
-/// The bytes that a UUID or `0x…` stands for.
+/// Decodes a UUID or a `0x…` literal. Returns nullopt for any other text.
 std::optional<std::string> bytes_of_text(std::string_view text) {
   const bool marked = text.starts_with("0x");
   std::string digits(text.substr(marked ? 2 : 0));
@@ -29,7 +29,7 @@ std::optional<std::string> bytes_of_text(std::string_view text) {
   return bytes;
 }
 
-/// Of a MySQL type for whole numbers, without the sign; 0: another type.
+/// Returns the value bits of a MySQL integer type, not counting the sign, or 0 for any other type.
 int value_bits(const std::string& type) {
   constexpr std::array<std::pair<std::string_view, int>, 5> kBits{
       {{"tinyint", 7}, {"smallint", 15}, {"mediumint", 23}, {"int", 31}, {"bigint", 63}}};
@@ -38,7 +38,7 @@ int value_bits(const std::string& type) {
   return 0;
 }
 
-/// A branch of a CASE that says what is wrong with a column. Its name is an identifier, or the key's.
+/// Returns a CASE branch that names a column and its problem. Quotes are stripped, as a key can have any name.
 std::string problem_when(const std::string& condition, const TableFacts::Column& theirs, std::string_view use,
                          const std::string& what) {
   std::string name = theirs.name;
@@ -100,20 +100,20 @@ bool AdoptedTable::may_hold_bytes(const Column& theirs) const {
   return theirs.collation.empty() && (contains(theirs.type, "binary") || contains(theirs.type, "blob"));
 }
 
-/// Of a column that may hold bytes; true for NULL. What can't be converted, MySQL makes NULL and MariaDB `?`.
+/// Returns the condition that a binary column is UTF-8 or NULL. Invalid bytes become NULL in MySQL, `?` in MariaDB.
 std::string AdoptedTable::is_utf8(const Column& theirs) const {
   const std::string value = in_row(theirs);
   if (dialect_ == Dialect::sqlite) return "(typeof(" + value + ") <> 'blob' OR waybill_is_utf8(" + value + "))";
   return "(CAST(" + unicode(value) + " AS BINARY) <=> " + value + ")";
 }
 
-/// As text_of_bytes() decides.
+/// The condition must agree with text_of_bytes().
 std::string AdoptedTable::is_uuid(const Column& theirs) const {
   const std::string value = in_row(theirs);
   return "(LENGTH(" + value + ") = 16 AND (NOT " + is_utf8(theirs) + " OR HEX(" + value + ") REGEXP '^(..)*[01]'))";
 }
 
-/// It is a whole number of 32 bits, however it is typed. Empty: the type allows nothing else.
+/// Returns the condition that the value is a 32-bit integer, or nothing if the column's type guarantees it.
 std::string AdoptedTable::is_int(const Column& theirs) const {
   const std::string value = in_row(theirs);
   const std::string in_range = " + 0 BETWEEN -2147483648 AND 2147483647)";
@@ -124,7 +124,7 @@ std::string AdoptedTable::is_int(const Column& theirs) const {
   return "(" + unicode(value) + " REGEXP '^ *[-+]?[0-9]+([.]0*)? *$' AND " + unicode(value) + in_range;
 }
 
-/// Bytes that are no text are shown as `0x…`.
+/// Bytes that are neither text nor a UUID are shown as `0x…`.
 std::string AdoptedTable::as_text(const Column& theirs) const {
   const std::string value = in_row(theirs);
   if (!may_hold_bytes(theirs)) return unicode(value);
@@ -137,7 +137,7 @@ std::string AdoptedTable::as_text(const Column& theirs) const {
          unicode(value) + " ELSE " + unicode(joined("'0x'", hex)) + " END";
 }
 
-/// JSON as it is, any other text as a JSON string. Other bytes as `0x…`, which nobody can take for JSON.
+/// JSON stays as it is, and other text becomes a JSON string. Other bytes become `0x…`, which is never valid JSON.
 std::string AdoptedTable::as_json(const Column& theirs) const {
   std::string value = in_row(theirs);
   if (dialect_ == Dialect::mysql && theirs.type == "json") return value;
@@ -149,7 +149,7 @@ std::string AdoptedTable::as_json(const Column& theirs) const {
          text + ") END";
 }
 
-/// The payload or the headers. A payload that lacks the part which the model names is taken whole.
+/// Returns SQL for the payload or the headers. A payload that lacks the model's path is taken whole.
 std::string AdoptedTable::json_of(std::string_view name) const {
   std::string whole = as_json(mapped(name));
   const auto path = model_.paths.find(std::string(name));
@@ -165,18 +165,19 @@ std::string AdoptedTable::json_of(std::string_view name) const {
 std::string AdoptedTable::as_int(const Column& theirs, const std::string& otherwise) const {
   const std::string fits = is_int(theirs);
   if (fits.empty()) return "COALESCE(" + in_row(theirs) + ", " + otherwise + ")";
-  const std::string value = theirs.collation.empty() ? in_row(theirs) : unicode(in_row(theirs));  // not an ENUM's place
+  // An ENUM is converted to text first, since its number would be its position.
+  const std::string value = theirs.collation.empty() ? in_row(theirs) : unicode(in_row(theirs));
   return "CASE WHEN " + fits + " THEN CAST(" + value + (dialect_ == Dialect::mysql ? " AS SIGNED" : " AS INTEGER") +
          ") ELSE " + otherwise + " END";
 }
 
-/// A count of ours as far as their column can hold it.
+/// Caps `count` at the largest value that the user's column can hold.
 std::string AdoptedTable::bounded(const Column& theirs, const std::string& count) const {
   const int bits = dialect_ == Dialect::mysql ? value_bits(theirs.type) : 0;
   return bits == 0 || bits >= 31 ? count : "LEAST(" + count + ", " + std::to_string((1 << bits) - 1) + ")";
 }
 
-/// In SQLite a primary key may be NULL or of any type, unless it is the row's own number.
+/// In SQLite a primary key may be NULL or of any type, unless it is the rowid.
 std::string AdoptedTable::has_key() const {
   if (dialect_ == Dialect::mysql || key_index_.empty()) return "1 = 1";
   std::vector<std::string> conditions;
@@ -185,7 +186,7 @@ std::string AdoptedTable::has_key() const {
   return list_of(conditions, " AND ");
 }
 
-/// Why the row can't be an event, or NULL. Only what the columns' types allow is looked for.
+/// Returns SQL for the reason why a row is not a valid event, or NULL. It omits checks that the types rule out.
 std::string AdoptedTable::flaw() const {
   std::string branches;
   for (const std::string_view name : {"event_no", "aggregate_type", "aggregate_id", "event_type", "event_source",
@@ -193,7 +194,7 @@ std::string AdoptedTable::flaw() const {
     if (!has(name) && name != "event_no") continue;
     const Column& theirs = has(name) ? mapped(name) : first_key();
     const std::string value = in_row(theirs);
-    if (theirs.nullable && is_needed(name) && name != "aggregate_id")  // for which the key stands in
+    if (theirs.nullable && is_needed(name) && name != "aggregate_id")  // The key replaces a NULL there.
       branches += problem_when(value + " IS NULL", theirs, name, "is NULL");
     if (has(name) && may_hold_bytes(theirs))
       branches += problem_when("NOT " + is_utf8(theirs) + " AND LENGTH(" + value + ") <> 16", theirs, name,
@@ -211,17 +212,17 @@ std::string AdoptedTable::flaw() const {
     if (has(name) && may_hold_bytes(mapped(name)))
       branches += problem_when("NOT " + is_utf8(mapped(name)), mapped(name), name, "holds bytes that are not UTF-8");
   if (constexpr std::string_view name = "event_version"; has(name) && !is_int(mapped(name)).empty())
-    branches += problem_when("NOT " + is_int(mapped(name)), mapped(name), name, "is no whole number of 32 bits");
-  // An event must not go out before its time, and nobody knows when that is.
+    branches += problem_when("NOT " + is_int(mapped(name)), mapped(name), name, "is not a 32-bit whole number");
+  // An event must not go out before it is due, so an unreadable due time makes it invalid.
   if (constexpr std::string_view name = "next_retry_time"; has(name) && !times_.is_unreadable(name).empty())
     branches += problem_when(times_.is_unreadable(name), mapped(name), name, "holds no time that waybill can read");
   return first_problem(branches);
 }
 
-/// Why no search for new rows takes the row, or NULL.
+/// Returns SQL for the reason why no search for new rows finds the row, or NULL.
 std::string AdoptedTable::never_found() const {
   std::string branches =
-      problem_when("NOT (" + has_key() + ")", first_key(), "the key", key_is_id_ ? "is no whole number" : "is NULL");
+      problem_when("NOT (" + has_key() + ")", first_key(), "the key", key_is_id_ ? "is not a whole number" : "is NULL");
   for (const std::string_view name : {"publish_status", "deleted"})
     if (has(name) && !(time_is_status_ && name == "publish_status"))
       branches += problem_when(own(name) + " IS NULL", mapped(name), name, "is NULL");

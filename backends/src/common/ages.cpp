@@ -36,7 +36,7 @@ std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilt
     return events.empty() ? first : events.front().create_time;
   };
   if (!first) return first;
-  // It may be in another unit, which only the whole event tells.
+  // The time may be in another unit, which can only be told from the whole event.
   if (true_time && (*first < kEarliestSetClock || is_ahead(first, store.now() + std::chrono::years{1000})))
     first = ask();
   const std::optional<Timestamp> believed = true_time ? true_time(first) : first;
@@ -78,11 +78,11 @@ void WrongTimesLog::note(Timestamp now) {
   try {
     edit(cover_now);
   } catch (const StorageError& error) {
-    // Delivery goes on without it, and the next one tries again.
+    // Delivery must go on without the note. The next call tries again.
     if (error.code() == ErrorCode::full || error.code() == ErrorCode::denied) return;
     throw;
   }
-  known_ = now;  // the note remembers the later one
+  known_ = now;  // The note keeps the later time.
   noted_until_ = noted_until;
 }
 
@@ -103,7 +103,7 @@ std::vector<WrongTimes> WrongTimesLog::past(Timestamp now) {
 void WrongTimesLog::start_ages(Timestamp now, const Redate& redate) {
   const std::vector<WrongTimes> over = past(now);
   if (over.empty()) return;
-  note(now);  // this clock may be behind, too
+  note(now);  // This clock may be behind, too.
   for (const WrongTimes& one : over) redate(one, start_at(now));
   edit([&](std::vector<WrongTimes>& all) {
     std::erase_if(all, [&](const WrongTimes& one) { return one.known <= start_at(now); });

@@ -1,5 +1,5 @@
 #pragma once
-// How old events are when the clock has been wrong (docs/clocks.md). For every store.
+// Keeps the ages of events right when the clock has been wrong (docs/clocks.md). All stores use it.
 
 #include <functional>
 #include <optional>
@@ -9,33 +9,33 @@
 
 namespace waybill::backends {
 
-/// Readings of a clock that was behind a time which the store had already seen.
+/// A range of readings from a clock that was behind a time that the store had already seen.
 struct WrongTimes {
   Timestamp from{};
-  Timestamp until{};  ///< exclusive
-  Timestamp known{};  ///< the clock is believed again from here on
+  Timestamp until{};  ///< The range does not include it.
+  Timestamp known{};  ///< The clock is trusted again from this time on.
 
   bool operator==(const WrongTimes&) const = default;
 };
 
-/// One repository's part in the note of the wrong times at which events were finished. A right clock costs one read;
-/// a wrong one a write a day. Thread-confined; no transaction may be open.
+/// Maintains the note that lists the wrong times at which events were finished. A right clock costs one read, and a
+/// wrong one costs one write a day. Thread-confined; no transaction may be open.
 class WrongTimesLog {
  public:
-  /// Finished events last changed within the times are to say the other time.
+  /// Sets the last change of all events that were finished within the range to the given time.
   using Redate = std::function<void(const WrongTimes&, Timestamp)>;
 
   explicit WrongTimesLog(IEventQueries& store) : store_(store) {}
 
-  /// A time that has come, by what the store holds.
+  /// Records a time that must have passed, because the store contains it.
   void learn(std::optional<Timestamp> time);
-  /// Before events are finished.
+  /// Adds `now` to the note if the clock is behind. Call it before events are finished.
   void note(Timestamp now);
-  /// The wrong times that the clock has left behind, in order and without overlap.
+  /// Returns the ranges that the clock has left behind, sorted and without overlap.
   [[nodiscard]] std::vector<WrongTimes> past(Timestamp now);
-  /// Nobody knows how old their events are: they begin to age now.
+  /// Redates the events of those ranges. Their real age is unknown, so they begin to age now.
   void start_ages(Timestamp now, const Redate& redate);
-  /// The time that start_ages() gives them. A little earlier, so that "older than 0s" still means all.
+  /// Returns the time that start_ages() assigns. It is slightly before `now`, so that "older than 0s" matches all.
   [[nodiscard]] static Timestamp start_at(Timestamp now) { return now - std::chrono::seconds{1}; }
 
  private:
@@ -43,14 +43,14 @@ class WrongTimesLog {
 
   IEventQueries& store_;
   Timestamp known_{};
-  Timestamp noted_until_{Timestamp::min()};  ///< a clock that only runs on needs no new note before
+  Timestamp noted_until_{Timestamp::min()};  ///< A clock that runs forward needs no new note before this.
 };
 
-/// When an event with this create_time was really created.
+/// Returns the time at which an event with this create_time was really created.
 using TrueTime = std::function<std::optional<Timestamp>(std::optional<Timestamp> created)>;
 
-/// An event from the future must not hide how long it has waited, nor how long those behind it have. Without
-/// `true_time`, events are believed.
+/// Corrects the oldest time, so that an event dated in the future hides neither its own wait nor that of the events
+/// after it. Without `true_time`, each create_time is taken as it is.
 [[nodiscard]] Backlog with_true_oldest(Backlog backlog, IEventRepository& store, const TrueTime& true_time = {});
 [[nodiscard]] Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store,
                                      const TrueTime& true_time = {});

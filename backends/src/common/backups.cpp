@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view kRestoreNote = "restored";
 
-/// Empty: the database has no such table.
+/// Returns an empty name if the database has no such table.
 std::string table_of_events(Statements& statements, const TableModel& model) {
   try {
     return tables_of(statements, model).back();
@@ -37,9 +37,9 @@ DraftFile::DraftFile(const BackupFile& target) : target_(target.path) {
   std::error_code ignored;
   if (std::filesystem::exists(target_, ignored)) {
     if (!std::filesystem::is_regular_file(target_, ignored))
-      throw StorageError(ErrorCode::invalid, "'" + target_ + "' is no regular file; name one");
+      throw StorageError(ErrorCode::invalid, "'" + target_ + "' is not a regular file; give the path of one");
     if (!target.replace) throw StorageError(ErrorCode::invalid, "'" + target_ + "' exists; --force replaces it");
-    target_ = std::filesystem::canonical(target_);  // a link stays one
+    target_ = std::filesystem::canonical(target_);  // Replace a symlink's target, not the link.
   }
   path_ = target_ + ".partial-XXXXXX";
   file_ = ::mkostemp(path_.data(), O_CLOEXEC);
@@ -64,7 +64,7 @@ void DraftFile::publish() {
   if (::fsync(file_) != 0 || std::rename(path_.c_str(), target_.c_str()) != 0) throw_file_error("write", target_);
   ::close(std::exchange(file_, -1));
   const int folder = ::open(std::filesystem::absolute(target_).parent_path().c_str(), O_RDONLY | O_CLOEXEC);
-  if (folder < 0) return;  // one may write where one may not read
+  if (folder < 0) return;  // A folder can be writable without being readable.
   ::fsync(folder);
   ::close(folder);
 }
@@ -87,7 +87,7 @@ std::string note_restore(Statements& statements, Timestamp now, const std::strin
   return words;
 }
 
-// No warning: somebody has meant it, and could do nothing to make it go away.
+// This is not a warning: the restore was intended, and nothing could be done to clear it.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings) {
   try {
     const std::string note = first_text(statements.named("note").add(kRestoreNote)).value_or("");

@@ -1,5 +1,5 @@
 #pragma once
-// What the backups of all stores share.
+// The parts of backup and restore that all stores share.
 
 #include <array>
 #include <string>
@@ -13,10 +13,10 @@ namespace waybill::backends {
 inline constexpr std::array<std::string_view, 4> kTablesOfEvents{"biz_outbox_event", "biz_outbox_event_archive",
                                                                  "biz_message_event", "biz_message_event_archive"};
 
-/// A file that gets its name when it is complete, and is removed otherwise. Only its owner may read it.
+/// A temporary file that publish() renames to its target and that is otherwise removed. Only its owner can read it.
 class DraftFile {
  public:
-  /// Throws `invalid` when something is in the way.
+  /// Throws StorageError `invalid` if the target exists and may not be replaced.
   explicit DraftFile(const BackupFile& target);
   ~DraftFile();
   DraftFile(const DraftFile&) = delete;
@@ -32,19 +32,17 @@ class DraftFile {
   int file_{-1};
 };
 
-/// Throws StorageError for errno.
+/// Throws the StorageError that matches errno.
 [[noreturn]] void throw_file_error(const std::string& doing, const std::string& path);
-/// For a table of the user's: the names of its delivery table, of the user's table, and of the table of its copies if
-/// it has one.
+/// Returns the names of the delivery table, the user's table and, if there is one, the table of its copies.
 [[nodiscard]] std::vector<std::string> tables_of(Statements& statements, const TableModel& model);
-/// Within the transaction of a restore: where event numbers are made of a table's keys, the keys that are not in the
-/// backup may have been used since. They get other numbers from now on.
+/// Gives new event numbers to the keys that the backup lacks, since they may have been used after it was taken. This
+/// affects numbers that are made of keys. Call it in the transaction of a restore.
 void renumber_lost_keys(Statements& statements, Timestamp now);
-/// BackupFacts::events.
 [[nodiscard]] std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen);
-/// Within a transaction: keeps for `doctor` that the store is a restored one, and returns that in words.
+/// Records the restore for `doctor`, and returns a description of it. Call it in a transaction.
 std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more = {});
-/// For a month after it.
+/// Adds a finding if the store was restored within the last 30 days.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings);
 
 }  // namespace waybill::backends

@@ -16,7 +16,7 @@ std::optional<Duration> believed_length(WaitRows& rows, StoredWait row, Timestam
 WaitRows::Restart restart_of(StoredWait row, Timestamp now, Duration length) {
   row.wait.end = now + length;
   row.wait.changed = now;
-  // The claim's time of an event in progress is its place in the order of publication.
+  // An event in progress keeps its claim time, which is its position in the order of publication.
   if (row.wait.status != Status::in_progress && row.wait.claimed > now) row.wait.claimed = now;
   return {row.place, row.wait};
 }
@@ -24,14 +24,14 @@ WaitRows::Restart restart_of(StoredWait row, Timestamp now, Duration length) {
 std::size_t restart_those_ahead(WaitRows& rows, std::span<const StoredWait> page, Timestamp earlier) {
   const auto seems_ahead = [&](const StoredWait& row) { return length_if_ahead(row.wait, earlier).has_value(); };
   if (std::none_of(page.begin(), page.end(), seems_ahead)) return 0;
-  const Timestamp now = rows.now();  // others have written since the look began
+  const Timestamp now = rows.now();  // Others may have written since the check began.
   std::vector<WaitRows::Restart> restarts;
   for (const StoredWait& row : page)
     if (const auto length = believed_length(rows, row, now)) restarts.push_back(restart_of(row, now, *length));
   return restarts.empty() ? 0 : rows.restart(restarts);
 }
 
-/// Goes on from `place` for one look. True at the end.
+/// Passes the waits from `place` on to `use`, as many as one check may read. Returns true at the end of them.
 template <class Use>
 bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitPlace& place, Use use) {
   const std::size_t most = rows.is_indexed(status) ? ClockWatch::kPage : ClockWatch::kMostPerLook;
@@ -51,36 +51,36 @@ ClockWatch::ClockWatch(const IClock* clock, LogSink log)
     : real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr), log_(std::move(log)) {}
 
 std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit) {
-  // Before the clock is read, so that a step which ended them is seen.
+  // The leases are read before the clock, so that a step that ended them is seen.
   std::vector<ExpiredLease> leases = rows.run_out(limit);
   const Timestamp now = rows.now();
   const auto at = std::chrono::steady_clock::now();
   const Duration passed = real_time_ ? std::chrono::duration_cast<Duration>(at - last_at_) : Duration{0};
   const Timestamp unstepped = last_ ? *last_ + passed : now;
-  // Twice: the caller may hold outcomes from before the step, and settles them after this look.
+  // Two passes are needed: the caller may hold outcomes from before the step, and settle them after this check.
   if (is_ahead(unstepped, now))
     for (Round& round : rounds_) round = {round.status, {}, 2};
   try {
     if (real_time_ && is_ahead(now, unstepped) && keep_leases(rows, unstepped, now)) leases = rows.run_out(limit);
     last_ = now;
     last_at_ = at;
-    // While many leases are recovered one look follows the other, and a patrol may read all of them.
+    // While many leases are recovered, checks follow each other closely, and each patrol could read all of them.
     const bool is_full = leases.size() == limit;
     const bool recovers_many = std::exchange(was_full_, is_full) && is_full && real_time_;
     restart_waits(rows, now, !recovers_many);
   } catch (const StorageError& error) {
-    // Delivery is what makes room, and must go on. The next look tries again.
+    // Delivery frees space, so it must go on. The next check tries again.
     if (error.code() != ErrorCode::full) throw;
   }
   return leases;
 }
 
-// A step forward ends all leases at once, though their owners are still delivering: they keep what they had left.
+// A step forward ends all leases while their owners are still delivering, so each gets its remaining time back.
 bool ClockWatch::keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now) {
   bool any = false;
   WaitPlace place;
   (void)each_page_of_waits(rows, Status::in_progress, unstepped, place, [&](std::span<const StoredWait> page) {
-    any = true;  // also when another worker was first
+    any = true;  // This holds even if another worker has extended them already.
     std::vector<WaitRows::Restart> restarts;
     for (const StoredWait& row : page)
       if (!is_ahead(row.wait.changed, unstepped) && row.wait.end < WaitPlace{}.end - (now - unstepped))
@@ -94,7 +94,7 @@ void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool patrols) {
   std::size_t restarted = 0;
   for (Round& round : rounds_)
     if (patrols && round.passes == 0) restarted += patrol(rows, round, now);
-  // Where there is one there are more.
+  // One wait from the future suggests that there are more, so all of them are read.
   for (Round& round : rounds_)
     if (restarted > 0 && round.passes == 0) round = {round.status, {}, 1};
   for (Round& round : rounds_)

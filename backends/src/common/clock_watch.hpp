@@ -1,5 +1,5 @@
 #pragma once
-// Keeps stored leases and retry times within their own length of a clock that is set (docs/clocks.md).
+// Restarts stored leases and retry times when the clock is set, so that none outlasts its length (docs/clocks.md).
 
 #include <array>
 #include <chrono>
@@ -14,10 +14,10 @@
 
 namespace waybill::backends {
 
-/// Where a row stands in the index of its status. The default is behind all.
+/// The position of a row in the index of its status. The default position is after all rows.
 struct WaitPlace {
   Timestamp end{std::chrono::sys_days{std::chrono::year{9999} / 12 / 31}};
-  std::int64_t tries{0};  ///< `retry_count`, where the index has it
+  std::int64_t tries{0};  ///< The `retry_count`, if the index includes it.
   std::int64_t id{0};
 };
 
@@ -26,52 +26,52 @@ struct StoredWait {
   Wait wait;
 };
 
-/// The waits, as a store knows them.
+/// A store's leases and retry times, as ClockWatch reads and changes them.
 class WaitRows {
  public:
   struct Restart {
     WaitPlace place;
-    Wait wait;  ///< as it is to be
+    Wait wait;  ///< The new times.
   };
 
   virtual ~WaitRows() = default;
-  /// Read afresh: by a time from before a step forward, every new lease would lie ahead.
+  /// Must not be cached: compared with a time from before a step forward, every new lease would lie in the future.
   virtual Timestamp now() = 0;
-  /// At most `most` that end after `after` and stand before `below`, the farthest first.
+  /// Returns up to `most` waits that end after `after` and come before `below`, the latest first.
   virtual std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) = 0;
-  /// False when no index has the ends of this status: a read then costs as much as one of all its rows.
+  /// Returns false if no index covers the end times of this status, so that any read scans all its rows.
   [[nodiscard]] virtual bool is_indexed(Status /*status*/) const { return true; }
-  /// False when another program may have stamped `changed` with its local time.
+  /// Returns false if another program may have written `changed` in its local time.
   virtual bool believes(const StoredWait& /*row*/, Timestamp /*now*/) { return true; }
-  /// Those whose status and end are still as read. Returns how many.
+  /// Updates the rows whose status and end time are still as they were read, and returns their number.
   virtual std::size_t restart(std::span<const Restart> restarts) = 0;
-  /// What IDeliveryStore::expired() answers.
+  /// Returns the expired leases, as IDeliveryStore::expired() does.
   virtual std::vector<ExpiredLease> run_out(std::size_t limit) = 0;
 };
 
-/// One repository's watch over the clock. Thread-confined.
+/// Detects steps of the clock for one repository. Thread-confined.
 ///
-/// No index knows when a wait began. So all that end in the future are read once at the first look and after a step
-/// back. Other looks read a few, the farthest and some in turn, for a wrong clock that this process never saw.
+/// No index covers the start of a wait, so the first check, and each one after a step back, reads all waits that end in
+/// the future. Other checks read the latest few and a rotating sample, to catch steps that this process missed.
 class ClockWatch {
  public:
-  static constexpr std::size_t kFew = 16;             ///< rows of a read while nothing is known of a step
-  static constexpr std::size_t kPage = 200;           ///< rows of any other read, and of a transaction
-  static constexpr std::size_t kMostPerLook = 20000;  ///< rows of one status: delivery goes on between two looks
+  static constexpr std::size_t kFew = 16;             ///< The rows of one read while no step is suspected.
+  static constexpr std::size_t kPage = 200;           ///< The rows of any other read, and of one transaction.
+  static constexpr std::size_t kMostPerLook = 20000;  ///< Per status and check, so that delivery goes on meanwhile.
 
-  /// `clock`: the store's; null: its server's.
+  /// `clock` is the store's clock, or nullptr if the store uses its server's.
   explicit ClockWatch(const IClock* clock, LogSink log = {});
 
-  /// One look, and the leases that have run out after it.
+  /// Checks the clock once, and returns the leases that are expired after any correction.
   [[nodiscard]] std::vector<ExpiredLease> expired(WaitRows& rows, std::size_t limit);
-  /// IEventQueries::waits_ahead(). `lifted`: new claims have times ahead, too (positions.hpp).
+  /// Implements IEventQueries::waits_ahead(). `lifted` says that new claims are dated ahead, too (positions.hpp).
   [[nodiscard]] static std::size_t count_ahead(WaitRows& rows, bool lifted = false);
 
  private:
   struct Round {
     Status status;
     WaitPlace place{};
-    int passes{1};  ///< over all rows, still to do
+    int passes{1};  ///< The number of full passes that are still due.
   };
 
   bool keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now);
@@ -79,12 +79,12 @@ class ClockWatch {
   static std::size_t pass(WaitRows& rows, Round& round, Timestamp now);
   static std::size_t patrol(WaitRows& rows, Round& round, Timestamp now);
 
-  bool real_time_;  ///< a clock of the caller's own may run at any speed
+  bool real_time_;  ///< False for a clock supplied by the caller, which may run at any speed.
   LogSink log_;
   std::array<Round, 3> rounds_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
   std::optional<Timestamp> last_;
   std::chrono::steady_clock::time_point last_at_{};
-  bool was_full_{false};  ///< the last look found as many expired leases as it was asked for
+  bool was_full_{false};  ///< The last check found as many expired leases as its limit allowed.
 };
 
 }  // namespace waybill::backends

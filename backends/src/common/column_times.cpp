@@ -15,14 +15,14 @@ bool shows_a_clock(const TableFacts::Column& column) { return column.type.starts
 
 std::string value_in_row(const TableFacts::Column& column) { return "t." + quoted_name(column.name); }
 
-/// Somebody's own table of messages in a SQLite file may have times of any kind.
+/// A message table that the user created in a SQLite file may have times of any format.
 bool is_our_table(Dialect dialect, const TableModel& model, const TableFacts& facts) {
   const TableFacts::Column* created = facts.column("create_time");
   return is_message_table(model) && (dialect == Dialect::mysql || (created != nullptr && created->type == "integer"));
 }
 
-/// MySQL: one of four expressions, by the unit that the size of `count` tells: seconds, then milli-, micro- and
-/// nanoseconds. They meet in 1973 and the year 5138; microseconds end with the year 9999.
+/// Returns MySQL SQL that picks an expression by the magnitude of `count`: seconds, milli-, micro- or nanoseconds. A
+/// boundary is 1973 in one unit and the year 5138 in the unit before; microseconds end with the year 9999.
 std::string by_unit(const std::string& count, const std::array<std::string, 4>& in_unit) {
   return "CASE WHEN " + count + " < 100000000000 THEN " + in_unit[0] + " WHEN " + count + " < 100000000000000 THEN " +
          in_unit[1] + " WHEN " + count + " < 253402300800000000 THEN " + in_unit[2] + " ELSE " + in_unit[3] + " END";
@@ -68,11 +68,11 @@ ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const 
   if (zone_ || !needs_zone()) return;
   server_zone_ = model.time_zone;
   const std::optional<Duration> offset = server_offset(statements, server_zone_);
-  if (!offset) (void)TimeZone::named(server_zone_);  // It throws for a name, and says what to do.
+  if (!offset) (void)TimeZone::named(server_zone_);  // This throws for a name, with advice.
   server_offset_ = offset.value_or(Duration{0});
 }
 
-// An empty text and MySQL's zero date are how some programs say NULL.
+// Some programs write an empty text or MySQL's zero date in place of NULL.
 std::string ColumnTimes::is_unreadable(std::string_view name) const {
   if (dialect_ == Dialect::mysql) return {};
   const std::string value = value_in_row(column(name));
@@ -110,8 +110,8 @@ std::vector<const TableFacts::Column*> ColumnTimes::alike(std::string_view name)
   return all;
 }
 
-// The form is learned when the statement runs, since a relay may have started on an empty table. A few rows tell it,
-// so that a column which is NULL everywhere costs no scan.
+// The format is detected when the statement runs, since a relay may have started on an empty table. Only a few rows are
+// sampled, so that a column that is NULL everywhere costs no scan.
 std::string ColumnTimes::written_in_file(std::string_view name, const std::string& value) const {
   const bool in_row = !value.starts_with('?');
   std::string samples;
@@ -123,12 +123,12 @@ std::string ColumnTimes::written_in_file(std::string_view name, const std::strin
   const std::string fresh = "waybill_time_like(" + value + ", " + zone_literal() +
                             (holds_counts(column(name)) ? ", 1" : ", 0") + (is_ours_ ? "" : samples) + ")";
   if (!in_row || name != "next_retry_time" || is_ours_) return fresh;
-  // The producer's due time stays as it was spelled. Claims know none before 1970.
+  // The producer's due time keeps its spelling. Claims treat a time before 1970 as 1.
   return "CASE WHEN " + is_unreadable(name) + " OR max(" + read(name) + ", 1) = " + value + " THEN " +
          value_in_row(column(name)) + " ELSE " + fresh + " END";
 }
 
-// MySQL lets no statement look into the table that it changes, so other rows were looked at when it was opened.
+// MySQL does not let a statement read the table that it changes, so the samples were taken at the opening.
 std::string ColumnTimes::written_as_count(std::string_view name, const std::string& value) const {
   const bool in_row = value != "?";
   const std::string micros = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " + (in_row ? value : "given") + ")";
@@ -143,7 +143,7 @@ std::string ColumnTimes::written_as_count(std::string_view name, const std::stri
     }
     sample += "100000000000)";  // Java and JavaScript count milliseconds.
     const std::string nanos = "LEAST(" + micros + ", 9223372036854775) * 1000";
-    // Before 1973 only seconds can be told by their size.
+    // Before 1973, only seconds can be recognised by their magnitude.
     count = "IF(" + micros + " < 100000000000000, " + seconds + ", " +
             by_unit(sample, {seconds, micros + " DIV 1000", micros, nanos}) + ")";
   }

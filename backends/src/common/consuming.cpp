@@ -25,7 +25,7 @@ std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEven
       if (ids.empty()) continue;
       Statement& claim = store.rows().get_list(store.rows().text("claim_rows"), 1);
       claim.add(owner, now + ClaimRequest{}.lease, now);
-      if (store.rows().driver().dialect == Dialect::mysql) claim.add(now);  // its places have no numbers
+      if (store.rows().driver().dialect == Dialect::mysql) claim.add(now);  // MySQL's parameters are not numbered.
       claim.add_list(ids).run();
       store.table().show(ids);
       rejections.push_back({Token{ids.front(), 1, owner}, Command::reject, std::nullopt, reasons[at]});

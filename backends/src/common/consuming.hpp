@@ -1,5 +1,5 @@
 #pragma once
-// IConsumingStore, in every dialect.
+// Implements IConsumingStore for all SQL stores.
 
 #include <span>
 #include <string>
@@ -10,7 +10,7 @@
 
 namespace waybill::backends {
 
-/// Appends and claims in one transaction; returns what rejects the new ones.
+/// Appends and claims the events in one transaction. Returns the settlements that reject the newly inserted ones.
 [[nodiscard]] std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEvent> events,
                                                      std::span<const std::string> reasons, Timestamp now,
                                                      const Table::Ask& ask);

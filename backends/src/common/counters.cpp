@@ -43,7 +43,7 @@ bool exchange_note(OpenStore& store, std::string_view name, std::string_view exp
     const std::string kept = note_name(store.table(), name);
     const auto is_expected = [&] { return first_text(store.rows().named("note").add(kept)).value_or("") == expected; };
     if (!is_expected()) return false;
-    store.rows().named("add_note").add(kept, "").run();  // on a server this locks it, be it there or not
+    store.rows().named("add_note").add(kept, "").run();  // On a server this locks the note, even a new one.
     if (!is_expected()) return false;
     store.rows().named("set_note").add(kept, value).run();
     return true;

@@ -9,19 +9,19 @@ namespace {
 
 constexpr std::string_view kMakerNote = "maker of biz_message_event";
 
-/// Databases add quotes and brackets, and change the case of letters.
+/// Compares two expressions, ignoring the quotes, brackets and letter case that databases change.
 bool says_the_same(std::string_view one, std::string_view other) {
   const auto essence = [](std::string_view text) {
     std::string kept = in_small_letters(text);
     std::erase_if(kept, [](char c) { return std::string_view(" \t\r\n()'\"").find(c) != std::string_view::npos; });
-    // A store with a time zone adds its offset, over which mysql_times.cpp watches.
+    // A store with a time zone adds its offset, which mysql_times.cpp checks.
     return kept.starts_with("utc_timestamp6+interval") ? std::string("utc_timestamp6") : kept;
   };
   return essence(one) == essence(other);
 }
 
 bool is_status(std::string_view column) { return column == "publish_status" || column == "event_status"; }
-/// Any other value than the default hides a new row from the relays.
+/// In these columns, any value other than the default hides a new row from the relays.
 bool hides_rows(std::string_view column) { return is_status(column) || column == "deleted"; }
 bool steers_delivery(std::string_view column) {
   return hides_rows(column) || column == "retry_count" || column == "max_retry_count" || column == "version";
@@ -33,7 +33,7 @@ SomeRows some_rows(Statements& statements, std::string_view text, const std::str
   return row->next() ? SomeRows{row->integer(0), row->optional_text(1).value_or("NULL")} : SomeRows{};
 }
 
-/// A user who has rights on the events alone is told what can be seen with those.
+/// Returns an empty result where the user lacks the privileges for `look`, or the table is missing.
 template <class Look>
 auto if_visible(Look look) -> decltype(look()) {
   try {
@@ -56,7 +56,7 @@ void compare_values(const ShapeRules& rules, const ColumnShape& wanted, ColumnDr
   drift.by_hand = mended.type.empty();
   if (mended.type != real.type) add_problem(drift, real.type + " where " + wanted.type + " is needed", drift.by_hand);
   mended.collation = rules.collation_for(real, wanted);
-  // Numbers that differ in the case of a letter would be one event.
+  // Under such a collation, numbers that differ only in letter case would be one event.
   if (mended.collation != real.collation && !real.collation.empty())
     add_problem(drift, "the collation " + real.collation, real.name == "event_no" && !real.collation.ends_with("_bin"));
 }
@@ -69,7 +69,7 @@ void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
     mended.not_null = true;
     add_problem(drift, "NULL allowed", vital);
   }
-  // How often to try is the user's choice, but not the first status or the zone of the times.
+  // The user may choose the default number of attempts, but not the initial status or the zone of the times.
   const bool is_fixed = hides_rows(real.name) || wanted.default_value.starts_with('(');
   if (!wanted.default_value.empty() &&
       (is_fixed ? !says_the_same(real.default_value, wanted.default_value) : real.default_value.empty())) {
@@ -114,7 +114,7 @@ ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, cons
   return drift;
 }
 
-/// The seed's own indexes have a column more or less at their end, and serve as well.
+/// Indexes of tables that were created without waybill may have a column more or less at the end, and serve as well.
 bool serves_as(const KeyShape& real, const KeyShape& wanted) {
   if (wanted.unique) return real.unique && real.columns == wanted.columns;
   const auto needed = static_cast<std::ptrdiff_t>(std::min<std::size_t>(2, wanted.columns.size()));
@@ -130,13 +130,13 @@ void compare_key(Statements& statements, const KeyShape& wanted, bool is_archive
   if (wanted.unique && std::none_of(table.real.keys.begin(), table.real.keys.end(), stands_in)) {
     drift.vital = true;
     drift.repeated = if_visible([&] { return some_rows(statements, "repeated_numbers", table.real.name, {}); });
-    // Each unique key of a table in partitions must hold the column that they go by.
+    // Each unique key of a partitioned table must include the partitioning column.
     drift.by_hand = drift.repeated.count != 0 || table.real.options.find("partition by") != std::string::npos;
   }
   table.keys.push_back(std::move(drift));
 }
 
-/// `events`: the table whose archive this one is, as it will be when it is mended; nullptr for that table itself.
+/// For an archive, `events` is the drift of its event table. For the event table itself it is nullptr.
 TableDrift compare_table(Statements& statements, const ShapeRules& rules, TableShape real, const TableDrift* events) {
   TableDrift drift;
   drift.real = std::move(real);
@@ -166,7 +166,7 @@ bool has_our_times(const ShapeRules& rules, const TableShape& jobs) {
 
 }  // namespace
 
-// A tool that alters a table leaves the id's auto-increment. The table of the user's text, made in its place, has none.
+// A tool that alters our table keeps the id's auto-increment. A table that the user creates in its place has none.
 bool is_made_by_init(Statements& statements, const ShapeRules& rules, const TableShape& jobs) {
   if (has_our_times(rules, jobs)) return true;
   const ColumnShape* id = jobs.column("id");
@@ -181,7 +181,7 @@ void note_maker(Statements& statements, const ShapeRules& rules) {
 
 std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules, const std::string& table) {
   const std::string archive = table + "_archive";
-  // First, since the table's last id only rises meanwhile.
+  // The archive is read first, since the table's last id can only rise meanwhile.
   const std::int64_t archived_id = if_visible([&] {
     return first_integer(*statements.prepare(statements.text("highest_id"), {{"table", archive}})).value_or(0);
   });

@@ -1,6 +1,6 @@
 #pragma once
-// How waybill's own tables differ from those that `init` makes. `init` mends what this comparison finds; a relay's
-// start, `doctor` and `check` tell of it. What is wider, or has other defaults that do no harm, is no difference.
+// Finds schema drift: differences between waybill's tables and those that `init` creates. `init` repairs them; relays,
+// `doctor` and `check` report them. Wider columns and harmless defaults do not count as drift.
 
 #include <optional>
 
@@ -13,38 +13,38 @@ namespace waybill::backends {
 inline constexpr const char* kOutboxName = "biz_outbox_event";
 inline constexpr const char* kJobsName = "biz_message_event";
 
-/// What a dialect brings to the comparison.
+/// The parts of the comparison that depend on the dialect.
 struct ShapeRules {
-  std::string script;  ///< all migrations
-  bool escapes;        ///< see shape_in()
-  /// The table as it is, with its `last_id`, and the collation of each text column filled in.
+  std::string script;  ///< All migrations, concatenated.
+  bool escapes;        ///< See shape_in().
+  /// Reads the existing table, including its `last_id` and the collation of each text column.
   TableShape (*read)(Statements& statements, const std::string& table);
-  /// The type that holds all values of both, `real` itself where that will do. Empty: there is none.
+  /// Returns a type that holds all values of both columns, that of `real` if possible, or nothing if none does.
   std::string (*type_for)(const ColumnShape& real, const ColumnShape& wanted);
-  /// The collation that the column should have, its own where that will do.
+  /// Returns the collation that the column needs, its current one if that will do.
   std::string (*collation_for)(const ColumnShape& real, const ColumnShape& wanted);
-  std::string_view cause;  ///< which tools alter tables of this database
+  std::string_view cause;  ///< Names the tools that are known to alter tables in this database.
 };
 
-/// So many rows, and the number of one of them.
+/// A count of rows, with the event number of one of them.
 struct SomeRows {
   std::int64_t count{0};
   std::string example;
 };
 
 struct ColumnDrift {
-  std::optional<ColumnShape> real;    ///< none: it is missing
-  ColumnShape mended;                 ///< as it should be, and no narrower than it is
-  std::vector<std::string> problems;  ///< each goes on from the column's name
-  SomeRows nulls;                     ///< where there must be none
-  bool vital{false};                  ///< events are lost or held up by it
-  bool by_hand{false};                ///< `init` would have to guess
+  std::optional<ColumnShape> real;    ///< Empty if the column is missing.
+  ColumnShape mended;                 ///< The repaired definition, which is never narrower than `real`.
+  std::vector<std::string> problems;  ///< Each is printed after the column's name.
+  SomeRows nulls;                     ///< The rows with NULL, if the column must not have any.
+  bool vital{false};                  ///< The drift loses or delays events.
+  bool by_hand{false};                ///< `init` can't repair it without guessing.
 };
 
 struct KeyDrift {
   KeyShape wanted;
-  bool missing{false};  ///< else one of its name is there, and is something else
-  SomeRows repeated;    ///< numbers that keep a unique key from being made
+  bool missing{false};  ///< If false, a different key has its name.
+  SomeRows repeated;    ///< Duplicate event numbers that prevent a unique key.
   bool vital{false};
   bool by_hand{false};
 };
@@ -53,31 +53,29 @@ struct TableDrift {
   TableShape real;
   std::vector<ColumnDrift> columns;
   std::vector<KeyDrift> keys;
-  std::int64_t archived_id{0};  ///< the archive's highest, where the table would give it again; else 0
+  std::int64_t archived_id{0};  ///< The archive's highest id if the table would assign it again, otherwise 0.
 };
 
-/// Of kOutboxName or kJobsName, and of its archive. A table that is not there, that this user may not see, or that
-/// `init` did not make is left out. It reads rows only where a difference calls for it.
+/// Compares kOutboxName or kJobsName, and its archive. Skips a table that is missing, hidden from this user, or not
+/// created by `init`. It reads rows only where a difference requires it.
 [[nodiscard]] std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules,
                                                const std::string& table);
 
-/// Whether `init` made this biz_message_event. One that its user made stays as it is.
+/// Returns whether `init` created this biz_message_event. One that the user created is never altered.
 [[nodiscard]] bool is_made_by_init(Statements& statements, const ShapeRules& rules, const TableShape& jobs);
-/// Notes it if so, since a tool may wipe out what tells it now.
+/// Records in a note that `init` created it, since a schema tool may later erase the signs of that.
 void note_maker(Statements& statements, const ShapeRules& rules);
 
-/// drift_of() in words.
 [[nodiscard]] std::vector<Finding> drift_findings(Statements& statements, const ShapeRules& rules,
                                                   const std::string& table);
-/// The same, and what the newest rows show of their writers: Table::writer_findings(). `statements` are about the
-/// table.
+/// Implements Table::writer_findings(): the drift of the statements' table, and mistakes seen in its newest rows.
 [[nodiscard]] std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRules& rules);
-/// For `doctor`: ids of the writers' own making that run against the order in which the newest events were written.
+/// Warns `doctor` if writers assign their own ids and those contradict the order of the newest events' times.
 [[nodiscard]] Finding id_order_finding(Statements& statements);
 
-/// `1 row`, `2 rows`.
+/// Returns `1 row`, `2 rows` and so on.
 [[nodiscard]] std::string rows_text(std::int64_t count);
-/// Why the key can't be made, and what to do.
+/// Explains why the key can't be created, and what to do about it.
 [[nodiscard]] std::string repeated_text(const std::string& table, const KeyDrift& key);
 
 }  // namespace waybill::backends

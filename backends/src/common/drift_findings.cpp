@@ -1,4 +1,4 @@
-// What other programs have done to waybill's own tables, or write into them, in their users' words.
+// Reports what other programs have changed in waybill's tables, or wrongly write into them.
 
 #include <algorithm>
 #include <map>
@@ -10,7 +10,7 @@ namespace waybill::backends {
 namespace {
 
 constexpr std::string_view kKeepToolAway =
-    "keep that tool away from waybill's tables (docs/schema-tools.md), then run `waybill init`, which mends them and "
+    "keep that tool away from waybill's tables (docs/schema-tools.md), then run `waybill init`, which repairs them and "
     "keeps all rows; `waybill init --dry-run` shows how";
 
 Finding::Level level_of(bool vital) { return vital ? Finding::Level::error : Finding::Level::warning; }
@@ -32,7 +32,8 @@ Finding columns_finding(const TableDrift& table, std::string_view cause) {
   std::string list;
   for (const auto& [problem, columns] : columns_by_problem) append_item(list, "; ", columns + ": " + problem);
   std::string advice(kKeepToolAway);
-  if (!by_hand.empty()) advice += ". It can't mend " + by_hand + ": do so by hand, as `waybill init --print-sql` shows";
+  if (!by_hand.empty())
+    advice += ". It can't repair " + by_hand + ": do so by hand, as `waybill init --print-sql` shows";
   return {level_of(vital), "columns", table.real.name + " was altered (" + list + "); " + std::string(cause), advice};
 }
 
@@ -49,7 +50,7 @@ Finding keys_finding(const TableDrift& table, std::string_view cause) {
   return {level_of(vital), "keys", table.real.name + " was altered (" + list + "); " + std::string(cause), advice};
 }
 
-// Mostly the same rows lack several values. The status comes first among the columns, and is told of in full.
+// Usually the same rows lack several values. The status is the first such column, and gets the example.
 void add_hidden_rows(const TableDrift& table, std::vector<Finding>& findings) {
   std::string first;
   std::string others;
@@ -72,7 +73,7 @@ bool is_digits(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-/// What follows the point of an id that reads as a decimal number; empty for any other id.
+/// Returns the part after the point if the id looks like a decimal number, and nothing otherwise.
 std::string_view decimals_of(std::string_view id) {
   const std::size_t point = id.find('.');
   if (point == std::string_view::npos || !is_digits(id.substr(0, point))) return {};
@@ -80,9 +81,9 @@ std::string_view decimals_of(std::string_view id) {
   return is_digits(rest.substr(0, rest.find("e+"))) ? rest : std::string_view{};
 }
 
-// Where other ids of the type have decimals, such as the versions 2.0 and 2.1, they are meant.
+// If other ids of the type have real decimals, such as the version 2.1 beside 2.0, the decimals are intended.
 void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
-  std::map<std::string, std::string> examples;  // by aggregate type; empty: its decimals are meant
+  std::map<std::string, std::string> examples;  // By aggregate type; empty where decimals are intended.
   const std::string_view text = statements.text("newest_rows");
   for (const Query row(statements.get(text, nullptr, {{"what", "aggregate_type, aggregate_id"}})); row->next();) {
     const std::string_view decimals = decimals_of(row->text(1));
@@ -94,7 +95,7 @@ void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
   for (const auto& [type, id] : examples) {
     if (id.empty()) continue;
     findings.push_back({Finding::Level::warning, "aggregate-ids",
-                        "the aggregate " + type + " " + id + " is another one than that of the whole number, and " +
+                        "the aggregate " + type + " " + id + " differs from the one whose id is the whole number, so " +
                             "their events keep no order; better-sqlite3 and node:sqlite bind each JavaScript number " +
                             "as a float",
                         "bind the id as text, such as String(id), or as a BigInt"});
@@ -107,8 +108,8 @@ void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
 std::string rows_text(std::int64_t count) { return std::to_string(count) + (count == 1 ? " row" : " rows"); }
 
 std::string repeated_text(const std::string& table, const KeyDrift& key) {
-  if (key.repeated.count == 0) return key.wanted.name + " can't be made while " + table + " has partitions";
-  return key.wanted.name + " can't be made while " + table + " has event numbers more than once (" +
+  if (key.repeated.count == 0) return key.wanted.name + " can't be created while " + table + " has partitions";
+  return key.wanted.name + " can't be created while " + table + " has event numbers more than once (" +
          std::to_string(key.repeated.count) + ", such as " + key.repeated.example +
          "): delete or renumber the later rows first";
 }
@@ -122,8 +123,8 @@ std::vector<Finding> drift_findings(Statements& statements, const ShapeRules& ru
     if (drift.archived_id != 0)
       findings.push_back({Finding::Level::warning, "ids",
                           table + " gives ids again that its archive has, up to " + std::to_string(drift.archived_id) +
-                              "; TRUNCATE does that, and so does a tool that makes the table anew",
-                          "run `waybill init`, which lets the ids go on behind those of the archive"});
+                              "; TRUNCATE does that, and so does a tool that recreates the table",
+                          "run `waybill init`, which makes new ids continue after those of the archive"});
   }
   return findings;
 }
@@ -134,18 +135,18 @@ std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRule
   std::vector<Finding> findings;
   try {
     findings = drift_findings(statements, rules, table);
-    // Else the columns that it reads may be gone.
+    // After an error, the columns that this check reads may be gone.
     const auto is_error = [](const Finding& finding) { return finding.level == Finding::Level::error; };
     if (std::none_of(findings.begin(), findings.end(), is_error)) add_float_ids(statements, findings);
   } catch (const StorageError& error) {
-    // A damaged file and a missing table are no writer's doing, and other findings tell of them.
+    // Writers do not cause a damaged file or a missing table, and other findings report those.
     if (error.code() != ErrorCode::corrupt && error.code() != ErrorCode::schema) throw;
   }
   return findings;
 }
 
-// The database's own ids follow each other closely, and a create_time beside them may be any that `put` was given. Ids
-// that hold a time are huge and far apart. Times that differ by much were given, or are in different zones.
+// Only ids that contain a time are checked, which are huge and far apart; beside the database's own ids, `put` may have
+// set any create_time. Times that differ by much were set explicitly, or are in different zones.
 Finding id_order_finding(Statements& statements) {
   constexpr std::uint64_t kSmallestOwnId = std::uint64_t{1} << 40U;
   constexpr std::uint64_t kSmallestGap = 4096;
@@ -158,7 +159,7 @@ Finding id_order_finding(Statements& statements) {
   };
   // NOW() leaves the fraction out, so its time can't be compared with one that has it.
   const auto is_whole = [](Timestamp time) { return time == std::chrono::floor<std::chrono::seconds>(time); };
-  std::map<std::string, Row> next;  // by aggregate: the event with the next higher id
+  std::map<std::string, Row> next;  // For each aggregate, the event with the next higher id.
   Statement& newest = statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}});
   for (const Query row(newest); row->next() && row->count(2) >= kSmallestOwnId;) {
     const Row one{row->count(2), row->time(3), std::string(row->text(4))};
@@ -172,7 +173,7 @@ Finding id_order_finding(Statements& statements) {
               "leave the id to the database, and lock the aggregate's row before the INSERT (docs/delivery.md)"};
     place->second = one;
   }
-  return {Finding::Level::ok, "id-order", "the newest ids do not run against their times", {}};
+  return {Finding::Level::ok, "id-order", "the newest ids are in the order of their times", {}};
 }
 
 }  // namespace waybill::backends

@@ -19,7 +19,7 @@ template <class Check>
   } catch (const StorageError& error) {
     return {Finding::Level::error, name, error.what(),
             error.code() == ErrorCode::schema ? "run `waybill init`: it makes what is missing"
-                                              : "mend that, then run `waybill doctor` again"};
+                                              : "fix that, then run `waybill doctor` again"};
   }
 }
 

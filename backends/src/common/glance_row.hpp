@@ -1,5 +1,5 @@
 #pragma once
-// The rows of a scan: those of kEventColumns, without the texts that a glance has no use for.
+// Reads event summaries (Glance) for a scan. The columns are kEventColumns, with the unused texts left empty.
 
 #include <string>
 
@@ -16,7 +16,7 @@ namespace waybill::backends {
   return columns;
 }
 
-/// glance_at(read_event(row)), without copies: valid until the next row.
+/// Returns what glance_at(read_event(row)) would, without copying. The result is valid until the next row.
 [[nodiscard]] inline Glance read_glance(const Statement& row) {
   DeliveryState state;
   state.publish_status = static_cast<Status>(row.integer(12));

@@ -2,13 +2,12 @@
 
 #include <algorithm>
 
-#include "common/adopted_columns.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {
 namespace {
 
-/// It changes no row, and finds none.
+/// A statement that changes no row and finds none.
 class NullStatement final : public Statement {
  public:
   std::size_t run() override { return 0; }
@@ -30,7 +29,7 @@ class NullStatement final : public Statement {
   void close_rows() noexcept override {}
 };
 
-// A table that the rehearsal has only pretended to make is empty. Whoever asks whether it is there hears the truth.
+// A table that the dry run only pretended to create reads as empty. A test for its existence still fails.
 std::unique_ptr<Statement> prepare_to_read(const Driver& real, const std::string& sql) {
   if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<NullStatement>();
   try {
@@ -53,7 +52,11 @@ std::string definition_text(const ColumnShape& column) {
          (column.on_update.empty() ? "" : " " + column.on_update) + (column.auto_increment ? " auto-increment" : "");
 }
 
-std::string problems_of(const ColumnDrift& column) { return list_of(column.problems, "; "); }
+std::string problems_of(const ColumnDrift& column) {
+  std::string text;
+  for (const std::string& problem : column.problems) text += (text.empty() ? "" : "; ") + problem;
+  return text;
+}
 
 }  // namespace
 
@@ -62,14 +65,14 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   if (plan_ == nullptr) return;
   Driver driver = real_.driver();
   driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_.driver(), sql); };
-  driver.prepare_in_zone = nullptr;  // It would lead past the rehearsal.
+  driver.prepare_in_zone = nullptr;  // It would bypass the dry run.
   driver.execute = [this](const std::string& sql, const std::string& doing) {
-    // Each `init` copies the rows that a trigger has missed. That is a change to tell only behind another one.
+    // Every `init` copies the rows that a trigger has missed, so that is only listed after another change.
     if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);
   };
   dry_run_.emplace(std::move(driver));
   log_ = [this, told = std::move(log_)](LogLevel level, std::string_view line) {
-    // The delivery table of the jobs can't be worked out while their table is only planned.
+    // The jobs' delivery table can't be worked out while the jobs table is only planned.
     const bool is_new = std::find(plan_->begin(), plan_->end(), "create table biz_message_event") != plan_->end();
     if (is_new && line.starts_with("`waybill work`"))
       plan("create table " + known_table(kJobsName)->delivery_table);
@@ -78,14 +81,14 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   };
 }
 
-// A new table's indexes go without saying.
+// The indexes of a new table are not listed.
 void InitRun::plan(std::string line) {
   const auto has = [&](const std::string& one) { return std::find(plan_->begin(), plan_->end(), one) != plan_->end(); };
   if (line.starts_with("create index") && has("create table " + line.substr(line.rfind(' ') + 1))) return;
   if (!has(line)) plan_->push_back(std::move(line));
 }
 
-// A warning, so that --quiet does not hide it.
+// Changes are logged as warnings, so that --quiet does not hide them.
 void InitRun::say(std::string_view verb, const std::string& what) {
   if (plan_ != nullptr)
     plan(std::string(verb) + " " + what);
@@ -102,7 +105,7 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
   const std::string& table = drift.real.name;
   for (const ColumnDrift& column : drift.columns)
     if (column.by_hand && log_)
-      log_(LogLevel::warning, "column " + column.mended.name + " of " + table + " must be mended by hand (" +
+      log_(LogLevel::warning, "column " + column.mended.name + " of " + table + " must be repaired by hand (" +
                                   problems_of(column) + "); `waybill init --print-sql` shows how it should be");
   for (const KeyDrift& key : drift.keys)
     if (key.by_hand && key.missing)
@@ -129,14 +132,14 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
     say("raise", "the next id of " + table + " above " + std::to_string(drift.archived_id) + ", its archive's highest");
 }
 
-// The migrations need its columns. A table that has only the name in common with ours is left alone.
+// Repairs an existing table first, as the migrations need its columns. An unrelated table is left alone.
 void InitRun::adopt(const Steps& steps) {
   for (TableDrift& drift : drift_of(statements(), steps.rules, kOutboxName)) {
     for (const ColumnDrift& column : drift.columns)
       if (column.by_hand)
-        throw StorageError(ErrorCode::schema, "the table " + drift.real.name + " that is there can't be made " +
+        throw StorageError(ErrorCode::schema, "the existing table " + drift.real.name + " can't be converted to " +
                                                   "waybill's (" + column.mended.name + ": " + problems_of(column) +
-                                                  "); nothing was changed. Mend that column, or rename the table " +
+                                                  "); nothing was changed. Repair that column, or rename the table " +
                                                   "and describe it in a [table] section");
     mend(std::move(drift), steps);
   }
@@ -153,7 +156,7 @@ void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
                     : "migrate from schema version " + std::to_string(found) + " to " + std::to_string(newest));
   for (const char* table : {kOutboxName, kJobsName})
     for (TableDrift& drift : drift_of(statements(), steps.rules, table)) mend(std::move(drift), steps);
-  // Of the tables of a fresh store nobody wants to hear.
+  // The tables of a fresh store are not worth logging.
   const auto is_told = [&](const MissingPart& part) {
     return log_ && (found != 0 || !is_among(before, part.table, {}));
   };

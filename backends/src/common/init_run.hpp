@@ -1,36 +1,35 @@
 #pragma once
-// One run of `init`, in every dialect: what it changes, and what it says of that.
+// One run of `init` in any dialect: the changes that it makes and how it reports them.
 
 #include "common/drift.hpp"
 #include "common/schema.hpp"
 
 namespace waybill::backends {
 
-/// Thread-confined. A rehearsal goes the same way on statements that write nothing, and lists what it would do.
+/// Thread-confined. A dry run takes the same path with statements that write nothing, and lists what it would do.
 class InitRun {
  public:
-  /// What a dialect does in its own way.
+  /// The steps that each dialect implements.
   struct Steps {
     ShapeRules rules;
-    std::function<std::vector<MissingPart>()> missing;  ///< of all that is to be there, but the delivery tables
-    std::function<void(std::size_t found)> migrate;     ///< runs the migrations behind that version
-    /// Changes the columns, the keys that are something else, and the next id. It gets what can be mended.
+    std::function<std::vector<MissingPart>()> missing;  ///< Lists what is missing, except for delivery tables.
+    std::function<void(std::size_t found)> migrate;     ///< Runs the migrations after version `found`.
+    /// Repairs the columns, the changed keys and the next id. It only gets drift that can be repaired.
     std::function<void(const TableDrift&)> mend;
   };
 
-  /// `plan`, if there is one, makes it a rehearsal, and gets a line for each change.
+  /// A non-null `plan` makes this a dry run, and receives one line for each change.
   InitRun(Statements& statements, LogSink log, std::vector<std::string>* plan);
   InitRun(const InitRun&) = delete;
   InitRun& operator=(const InitRun&) = delete;
 
   [[nodiscard]] Statements& statements() { return dry_run_ ? *dry_run_ : real_; }
-  /// For make_parts() and create_delivery_tables().
+  /// Returns the log to pass to make_parts() and create_delivery_tables().
   [[nodiscard]] const LogSink& log() const noexcept { return log_; }
 
-  /// Brings the tables from version `found` to be as this build makes them. Throws StorageError `schema` for what
-  /// only their user can decide.
+  /// Migrates and repairs the tables of version `found`. Throws StorageError `schema` if the user must decide.
   void bring_up_to_date(std::size_t found, const Steps& steps);
-  /// Runs `work`, unless this is a rehearsal, and says so. `verb` is one whose past ends in a further d.
+  /// Runs `work`, except in a dry run, and reports it. `verb` must form its past tense by adding a `d`.
   void change(std::string_view verb, const std::string& what, const std::function<void()>& work);
 
  private:
@@ -43,10 +42,10 @@ class InitRun {
   LogSink log_;
   std::vector<std::string>* plan_;
   std::optional<Statements> dry_run_;
-  std::vector<MissingPart> blocked_;  ///< keys that can't be made; `text` says why
+  std::vector<MissingPart> blocked_;  ///< Keys that can't be created, each with the reason in `text`.
 };
 
-/// One statement after the other, each followed by an empty line, so that any program can split them.
+/// Puts an empty line between the statements of a script, so that any program can split them.
 [[nodiscard]] std::string spaced_out(std::string_view script);
 
 }  // namespace waybill::backends

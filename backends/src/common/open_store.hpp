@@ -1,11 +1,11 @@
 #pragma once
-// An open SQL store: a connection that mends itself, its transactions, and always a table.
+// An open SQL store: a connection that reopens itself, its transactions and its table.
 
 #include "common/table.hpp"
 
 namespace waybill::backends {
 
-/// Of upkeep: somebody waits for its end, or IStoreCare::work_in_background().
+/// Upkeep runs in the foreground while a user waits for it, or else after IStoreCare::work_in_background().
 enum class Priority { foreground, background };
 
 /// Raises `depth` while it lives. A store must not replace its connection under work that is nested in other work.
@@ -20,10 +20,8 @@ class WorkLevel {
   int& depth_;
 };
 
-/// Thread-confined.
-///
-/// All work runs on a sound connection, which is opened again after a failure that broke it: keep nothing of table()
-/// from one piece of work to the next. Work may be rolled back and run again. `doing` is put in front of its errors.
+/// Thread-confined. A connection that breaks is reopened, so keep no reference into table() between pieces of work.
+/// Work may be rolled back and run again. `doing` names the work at the start of its error messages.
 class OpenStore {
  public:
   using Task = std::function<void()>;
@@ -32,27 +30,27 @@ class OpenStore {
 
   [[nodiscard]] virtual Table& table() = 0;
   [[nodiscard]] Statements& rows() { return table().rows(); }
-  /// Events have become claimable in front of where claims look.
+  /// Resets the claim cursors, because events before them have become claimable.
   virtual void start_over() = 0;
 
-  /// Outside of a transaction.
+  /// Runs `work` outside of a transaction.
   template <class Work>
   auto guarded(const char* doing, Work work) {
     return result_of(work, [&](const Task& task) { run_guarded(doing, task); });
   }
-  /// Work that changes nothing; within one snapshot where that holds nobody up.
+  /// Runs `work`, which must change nothing. It sees one snapshot where that blocks no writer.
   template <class Work>
   auto read(const char* doing, Work work) {
     return result_of(work, [&](const Task& task) { run_read(doing, task); });
   }
-  /// Within one transaction.
+  /// Runs `work` in one write transaction.
   template <class Work>
   auto write(const char* doing, Work work) {
     return result_of(work, [&](const Task& task) { run_write(doing, task); });
   }
 
  protected:
-  /// Gives `work` to `run` as a Task; what its last run returned.
+  /// Passes `work` to `run` as a Task, and returns the result of its last call.
   template <class Work, class Run>
   static auto result_of(Work& work, Run run) {
     if constexpr (std::is_void_v<decltype(work())>) {

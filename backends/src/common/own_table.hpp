@@ -1,5 +1,5 @@
 #pragma once
-// biz_outbox_event: an event and the state of its delivery are one row.
+// Waybill's own table, biz_outbox_event, in which an event and its delivery state are one row.
 
 #include "common/event_row.hpp"
 #include "common/positions.hpp"
@@ -8,7 +8,7 @@
 
 namespace waybill::backends {
 
-/// A dialect adds how it appends, and its findings.
+/// Each dialect adds append() and its findings.
 class OwnTable : public Table {
  public:
   explicit OwnTable(Statements& statements)
@@ -26,7 +26,7 @@ class OwnTable : public Table {
   ClaimResult claim(const ClaimRequest& request, const Scan& scan) final {
     ClaimResult result = scan();
     set_repetitions_aside(*this, result);
-    if (!request.probe) positions_.lift(result.events);  // a probe may leave its row as it is
+    if (!request.probe) positions_.lift(result.events);  // A probe may not have written its row.
     return result;
   }
   void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final {

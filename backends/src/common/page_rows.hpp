@@ -1,5 +1,5 @@
 #pragma once
-// Reading a page of events without holding many more than it takes.
+// Helpers for listing events: the indexes that serve a filter, and reading a page with bounded memory.
 
 #include <algorithm>
 #include <cstddef>
@@ -35,7 +35,7 @@ inline void cut_page(std::vector<Event>& events, const Page& page) {
   events.resize(count);
 }
 
-/// The page among the rows of a statement. `before` orders events; it is needed where the rows come in several runs.
+/// Reads one page from a statement. `before` orders the events, for statements that return several sorted runs.
 template <class Before>
 [[nodiscard]] std::vector<Event> page_among(Statement& statement, const Page& page, Before before) {
   std::vector<Event> events;

@@ -1,24 +1,24 @@
 #pragma once
-// Positions are the times of claims (published.hpp), and must rise even when the clock does not.
+// Keeps replay positions rising when the clock goes back. A position is the time of a claim (published.hpp).
 
 #include "common/open_store.hpp"
 
 namespace waybill::backends {
 
-/// From now on claims keep the positions rising. A store that nobody replays keeps the clock's own times.
+/// Makes later claims keep the positions rising. A store that is never replayed keeps the clock's own times.
 void mark_replayed(OpenStore& store);
-/// The time of the last position, archived and purged events included; nullopt: the store is not replayed.
+/// Returns the time of the last position, even of an archived or purged event, or nullopt if never replayed.
 [[nodiscard]] std::optional<Timestamp> last_position_time(Statements& statements);
 
-/// One connection's claims. It asks the store at the first one, and then only while the clock is behind. Its methods
-/// run within the transaction that they are about, and change only rows that this has changed.
+/// Adjusts the claims of one connection. It queries the store at the first claim, and then only while the clock is
+/// behind. Its methods run in the caller's transaction, and change only rows that this has already changed.
 class RisingPositions {
  public:
   explicit RisingPositions(Statements& statements) : statements_(statements) {}
 
-  /// Moves events that were just claimed behind the last position, unless they are there.
+  /// Moves the claim time of these events after the last position, if it is not there already.
   void lift(std::vector<Event>& claimed);
-  /// What was not delivered has no position, and its wait must not seem to begin in the future.
+  /// Undoes lift() for events that were not delivered, so that their wait does not seem to begin in the future.
   void lower(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
 
  private:
@@ -26,7 +26,7 @@ class RisingPositions {
 
   Statements& statements_;
   std::optional<Timestamp> last_{};
-  bool lifted_{false};  ///< the last claim was
+  bool lifted_{false};  ///< The last claim was lifted.
 };
 
 }  // namespace waybill::backends

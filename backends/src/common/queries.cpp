@@ -9,7 +9,7 @@
 
 namespace waybill::backends {
 
-// The archive last, so that an event on its way there is not missed.
+// The archive is searched last, so that an event that is being moved there is not missed.
 std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbers) {
   Statements& statements = table.rows();
   std::vector<Event> events;
@@ -52,7 +52,7 @@ Stats stats_of(Table& table, Statement& counts) {
   Stats stats;
   std::optional<std::int64_t> first_pending;
   for (const Query rows(counts); rows->next();) {
-    if (rows->count(0) >= stats.by_status.size()) continue;  // no status of ours
+    if (rows->count(0) >= stats.by_status.size()) continue;  // Skip an unknown status.
     stats.by_status[static_cast<std::size_t>(rows->count(0))] += rows->count(1);
     stats.dead += rows->count(2);
     if (!rows->is_null(3)) first_pending = rows->integer(3);
@@ -76,7 +76,7 @@ PublishedPage read_published(Statements& statements, const PublishedRequest& req
     note_held(request, held->text(0), held->optional_text(1), {held->time(2), held->integer(3)}, page);
   if (const Query oldest(published("last_publish_time, id", {Timestamp{Duration{-1}}, 0}, 1)); oldest->next())
     page.oldest = Position{oldest->time(0), oldest->integer(1)};
-  // In parts, sized by the event before: a server sends all that is asked for.
+  // A server sends every row that is asked for, so the page is read in parts, sized by the previous event.
   constexpr std::size_t kFirstPart = 16;
   ByteBudget budget(request.max_bytes);
   std::size_t left = request.limit;
@@ -94,7 +94,7 @@ PublishedPage read_published(Statements& statements, const PublishedRequest& req
     part = count < part ? 0 : std::min(left, budget.room_for(last_bytes));
   }
   page.more = left == 0 || budget.spent();
-  // The last event in the order of publication that was archived or purged.
+  // This note has the position of the last event that was archived or purged.
   const std::string gone = first_text(statements.named("note").add("gone")).value_or("");
   page.complete = parse_position(gone).value_or(Position{}) <= request.after;
   return page;

@@ -1,5 +1,5 @@
 #pragma once
-// What a person or a subscriber asks, as far as all dialects answer it alike. Within OpenStore::read().
+// Read-only queries that are the same in all dialects. Call them within OpenStore::read().
 
 #include "common/table.hpp"
 
@@ -8,14 +8,14 @@ namespace waybill::backends {
 [[nodiscard]] std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbers);
 [[nodiscard]] std::vector<Attempt> attempts_of(Table& table, std::int64_t event_id);
 [[nodiscard]] std::vector<ChannelBacklog> count_by_channel(Table& table);
-/// Of an unfinished event.
+/// Returns the create_time of an unfinished event.
 [[nodiscard]] std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id);
-/// `counts` has rows of status, events, dead ones and the first pending id.
+/// Each row of `counts` has a status, its number of events, its number of dead ones and the first pending id.
 [[nodiscard]] Stats stats_of(Table& table, Statement& counts);
-/// Adds what is archived, purged and dropped.
+/// Adds the numbers of archived, purged and dropped events.
 [[nodiscard]] Stats with_gone(Table& table, Stats stats);
 
-/// The dialect's statement `published` with its parameters: those columns of the delivered events behind a position.
+/// Binds the dialect's statement `published`, which selects `columns` of the delivered events after a position.
 using PublishedRows = std::function<Statement&(std::string_view columns, const Position& after, std::size_t limit)>;
 [[nodiscard]] PublishedPage read_published(Statements& statements, const PublishedRequest& request,
                                            const PublishedRows& published);

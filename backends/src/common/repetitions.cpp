@@ -8,7 +8,7 @@ namespace {
 
 bool finds_a_row(Statement& look) { return Query(look)->next(); }
 
-/// Of the numbers of these events. A user who has rights on the events alone can still deliver them.
+/// Returns the events' numbers that are in the archive, or none if this user may not read it.
 std::set<std::string> archived_among(Table& table, std::span<const Event> events) {
   std::set<std::string> numbers;
   if (events.empty() || !table.traits().archive) return numbers;
@@ -26,13 +26,13 @@ std::set<std::string> archived_among(Table& table, std::span<const Event> events
   return numbers;
 }
 
-/// `NUMBER#ID`, or with the next higher figure that makes it free in the table and in the archive.
+/// Returns `NUMBER#ID`, counting the ID up until neither the table nor the archive has that number.
 std::string free_number(Statements& upkeep, std::string_view number, std::int64_t id) {
   constexpr std::size_t kLongest = 64;
   for (auto figure = static_cast<std::uint64_t>(id);; ++figure) {
     const std::string end = "#" + std::to_string(figure);
     std::size_t bytes = 0;
-    // It is cut in front of a character's first byte.
+    // The number is cut at a character boundary.
     for (std::size_t room = kLongest - end.size(); bytes < number.size(); ++bytes)
       if ((static_cast<unsigned char>(number[bytes]) & 0xC0U) != 0x80U && room-- == 0) break;
     std::string free = std::string(number.substr(0, bytes)) + end;
@@ -44,7 +44,7 @@ std::string free_number(Statements& upkeep, std::string_view number, std::int64_
 void set_one_aside(Table& table, Event event, ClaimResult& claimed) {
   const std::string number = free_number(table.upkeep(), event.event_no, event.id);
   table.upkeep().named("renumber").add(number).add_id(event.id).run();
-  // Only now does the number lead to the archive.
+  // After the renumbering, the old number finds the archived event.
   const std::optional<Event> first = table.find(event.event_no);
   const bool same = first && content_difference(*first, event).empty();
   const std::string reason = std::string(same ? "duplicate of" : "conflict with") + " the archived event " +

@@ -1,20 +1,19 @@
 #pragma once
-// Rows that repeat a number or an id of the archive. No key of the table can keep plain SQL from inserting them, and a
-// trigger would need rights that `init` may lack. Such a row is kept under a number of its own, `NUMBER#ID`.
+// Handles rows that repeat a number or an id of the archive. No key can keep plain SQL from inserting them, and a
+// trigger needs privileges that `init` may lack. Such a row is renumbered to `NUMBER#ID`.
 
 #include "common/table.hpp"
 
 namespace waybill::backends {
 
-/// Takes the repetitions out of a claim, within its transaction, as append() would have answered them: a duplicate is
-/// cancelled, and a conflict is dead. It costs one look at the archive while that is empty.
+/// Removes such rows from a claim, in its transaction, and treats them as append() would: a duplicate is cancelled, and
+/// a conflict becomes dead. While the archive is empty, this costs one query.
 void set_repetitions_aside(Table& table, ClaimResult& claimed);
 
-/// Shows the pending repetitions among these as cancelled, for subscriptions that see them before a claim does.
+/// Marks pending repetitions in `events` as cancelled, for subscriptions that see them before a claim does.
 [[nodiscard]] std::vector<Event> with_repetitions_withdrawn(Table& table, std::vector<Event> events);
 
-/// Copies a row to the archive whose id or number may be taken there; it gets a free one then. `upkeep`:
-/// Table::upkeep().
+/// Copies a row to the archive, under a free id or number if its own is taken. `upkeep` is Table::upkeep().
 void archive_apart(Statements& upkeep, std::int64_t id);
 
 }  // namespace waybill::backends

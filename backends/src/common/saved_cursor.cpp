@@ -39,7 +39,7 @@ void SavedCursor::after_claim(const ClaimResult& result) noexcept {
     saved_at_ = now;
     write_note(store_, note_, std::to_string(saved_ = place));
   } catch (const std::exception&) {
-    // What was claimed is claimed; the next start walks further.
+    // The claim itself has succeeded. The next start only has to scan further.
   }
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Keeps the cursor of ordered claims in the store, so that a relay that starts need not walk what is blocked first.
+// Saves the cursor of ordered claims, so that a restarted relay need not scan past all blocked events again.
 
 #include <chrono>
 
@@ -8,20 +8,20 @@
 
 namespace waybill::backends {
 
-/// A note for each kind of claim. It is only a hint: whatever it says, a sweep finds what is in front of it.
+/// Keeps one note for each kind of claim. The note is only a hint: a sweep still finds the events before it.
 class SavedCursor {
  public:
-  /// `cursor` is called within the store's work.
+  /// `cursor` is only called within OpenStore::guarded().
   SavedCursor(OpenStore& store, std::function<NewEventCursor&()> cursor) : store_(store), cursor_(std::move(cursor)) {}
 
   void before_claim(const ClaimRequest& request);
-  /// Outside of the claim's transaction, where relays would wait for each other over the note.
+  /// Call it outside the claim's transaction, where relays would wait for each other's lock on the note.
   void after_claim(const ClaimResult& result) noexcept;
 
  private:
   OpenStore& store_;
   std::function<NewEventCursor&()> cursor_;
-  std::string terms_;  ///< of the last claim; empty: it was not ordered
+  std::string terms_;  ///< Describes the last claim, or is empty if that was not ordered.
   std::string note_;
   std::int64_t saved_{0};
   std::chrono::steady_clock::time_point saved_at_{};

@@ -1,5 +1,5 @@
 #pragma once
-// Versions of waybill's tables, and what a database lacks of them.
+// Schema versions, and the tables and indexes that a database lacks.
 
 #include "common/statements.hpp"
 #include "waybill/table_model.hpp"
@@ -7,11 +7,11 @@
 
 namespace waybill::backends {
 
-/// `init` makes it, `doctor` names it.
+/// A table or an index that `init` creates and `doctor` reports.
 struct MissingPart {
   std::string table;
-  std::string index;  ///< empty: it is the table itself
-  std::string text;   ///< the statement that makes it
+  std::string index;  ///< Empty if the table itself is missing.
+  std::string text;   ///< The statement that creates it.
 
   [[nodiscard]] std::string name() const {
     return index.empty() ? "table " + table : "index " + index + " of " + table;
@@ -19,26 +19,26 @@ struct MissingPart {
 };
 
 [[nodiscard]] bool has_table(Statements& statements, std::string_view name);
-/// Migrations that have run here; 0 when there is no table of ours.
+/// Returns the number of migrations that have run, or 0 if waybill's tables are missing.
 [[nodiscard]] std::size_t schema_version(Statements& statements);
-/// The same, but throws StorageError `schema` for a version of the future. `where` names the database.
+/// Like schema_version(), but throws StorageError `schema` for a newer version. `where` names the database.
 [[nodiscard]] std::size_t known_version(Statements& statements, const std::string& where);
-/// Throws StorageError `schema`, with what to do, unless the tables are there and those of this build.
+/// Throws StorageError `schema`, with advice, unless the tables exist and have this build's version.
 void require_current(Statements& statements, const std::string& where);
-/// `log`, if there is one, hears of each.
+/// Creates the parts, and logs each one unless `log` is empty.
 void make_parts(Statements& statements, const std::vector<MissingPart>& parts, const LogSink& log);
 
-// The delivery tables: that of biz_message_event, and that of `chosen`. In adopted_schema.cpp.
+// The rest is about the delivery tables of biz_message_event and of `chosen`, and is in adopted_schema.cpp.
 
-/// What of a script of the dialect is not there.
+/// Returns the parts of a schema script that the database lacks.
 using MissingOf = std::function<std::vector<MissingPart>(const std::string& script)>;
-/// `log` hears what an old one had lost. `at_once` runs the work for one of them. Throws StorageError `schema` when
-/// `chosen` does not fit its table, or its delivery table serves another.
+/// Creates the tables, each within one call of `at_once`, and logs the parts that an existing one had lost. Throws
+/// StorageError `schema` if `chosen` does not fit its table, or its delivery table serves another table.
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
                             const MissingOf& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once);
-/// For `init --print-sql`: each with its note, which ends with `if_there`. `connect` is called when a
-/// table has to be looked at.
+/// Returns the script for `init --print-sql`. The INSERT of each table's note ends with `if_there`. `connect` is only
+/// called if a user's table has to be inspected.
 [[nodiscard]] std::string delivery_tables_sql(const Driver& dialect, std::string_view if_there,
                                               const std::optional<TableModel>& chosen,
                                               const std::function<Statements&()>& connect);

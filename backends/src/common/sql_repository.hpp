@@ -1,5 +1,5 @@
 #pragma once
-// The front door of every SQL store: it checks a request and calls one function over the open store.
+// The repository of every SQL store: it validates each request and calls the dialect's function for it.
 
 #include "common/clock_watch.hpp"
 #include "common/consuming.hpp"
@@ -20,8 +20,8 @@
 
 namespace waybill::backends {
 
-/// `Store` is a dialect's OpenStore; the functions that take it are found in its namespace. Those that write open their
-/// transactions themselves: a full disk or a lost COMMIT may take several. Thread-compatible: one per thread.
+/// `Store` is a dialect's OpenStore, and the functions that take it are in its namespace. Those that write open their
+/// own transactions, since a full disk or a lost COMMIT may take several. Use one repository per thread.
 ///
 /// The dialect's functions get valid requests, limits above 0, and filters that match only what the command may change.
 /// Queries run within read(), findings_of() within guarded(). scan_events() advances its page with each event, so that
@@ -114,11 +114,11 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     try {
       for (Finding& finding : writer_findings()) findings.push_back(std::move(finding));
     } catch (const StorageError& error) {
-      // The other findings say more about a store that can't even be asked this.
+      // If the store can't even answer this, an error among the other findings explains more.
       const auto is_error = [](const Finding& one) { return one.level == Finding::Level::error; };
       if (std::none_of(findings.begin(), findings.end(), is_error))
         findings.push_back(
-            {Finding::Level::error, "writers", error.what(), "mend that, then run `waybill doctor` again"});
+            {Finding::Level::error, "writers", error.what(), "fix that, then run `waybill doctor` again"});
     }
     return findings;
   }
@@ -178,7 +178,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     try {
       for (Finding& finding : zone_watch_.findings()) findings.push_back(std::move(finding));
     } catch (const StorageError&) {
-      // Its events may be out of reach because of what was done to the table, and that is what has to be told.
+      // Drift may be what makes the events unreadable, and then the drift is what has to be reported.
       if (findings.empty()) throw;
     }
     return findings;

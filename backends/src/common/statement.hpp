@@ -1,5 +1,5 @@
 #pragma once
-// A prepared statement of any SQL database, and the ways to read its rows.
+// A prepared statement of any SQL database, and helpers that read its rows.
 
 #include <bit>
 #include <cstdint>
@@ -15,26 +15,26 @@
 
 namespace waybill::backends {
 
-/// Parameters are added in the order of their places; added text must live until the statement has run and its rows are
-/// read. Confined to its connection's thread. Errors: StorageError.
+/// Parameters are added in the order of their placeholders. Added text must stay alive until the statement has run and
+/// its rows are read. It is confined to its connection's thread, and throws StorageError.
 class Statement {
  public:
   enum class Type { null, integer, text, bytes, other };
 
   virtual ~Statement() = default;
 
-  /// Texts, times, whole numbers, enumerations, nullptr, and optional ones.
+  /// Accepts texts, times, integers, enumerations, nullptr, and optionals of these.
   template <class... Values>
   Statement& add(const Values&... values) {
     (add_one(values), ...);
     return *this;
   }
-  /// An event's id, which some databases keep without a sign.
+  /// Adds an event's id, which some databases store unsigned.
   virtual Statement& add_id(std::int64_t id) { return add(id); }
   virtual Statement& add_bytes(std::string_view bytes) { return add(bytes); }
-  /// The store's time. Nothing where the text asks the server for it.
+  /// Adds the store's time. Does nothing in a dialect whose statements ask the server for it.
   virtual Statement& add_now() { return *this; }
-  /// The list of Statements::get_list(): `get` of each item, an id or a text.
+  /// Binds the list of Statements::get_list(). `get` returns an id or a text for each item.
   template <class Items, class Get = std::identity>
   Statement& add_list(const Items& items, Get get = {}) {
     using Item = std::decay_t<decltype(get(*items.begin()))>;
@@ -45,23 +45,23 @@ class Statement {
     return *this;
   }
 
-  /// The next Query holds one row at a time, where it would fetch them all first. Read it to its end, where an error
-  /// may wait, and run nothing else on the connection meanwhile.
+  /// Makes the next Query fetch one row at a time. Read it to its end, where an error may surface, and run nothing else
+  /// on the connection meanwhile.
   virtual Statement& streamed() { return *this; }
 
-  /// Runs a statement without rows; the number of rows it changed.
+  /// Runs a statement that returns no rows, and returns the number of rows that it changed.
   virtual std::size_t run() = 0;
-  /// The id that the database gave to the row just inserted; on a server, to the first of several.
+  /// Returns the id of the row just inserted. On a server, that is the first of several rows.
   [[nodiscard]] virtual std::int64_t inserted_id() const = 0;
 
-  /// Within a Query. True: a row is there.
+  /// Advances to the next row, and returns false at the end. A Query must be open.
   virtual bool next() = 0;
   [[nodiscard]] virtual int columns() const = 0;
-  /// To be asked before text(), which may convert the value.
+  /// Call it before text(), which may convert the value.
   [[nodiscard]] virtual Type type(int column) const = 0;
-  /// 0 when it is NULL.
+  /// Returns 0 for NULL.
   [[nodiscard]] virtual std::int64_t integer(int column) const = 0;
-  /// Valid until the next row.
+  /// The result is valid until the next row.
   [[nodiscard]] virtual std::string_view text(int column) const = 0;
   [[nodiscard]] virtual Timestamp time(int column) const = 0;
   [[nodiscard]] bool is_null(int column) const { return type(column) == Type::null; }
@@ -74,11 +74,10 @@ class Statement {
   }
 
  protected:
-  /// Lists of places are padded to a power of two by repeating their last item, so that few statements serve all
-  /// lengths.
+  /// Lists are padded to a power of two by repeating their last item, so that few statements serve all lengths.
   [[nodiscard]] static std::size_t padded(std::size_t count) noexcept { return std::bit_ceil(count); }
 
-  std::size_t added_{0};  ///< parameters of this run
+  std::size_t added_{0};  ///< The number of parameters added for this run.
 
  private:
   friend class Query;
@@ -106,7 +105,7 @@ class Statement {
   virtual void close_rows() noexcept = 0;
 };
 
-/// A statement whose rows are being read. At the end of the scope the connection is free, and no snapshot is left open.
+/// Keeps a statement's rows open for reading. Its destructor frees the connection and ends the snapshot.
 class Query {
  public:
   explicit Query(Statement& statement) : statement_(statement) { statement_.open_rows(); }
@@ -120,7 +119,6 @@ class Query {
   Statement& statement_;
 };
 
-/// `read` of every row.
 template <class Read>
 [[nodiscard]] auto rows_of(Statement& statement, Read read) {
   std::vector<decltype(read(statement))> all;
@@ -128,9 +126,9 @@ template <class Read>
   return all;
 }
 
-/// The first column of every row.
+/// Returns the first column of every row.
 [[nodiscard]] std::vector<std::int64_t> integers(Statement& statement);
-/// The first column of the first row; nullopt: it is NULL, or there is no row.
+/// These return the first column of the first row, or nullopt if it is NULL or there is no row.
 [[nodiscard]] std::optional<std::int64_t> first_integer(Statement& statement);
 [[nodiscard]] std::optional<std::string> first_text(Statement& statement);
 [[nodiscard]] std::optional<Timestamp> first_time(Statement& statement);

@@ -6,7 +6,6 @@
 namespace waybill::backends {
 namespace {
 
-/// `item, item, item`.
 std::string repeated(std::string_view item, std::size_t count) {
   std::string text;
   for (std::size_t at = 0; at < count; ++at) text.append(at == 0 ? "" : ", ").append(item);
@@ -47,7 +46,7 @@ std::unique_ptr<Statement> Statements::prepare(std::string_view text, Replacemen
 }
 
 std::unique_ptr<Statement> Statements::prepare_rendered(std::string sql) const {
-  // An adopted table's other texts convert its times themselves, and its delivery table is in UTC.
+  // An adopted table's other queries convert its times themselves, and its delivery table is in UTC.
   const bool in_zone = driver_.prepare_in_zone && (texts_.is_outbox() || texts_.table == "biz_message_event") &&
                        sql.find(texts_.table) != std::string::npos;
   return in_zone ? driver_.prepare_in_zone(std::move(sql)) : driver_.prepare(sql);

@@ -1,5 +1,5 @@
 #pragma once
-// The statements of one connection, and what they need of its driver.
+// The prepared statements of one connection, and the driver functions that they need.
 
 #include <algorithm>
 #include <map>
@@ -17,33 +17,33 @@ enum class Dialect { sqlite, mysql };
 class Statements;
 class TimeZone;
 
-/// A connection, ours or the caller's, and the texts of its dialect.
+/// A connection, waybill's own or the caller's, and the SQL of its dialect.
 struct Driver {
   Dialect dialect;
   std::function<std::unique_ptr<Statement>(const std::string& sql)> prepare;
-  /// A text that has no parameters and is not prepared. `doing` is for the error.
+  /// Runs SQL without parameters and without preparing it. `doing` goes into the error message.
   std::function<void(const std::string& sql, const std::string& doing)> execute;
-  std::string_view (*text)(std::string_view name);  ///< of sql/DIALECT/queries: see text_among()
+  std::string_view (*text)(std::string_view name);  ///< Looks up a query of sql/DIALECT/queries.
   std::size_t migrations;
-  std::span<const Substitution> names;                ///< that any text of the dialect may use
-  bool list_places;                                   ///< a list is a {list} of places; else it is one value
-  bool (*id_before)(std::int64_t a, std::int64_t b);  ///< the tables' order of ids
+  std::span<const Substitution> names;                ///< Substitutions that any query of the dialect may use.
+  bool list_places;                                   ///< A list is a {list} of placeholders, not one value.
+  bool (*id_before)(std::int64_t a, std::int64_t b);  ///< Compares ids in the order of the tables.
   bool (*has_table)(Statements& statements, std::string_view name);
-  std::string (*kept_name)(std::string name);      ///< of a note or a counter, as its column can hold it
-  std::shared_ptr<const TimeZone> writers_zone{};  ///< as the store's options name it; nullptr: they don't
-  std::shared_ptr<const TimeZone> own_zone{};      ///< of waybill's tables of events; nullptr: UTC
-  /// `prepare` for a text about one of those tables, where they are not in UTC. Its statement takes and gives UTC.
+  std::string (*kept_name)(std::string name);      ///< Fits the name of a note or a counter into its column.
+  std::shared_ptr<const TimeZone> writers_zone{};  ///< The store's time_zone option, or nullptr.
+  std::shared_ptr<const TimeZone> own_zone{};      ///< The zone of waybill's event tables; nullptr means UTC.
+  /// Replaces `prepare` for those tables when they are not in UTC. Its statements still take and return UTC.
   std::function<std::unique_ptr<Statement>(std::string sql)> prepare_in_zone{};
 };
 
-/// Among a dialect's kQueries, which are sorted by name. Empty: it has none of that name.
+/// Finds a query in a dialect's kQueries, which are sorted by name. Returns nothing for an unknown name.
 template <class Queries>
 [[nodiscard]] std::string_view text_among(const Queries& queries, std::string_view name) {
   const auto found = std::partition_point(queries.begin(), queries.end(), [&](auto& one) { return one.name < name; });
   return found != queries.end() && found->name == name ? found->text : std::string_view{};
 }
 
-/// Most places of a list; longer ones go in parts.
+/// The most placeholders in one list. Longer lists are split.
 inline constexpr std::size_t kMostPlaces = 512;
 
 /// Calls `run(part)` for the items, kMostPlaces at a time.
@@ -56,8 +56,8 @@ void in_parts(const Items& items, Run run) {
   }
 }
 
-/// Statements about one table, prepared at first use and kept. Thread-confined. A text's address is its key, so a text
-/// must stay as it is and where it is.
+/// Prepares the statements about one table at their first use, and caches them. Thread-confined. The cache key is the
+/// address of the SQL text, so a text must neither change nor move.
 class Statements {
  public:
   using Replacements = std::initializer_list<Substitution>;
@@ -66,25 +66,25 @@ class Statements {
 
   [[nodiscard]] const Driver& driver() const noexcept { return driver_; }
   [[nodiscard]] const TableTexts& texts() const noexcept { return texts_; }
-  /// The dialect's text of that name, for code that serves all dialects. Aborts when there is none: the texts are ours.
+  /// Returns the dialect's query of that name. A missing one is a bug in waybill, so it aborts.
   [[nodiscard]] std::string_view text(std::string_view name) const;
   [[nodiscard]] Statement& named(std::string_view name) { return get(text(name)); }
 
-  /// `variant` (a constant) and `form` stand for the replacements in the key.
+  /// The cache key ignores `replacements`, so `variant` (a constant) and `form` must tell different ones apart.
   [[nodiscard]] Statement& get(std::string_view text, const char* variant = nullptr, Replacements replacements = {},
                                std::size_t form = 0);
-  /// With room for Statement::add_list() of `count` items, one at least. {table} is replaced by a constant.
+  /// Returns a statement for Statement::add_list() of `count` items, one at least. `table` must be a constant.
   [[nodiscard]] Statement& get_list(std::string_view text, std::size_t count, const char* table = nullptr);
-  /// With {rows} replaced by `count` times `row`.
+  /// Returns a statement with {rows} replaced by `count` copies of `row`.
   [[nodiscard]] Statement& get_rows(std::string_view text, std::size_t count, std::string_view row);
-  /// With replacements made at run time; not kept.
+  /// Prepares a statement without caching it, for replacements that are made at run time.
   [[nodiscard]] std::unique_ptr<Statement> prepare(std::string_view text, Replacements replacements = {}) const;
-  /// The same of SQL that is put together from what texts() has rendered.
+  /// Does the same for SQL that was assembled from results of texts().render().
   [[nodiscard]] std::unique_ptr<Statement> prepare_rendered(std::string sql) const;
 
-  /// The first column of the first row; 0 when there is none.
+  /// Returns the first column of the first row, or 0 if there is none.
   [[nodiscard]] std::int64_t integer(std::string_view text) { return first_integer(get(text)).value_or(0); }
-  /// Runs a DELETE by key. Its text takes a {list} and their number, or one key where lists have no places.
+  /// Runs a DELETE by keys. Its text takes a {list} and the count, or one key if `list_places` is false.
   template <class Keys>
   void remove(std::string_view text, const Keys& keys) {
     if (driver_.list_places)

@@ -1,5 +1,5 @@
 #pragma once
-// What a dialect does about the times that other programs write into its tables (docs/time-zones.md).
+// How a dialect deals with the times that other programs write into its tables (docs/time-zones.md).
 
 #include <optional>
 #include <span>
@@ -11,32 +11,30 @@
 
 namespace waybill::backends {
 
-/// Thread-confined, like its store.
+/// Thread-confined. Unless noted otherwise, methods that use the database must be called within work on the store.
 class StoreTimes {
  public:
-  /// The offsets that matter to a table now.
+  /// The current UTC offsets that matter for a table.
   struct Offsets {
-    Duration assumed{};              ///< of the zone in which it is read
-    std::optional<Duration> server;  ///< of the zone in which NOW() is, unless a session says otherwise
-    bool told{false};                ///< Somebody has named the zone.
+    Duration assumed{};              ///< The offset of the zone in which the table is read.
+    std::optional<Duration> server;  ///< The offset of NOW() in a session with default settings.
+    bool told{false};                ///< The zone was configured, not assumed.
   };
 
   virtual ~StoreTimes() = default;
 
-  /// The same for all stores that are open on one table, and for no other.
+  /// Returns a key that is equal for all stores that are open on the same table.
   [[nodiscard]] virtual std::string place() const = 0;
-  /// The table's times are numbers since 1970, which have no zone.
+  /// Returns true if the table's times are numbers since 1970, which have no zone.
   [[nodiscard]] virtual bool counts_only() const { return false; }
-  /// Within work on the store.
   [[nodiscard]] virtual Offsets offsets() = 0;
-  /// Within work on the store. Warnings only.
+  /// Returns warnings only.
   [[nodiscard]] virtual std::vector<Finding> findings() { return {}; }
-  /// Within work on the store. Times that were written in another unit than the table's get the right one: in these
-  /// events, and within a write transaction in their rows, too.
+  /// Corrects times that were written in the wrong unit. In a write transaction it corrects their rows, too.
   virtual void put_in_units(std::span<Event> /*events*/) {}
-  /// No transaction may be open. The same for the rows that the daily counts have not seen yet.
+  /// Does the same for the rows that the daily counts have not seen yet. No transaction may be open.
   virtual void before_rollup() {}
-  /// No transaction may be open. Goes over to the store's zone, if another program has changed that.
+  /// Switches to the store's new zone if another program has changed it. No transaction may be open.
   virtual void follow_zone() {}
 };
 

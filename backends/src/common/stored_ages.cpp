@@ -11,7 +11,7 @@ namespace waybill::backends {
 namespace {
 
 constexpr std::size_t kRedatedAtOnce = 100;
-constexpr std::chrono::milliseconds kBetweenRedatings{2};  // for other writers
+constexpr std::chrono::milliseconds kBetweenRedatings{2};  // Other writers get their turn meanwhile.
 constexpr std::size_t kAllFinished = std::numeric_limits<std::ptrdiff_t>::max();
 
 Statement& about_table(Statements& statements, std::string_view name, const char* table) {

@@ -1,5 +1,5 @@
 #pragma once
-// The ages of an SQL store's finished events.
+// Applies WrongTimesLog (ages.hpp) to the finished events of an SQL store.
 
 #include "common/ages.hpp"
 #include "common/open_store.hpp"
@@ -7,22 +7,21 @@
 
 namespace waybill::backends {
 
-/// Finished events last changed before a time, up to `most`. Within work on the store.
+/// Counts up to `most` finished events that were last changed before `before`. Call it within work on the store.
 [[nodiscard]] std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most);
 
-/// Thread-confined; no transaction may be open. `doing` is for errors.
+/// Thread-confined; no transaction may be open. `doing` goes into error messages.
 class StoredAges {
  public:
   StoredAges(OpenStore& store, IEventRepository& front) : store_(store), front_(front), log_(front) {}
 
-  /// A claim overwrites the times that tell how late it has been.
+  /// Learns the latest time in the store, before a claim overwrites it.
   void before_claim(const char* doing);
   void before_settling(const char* doing, std::span<const Settlement> settlements);
   void before_cancel();
-  /// Before archive or purge.
+  /// Redates events that were finished under a wrong clock. Call it before an archive or a purge.
   void start_ages();
   [[nodiscard]] bool has_undated() { return !log_.past(front_.now()).empty(); }
-  /// IStoreCare::count_due().
   [[nodiscard]] std::size_t count_due(Removal removal, Timestamp before, std::size_t most);
 
  private:

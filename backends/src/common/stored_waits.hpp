@@ -1,5 +1,5 @@
 #pragma once
-// Leases and retry times of an SQL store, for the watch over the clock.
+// The part of WaitRows (clock_watch.hpp) that all SQL stores share.
 
 #include "common/clock_watch.hpp"
 #include "common/open_store.hpp"
@@ -39,7 +39,6 @@ class StoredWaits : public WaitRows {
   }
 
  protected:
-  /// A row of the statements about expired leases.
   static ExpiredLease read_lease(const Statement& row) {
     const auto small = [&](int column) { return static_cast<std::int32_t>(row.integer(column)); };
     const auto text = [&](int column) { return std::string(row.text(column)); };
@@ -47,9 +46,9 @@ class StoredWaits : public WaitRows {
   }
 
  private:
-  /// `waits` or `restart_wait`, about the events of that status.
+  /// Prepares the query `waits` or `restart_wait` for the events of that status.
   virtual Statement& statement(std::string_view text, Status status) = 0;
-  /// The parameters of `waits` that say where to go on.
+  /// Adds the parameters that tell the query `waits` where to continue.
   virtual Statement& add_place(Statement& look, const WaitPlace& below) = 0;
 
   OpenStore& open_;

@@ -8,8 +8,8 @@
 namespace waybill::backends {
 namespace {
 
-/// A database user who has rights on the events alone can still deliver and purge them. The subscriptions then learn of
-/// it later, by their search through the whole table.
+/// Calls `tell` if the table has subscriptions. A database user with privileges on the events alone can still deliver
+/// and purge them; the subscriptions then notice it later, in their search through the whole table.
 template <class Tell>
 void if_subscribed(Statements& statements, const std::string& event_table, Tell tell) {
   try {

@@ -1,6 +1,6 @@
 #pragma once
-// What claims, cancellations and upkeep tell the subscriptions of a table, within their own transactions. Each function
-// costs one look at a note when the table has no subscription.
+// Claims, cancellations and upkeep use these functions, in their own transactions, to inform a table's subscriptions.
+// If the table has none, each function costs one read of a note.
 
 #include <bit>
 
@@ -8,22 +8,22 @@
 
 namespace waybill::backends {
 
-/// Whether that table has subscriptions. Its name is empty for biz_outbox_event.
+/// `event_table` is empty for biz_outbox_event.
 [[nodiscard]] bool has_subscriptions(Statements& statements, const std::string& event_table);
-/// Under which number the queue table keeps ISubscriptionTables::kChanged of that table. No subscription has it.
+/// Returns the queue number of ISubscriptionTables::kChanged for that table. No subscription has that number.
 [[nodiscard]] std::int64_t changed_queue(const std::string& event_table);
-/// ISubscriptionTables::has_fixed_create_time(). A user's column may be one that the server sets at each update.
+/// Returns false for a user's table, whose create_time may be a column that the server sets at each update.
 [[nodiscard]] inline bool has_fixed_create_time(const Table& table) { return table.traits().name.empty(); }
 
-/// Lists those of the events as changed that were not offered yet: once they are finished, no status leads to them.
+/// Queues the events that were not offered yet as changed, since no search by status finds them once finished.
 void note_claimed(Table& table, std::span<const Event> events);
-/// Lists the events as changed, so that their deliveries follow when they are cancelled or replaced.
+/// Queues the events as changed, so that their deliveries follow when they are cancelled or replaced.
 void note_changed(Table& table, std::span<const std::int64_t> ids);
-/// Erases the marks of events that leave the table, since their ids may be used again. `statements`: Table::upkeep().
+/// Erases the fan-out records of events that leave the table, as their ids may be reused. Pass Table::upkeep().
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids);
 
-/// Runs the INSERT of that name for all items; `add` adds the `places` of one. It goes in powers of two, so that few
-/// statements serve all numbers of rows.
+/// Runs the INSERT `name` for all items. `places` are the placeholders of one row, and `add` binds them. Rows are
+/// inserted in powers of two, so that few statements serve all counts.
 template <class Item, class Add>
 void put_rows(Statements& statements, std::string_view name, std::string_view places, std::span<const Item> items,
               Add add) {
@@ -37,7 +37,7 @@ void put_rows(Statements& statements, std::string_view name, std::string_view pl
   }
 }
 
-/// ISubscriptionTables::enqueue().
+/// Implements ISubscriptionTables::enqueue().
 void put_queued(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids, Timestamp since);
 
 }  // namespace waybill::backends

@@ -57,13 +57,13 @@ void erase_among(Statements& statements, std::string_view name, const Key& key, 
 
 std::int64_t read_id(const Statement& row) { return row.integer(0); }
 
-/// The pages of a history are kept as the marks of a table of this name, so they need no table or right of their own,
-/// and earlier releases pass over them. No real table has a quote in its name: require_valid().
+/// History pages are stored as the marks of a table with this name. So they need no table or privilege of their own,
+/// and earlier releases ignore them. require_valid() ensures that no real table has a quote in its name.
 std::string history_table(SubscriptionRows::Id subscription) { return "'" + std::to_string(subscription); }
 
 constexpr std::string_view kOwnId = "biz_outbox_event.id";
 
-// Not by render_sql(): the id may be names of an adopted table. Its name has no quote: require_valid().
+// render_sql() can't be used, as `event_id` may hold an adopted table's placeholders. `table` has no quote.
 std::string unowed_in(Statements& statements, const std::string& table, std::string_view event_id) {
   if (!has_subscriptions(statements, table)) return {};
   std::string condition(statements.text("unowed"));
@@ -79,7 +79,7 @@ std::string unowed_in(Statements& statements, const std::string& table, std::str
 
 }  // namespace
 
-// On a server the note is the lock. In a cluster it is the write to it that makes one of two transactions begin again.
+// On a server, the note's row is the lock. In a cluster, the write makes one of two transactions start again.
 void lock_subscriptions(Table& table) {
   table.rows().named("add_note").add(note_name(table, kSubscriptionsNote), "").run();
 }
@@ -278,7 +278,7 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_by_time(Id subsc
                  read_held);
 }
 
-// The dead stand apart in the index, so that those who skip them walk none.
+// The index keeps dead deliveries apart, so that a subscription that skips them does not scan them.
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscription, Id aggregate, DeadHead dead,
                                                                    std::size_t limit) {
   std::vector<Held> rows = rows_of(named("held_of").add(subscription, aggregate, 0, limit), read_held);

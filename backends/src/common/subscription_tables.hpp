@@ -1,32 +1,32 @@
 #pragma once
-// The tables of subscriptions in an SQL store, and what they keep upkeep from removing.
+// The subscription tables of an SQL store, and the conditions that keep upkeep from removing what they need.
 
 #include "common/open_store.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill::backends {
 
-/// The condition that no subscription needs the event with that id. Empty: the table has no subscriptions.
+/// Returns the condition that no subscription needs the event, or nothing if the table has no subscriptions.
 [[nodiscard]] std::string unowed(Table& table, std::string_view event_id = "biz_outbox_event.id");
-/// The same for Table::upkeep(), or for biz_outbox_event on anybody's connection.
+/// Returns the same for Table::upkeep(), or for biz_outbox_event on any connection.
 [[nodiscard]] std::string unowed(Statements& statements);
-/// To the end of the transaction, nobody else changes what the subscriptions of the table need.
+/// Keeps others from changing what the table's subscriptions need, until the transaction ends.
 void lock_subscriptions(Table& table);
-/// Within the transaction that removes these events: those that no subscription needs even now, since a replay may have
-/// queued one after they were found. It takes the subscriptions' lock, so no replay can do so until the commit.
+/// Returns the ids that no subscription needs even now, since a replay may have queued one after it was found. Call it
+/// in the transaction that removes them: it takes the subscriptions' lock, which holds replays off until then.
 [[nodiscard]] std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids);
-/// Statements::get() of a text in which {unowed} ends a WHERE. {table} is replaced by a constant.
+/// Like Statements::get(), for a query whose WHERE ends in {unowed}. `table` must be a constant.
 [[nodiscard]] Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition,
                                      const char* table = nullptr);
 
-/// Subscriptions::forget_history(), after the last batch of a purge.
+/// Calls Subscriptions::forget_history() after the last batch of a purge, and ignores its errors.
 void purge_history(IEventRepository& store, Timestamp before);
 
-/// Adds the places of `id >= ? … LIMIT ?`, or of `<=` for a walk backwards.
+/// Binds the parameters of `id >= ? … LIMIT ?`, or of `id <= ?` for a walk backwards.
 Statement& add_walk(Statement& statement, const ISubscriptionTables::Walk& walk, bool with_sign);
 [[nodiscard]] bool has_signed_ids(const Statements& statements);
 
-/// A dialect adds how it creates them, waits, and lists events.
+/// SqlRepository adds the methods that depend on the dialect: creating the tables, waiting and listing events.
 class SqlSubscriptionTables : public ISubscriptionTables {
  public:
   explicit SqlSubscriptionTables(OpenStore& store) : open_(store) {}
@@ -76,7 +76,7 @@ class SqlSubscriptionTables : public ISubscriptionTables {
  private:
   [[nodiscard]] const std::string& event_table() { return open_.table().traits().name; }
   [[nodiscard]] Statement& named(std::string_view name) { return open_.rows().named(name); }
-  /// The number under which the queue table keeps that queue.
+  /// Returns the number under which the queue table stores that subscription's queue.
   [[nodiscard]] Id queue_of(Id subscription);
 
   OpenStore& open_;

@@ -9,31 +9,31 @@
 
 namespace waybill::backends {
 
-/// Which rows a question is about. `listed`: those that have an id.
-/// `one`: with a number as its parameter; `archived`: the same in the archive; `keyed`: with a key.
+/// Selects the rows that a query sees. The `listed` views have only rows with an id. `one` and `archived` take an event
+/// number as their parameter, and `keyed` takes a key.
 enum class View { all, unfinished, listed, listed_unfinished, one, archived, keyed };
 
 struct WrongTimes;
 
-/// Events to append. It outlives a transaction that is repeated, and its connection.
+/// The events of one append. It outlives a transaction that is repeated, and a connection that is reopened.
 struct Batch {
   std::span<const NewEvent> events;
-  std::vector<std::int64_t> given_ids{};  ///< by the last try that inserted the event; 0: by none
-  std::uint64_t dropped{0};               ///< by a full buffer, to make room
+  std::vector<std::int64_t> given_ids{};  ///< The id from the last attempt that inserted each event, or 0.
+  std::uint64_t dropped{0};               ///< The events that a full buffer dropped to make room.
   bool may_drop{true};                    ///< If not, a full buffer refuses the batch whatever its `on_full` says.
 };
 
-/// Tied to one connection; thread-confined. Its methods run within the store's transactions.
+/// It belongs to one connection and is thread-confined. Its methods run within the store's transactions.
 class Table {
  public:
   struct Traits {
-    std::string name;      ///< that its notes and attempts are kept under; empty for biz_outbox_event
-    bool archive;          ///< it has an archive and daily counts
-    bool bounded;          ///< the store's bounds hold for it, and its finished events may go to make room
-    bool other_writers;    ///< other programs write to rows() with plain SQL
-    bool search_writes;    ///< to_change() needs a write transaction
-    bool signed_ids;       ///< those of view() are compared as numbers with a sign, whatever the dialect's are
-    bool late_ids{false};  ///< an event has the id 0 until a relay has seen it
+    std::string name;      ///< The scope of its notes and attempts. It is empty for biz_outbox_event.
+    bool archive;          ///< It has an archive and daily counts.
+    bool bounded;          ///< The store's size limits apply, and finished events may be purged to make room.
+    bool other_writers;    ///< Other programs write to rows() with plain SQL.
+    bool search_writes;    ///< to_change() needs a write transaction.
+    bool signed_ids;       ///< The ids of view() are compared as signed numbers, whatever the dialect does.
+    bool late_ids{false};  ///< An event has the id 0 until a relay has seen it.
   };
   enum class Use { archive, daily_counts, replay };
   using Scan = std::function<ClaimResult()>;
@@ -45,68 +45,68 @@ class Table {
   Table& operator=(const Table&) = delete;
 
   [[nodiscard]] const Traits& traits() const noexcept { return traits_; }
-  /// Adds an event's id to a statement of view() or upkeep(), with or without a sign as the table's key has it.
+  /// Adds an event's id to a statement of view() or upkeep(), signed or unsigned like the table's key.
   Statement& add_key(Statement& statement, std::int64_t id) const {
     return traits_.signed_ids ? statement.add(id) : statement.add_id(id);
   }
-  /// Statements on the rows that hold the state of delivery: claims, settlements, leases.
+  /// Returns the statements on the rows that hold the delivery state: claims, settlements and leases.
   [[nodiscard]] virtual Statements& rows() = 0;
-  /// Statements that read whole events.
+  /// Returns the statements that read whole events.
   [[nodiscard]] virtual Statements& view(View which) = 0;
-  /// Statements on the table that producers write: they look after finished events, and keep its counters.
+  /// Returns the statements on the producers' table, which remove finished events and keep its counters.
   [[nodiscard]] virtual Statements& upkeep() = 0;
-  /// upkeep(), or StorageError `invalid` that says what to do instead.
+  /// Returns upkeep(), or throws StorageError `invalid` with advice if the table does not support that use.
   virtual Statements& require(Use /*use*/) { return upkeep(); }
 
   [[nodiscard]] virtual std::vector<AppendResult> append(Batch& batch) = 0;
-  /// In the table, or else in its archive.
+  /// Searches the table, and then its archive.
   [[nodiscard]] virtual std::optional<Event> find(std::string_view event_no) = 0;
-  /// `scan` claims of rows().
+  /// Calls `scan`, which claims events in rows(), and adds what this kind of table needs.
   [[nodiscard]] virtual ClaimResult claim(const ClaimRequest& request, const Scan& scan) = 0;
-  /// The ids of the events that a command by hand is to change. `ask` lists events.
+  /// Returns the ids of the events that an operator's command is to change. `ask` lists events.
   [[nodiscard]] virtual std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit,
                                                             const Ask& ask) = 0;
-  /// What `doctor` says of this kind of table.
+  /// Returns the findings for `doctor` that are specific to this kind of table.
   [[nodiscard]] virtual std::vector<Finding> findings() = 0;
 
-  /// Its share of IStoreCare::writer_findings().
+  /// Returns the table's part of IStoreCare::writer_findings().
   [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
 
-  /// Locks the rows that a change of these events writes to, without waiting. Returns the events of which another
-  /// transaction holds such a lock. A database that has one writer at a time has none.
+  /// Locks the rows that a change of these events would write, without waiting. Returns the events that another
+  /// transaction has locked, which are none in a database with one writer at a time.
   [[nodiscard]] virtual std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> /*ids*/) { return {}; }
 
-  // For a table whose events are not in rows() alone:
+  // The rest matters only for a table whose events are not stored in rows() alone.
 
-  /// Once, when a store is opened for writing. Throws StorageError `schema`.
+  /// Is called once when a store is opened for writing. Throws StorageError `schema`.
   virtual void check_at_start(const LogSink& /*log*/) {}
-  /// Whether a claim writes to other rows than those of rows().
+  /// Returns whether a claim also writes to rows outside of rows().
   [[nodiscard]] virtual bool shows_claims() const { return false; }
-  /// These have changed in rows().
+  /// Copies the state of these events from rows() to the user's table.
   virtual void show(std::span<const std::int64_t> /*ids*/) {}
   virtual void show_settled(std::span<const Settlement> /*settlements*/, std::span<const SettleStatus> /*statuses*/) {}
   virtual void rolled_back() noexcept {}
-  /// Another connection has committed since the last claim. Only a store that knows says so; others must be polled.
+  /// Reports that another connection has committed since the last claim. Stores that can't tell never call it.
   virtual void note_commit() noexcept {}
-  /// A number that changes when there may be events that are not in rows() yet.
+  /// Returns a number that changes when there may be events that are not in rows() yet.
   [[nodiscard]] virtual std::int64_t sign() { return 0; }
-  /// Brings new rows into rows() as a claim would. Unless it `waits`, it leaves that to another connection that is at
-  /// it. Returns whether there may be more.
+  /// Registers new rows in rows() as a claim would, and returns whether there may be more. Unless it `waits`, it leaves
+  /// that to another connection that is already doing so.
   virtual bool discover(bool /*waits*/) { return false; }
-  /// Where subscriptions know events by the table's own keys: the first few thousand unfinished rows that have no mark.
-  /// Otherwise nullopt, and rows() has the events that subscriptions can know.
+  /// Where subscriptions know events by the table's own keys, returns the first few thousand unfinished rows without a
+  /// mark. Otherwise returns nullopt, and rows() has all events that subscriptions can know.
   [[nodiscard]] virtual std::optional<std::vector<std::int64_t>> unmarked_rows() { return std::nullopt; }
-  /// Purge where there is no archive; how many.
+  /// Purges finished events from a table without an archive, and returns their number.
   virtual std::size_t remove_finished(Timestamp /*before*/, std::size_t /*limit*/) { return 0; }
-  /// How many of those there are, up to `most`.
+  /// Counts the events that remove_finished() would remove, up to `most`.
   [[nodiscard]] virtual std::size_t count_finished(Timestamp /*before*/, std::size_t /*most*/) { return 0; }
-  /// WrongTimesLog::Redate where there is no archive; how many. Only a time that waybill writes is changed.
+  /// Does WrongTimesLog::Redate without an archive, and returns the count. It only changes times that waybill writes.
   virtual std::size_t redate(const WrongTimes& /*wrong*/, Timestamp /*time*/, std::size_t /*most*/) { return 0; }
-  /// A time that has come, by its newest events.
+  /// Returns the latest time among its newest events, which must therefore have passed.
   [[nodiscard]] virtual std::optional<Timestamp> latest_change() { return std::nullopt; }
-  /// The script that makes what it needs beside the migrations.
+  /// Returns the script that creates what the table needs in addition to the migrations.
   [[nodiscard]] virtual std::string schema() { return {}; }
-  /// Those of the parts that it works with.
+  /// Returns those of the parts that this table uses.
   [[nodiscard]] virtual std::vector<MissingPart> needed(std::vector<MissingPart> parts) const { return parts; }
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// What the database says of a table.
+// The columns and indexes of a table, as the database's catalogue reports them.
 
 #include <cstddef>
 #include <string>
@@ -13,29 +13,29 @@ namespace waybill::backends {
 struct TableFacts {
   struct Column {
     std::string name;
-    std::string type;          ///< as declared, in small letters
-    std::string collation;     ///< " COLLATE …" or nothing
-    std::size_t max_chars{0};  ///< 0: no bound
+    std::string type;          ///< The declared type, in lower case.
+    std::string collation;     ///< Either " COLLATE …" or empty.
+    std::size_t max_chars{0};  ///< 0 means no limit.
     bool nullable{true};
-    bool auto_increment{false};  ///< MySQL only
-    bool auto_updated{false};    ///< MySQL: the server sets it at each UPDATE
+    bool auto_increment{false};  ///< It is only set for MySQL.
+    bool auto_updated{false};    ///< MySQL sets the column at each UPDATE.
   };
   struct Index {
     std::string name;
     std::vector<std::string> columns;
     bool unique{false};
   };
-  std::string name;                      ///< as the database spells it
-  std::vector<Column> columns;           ///< none: there is no such table
-  std::vector<std::string> primary_key;  ///< its columns, in order
-  std::vector<Index> indexes;            ///< SQLite: without a primary key that is the row's own number
+  std::string name;             ///< It is spelt as in the database.
+  std::vector<Column> columns;  ///< They are empty if there is no such table.
+  std::vector<std::string> primary_key;
+  std::vector<Index> indexes;  ///< In SQLite they do not include a rowid primary key.
 
-  /// In any letter case, as the databases take it. nullptr: it has none of that name.
+  /// Ignores letter case, as the databases do. Returns nullptr if there is no such column.
   [[nodiscard]] const Column* column(std::string_view wanted) const;
 };
 
-/// Of the table with that name, or else with that name in another letter case. Throws StorageError `denied` where the
-/// table only seems to be missing.
+/// Reads the table with that name, trying other letter cases too. Throws StorageError `denied` if the table only seems
+/// to be missing because this user may not see it.
 [[nodiscard]] TableFacts read_facts(Statements& statements, const std::string& table);
 
 }  // namespace waybill::backends

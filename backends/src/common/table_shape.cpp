@@ -6,10 +6,10 @@
 namespace waybill::backends {
 namespace {
 
-/// Views into one text. A quoted name or text, a comment and a whole bracket are one word each.
+/// The tokens of one text. A quoted name or string, a comment and a whole bracket are one token each.
 using SqlWords = std::span<const std::string_view>;
 
-/// Just behind the quoted text or the comment that begins at `at`; `at` itself when none begins there.
+/// Returns the end of the quoted text or comment that begins at `at`, or `at` itself if none begins there.
 std::size_t end_of_quoted(std::string_view sql, std::size_t at, bool escapes) {
   const auto behind = [&](std::string_view end) { return std::min(sql.find(end, at + 1), sql.size() - end.size()); };
   if (sql.substr(at, 2) == "--") return behind("\n") + 1;
@@ -36,7 +36,7 @@ std::size_t end_of_word(std::string_view sql, std::size_t at, bool escapes) {
   return at;
 }
 
-/// Of the comments only those stay that a server reads.
+/// Drops all comments except the executable ones of MySQL and MariaDB.
 std::vector<std::string_view> sql_words(std::string_view sql, bool escapes) {
   std::vector<std::string_view> words;
   for (std::size_t at = 0; (at = sql.find_first_not_of(" \t\r\n", at)) != std::string_view::npos;) {
@@ -62,7 +62,7 @@ std::string as_written(SqlWords words) {
   return words.empty() ? std::string{} : std::string(words.front().data(), words.back().data() + words.back().size());
 }
 
-/// `choices`: in small letters, each between two blanks.
+/// `choices` must be in lower case, with a blank on both sides of each.
 bool is_one_of(SqlWords words, std::size_t at, std::string_view choices) {
   return at < words.size() && choices.find(" " + in_small_letters(words[at]) + " ") != std::string_view::npos;
 }
@@ -77,7 +77,7 @@ std::size_t place_of_bracket(SqlWords words) {
   return static_cast<std::size_t>(std::find_if(words.begin(), words.end(), opens) - words.begin());
 }
 
-/// The words within the first bracket.
+/// Returns the tokens within the first bracket.
 std::vector<std::string_view> in_bracket(SqlWords words, bool escapes) {
   const std::size_t at = place_of_bracket(words);
   if (at == words.size() || words[at].size() < 2) return {};
@@ -91,7 +91,7 @@ KeyShape key_in(SqlWords words, std::string_view name, bool unique) {
   return key;
 }
 
-/// Whether a clause of a column's definition begins at `at`. The one before it began at `open`.
+/// Returns whether a clause of a column's definition begins at `at`. The previous clause began at `open`.
 bool begins_clause(SqlWords words, std::size_t at, std::size_t open) {
   if (is_one_of(words, at - 1, " not default set always ") && at > 1) return false;
   if (is_one_of(words, at, " on "))
@@ -127,7 +127,7 @@ void take_column(SqlWords words, TableShape& table) {
   ColumnShape column;
   column.name = bare_name(words.front());
   column.text = as_written(words);
-  std::size_t open = 0;  // 0: still within the type
+  std::size_t open = 0;  // It stays 0 while the type is being read.
   for (std::size_t at = 1; at <= words.size(); ++at) {
     if (at < words.size() && !begins_clause(words, at, open)) continue;
     if (open == 0)

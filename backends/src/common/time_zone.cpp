@@ -18,7 +18,7 @@ constexpr std::size_t kZoneHeaderBytes = 44;
 
 bool is_moved(Timestamp time) { return time >= TimeZone::kFirstMoved && time < TimeZone::kEndOfMoved; }
 
-/// A `+` that has been through a form's encoding arrives as a space.
+/// Accepts a space in place of `+`, which is how form encoding delivers it.
 std::optional<Duration> offset_named(std::string_view text) {
   TextCursor cursor(text);
   const bool utc = cursor.skip("UTC") || cursor.skip("utc") || cursor.skip("GMT") || cursor.skip("Z");
@@ -41,7 +41,7 @@ std::string zone_file(std::string_view name) {
   return bytes;
 }
 
-/// Big-endian, with a sign. What lies beyond the end counts as zeros.
+/// Reads a signed big-endian number. Bytes beyond the end count as zeros.
 std::int64_t number_at(std::string_view bytes, std::uint64_t at, unsigned width) {
   std::uint64_t value = 0;
   for (std::uint64_t place = at; place < at + width; ++place)
@@ -64,7 +64,7 @@ struct ZoneHistory {
   }
 };
 
-/// `[+-]h[:mm[:ss]]` of a TZ string.
+/// Parses `[+-]h[:mm[:ss]]` in a TZ string.
 std::optional<Duration> rule_time(TextCursor& text) {
   const bool negative = text.skip("-");
   text.skip("+");
@@ -76,7 +76,7 @@ std::optional<Duration> rule_time(TextCursor& text) {
   return negative ? -time : time;
 }
 
-/// The local time that `,Mmonth.week.day[/time]` means in a year. Week 5 is the last.
+/// Returns the local time that `,Mmonth.week.day[/time]` means in that year. Week 5 is the last one.
 std::optional<Timestamp> rule_moment(TextCursor& text, int year) {
   using namespace std::chrono;
   const auto part = [&](const char* mark) { return text.skip(mark) ? text.number(1, 2) : std::nullopt; };
@@ -112,7 +112,7 @@ void follow_rule(std::string_view rule, Timestamp listed_until, ZoneHistory& his
   }
 }
 
-/// RFC 8536: a header and data with times of 32 bits, the same again with 64 bits, and the rule between two newlines.
+/// Parses RFC 8536: a header and data with 32-bit times, both again with 64 bits, and the rule between newlines.
 std::optional<ZoneHistory> read_zone_file(std::string_view bytes) {
   const auto count = [&](unsigned which) { return static_cast<std::uint32_t>(number_at(bytes, 20 + 4 * which, 4)); };
   const auto size = [&](std::uint64_t width) {
@@ -126,7 +126,7 @@ std::optional<ZoneHistory> read_zone_file(std::string_view bytes) {
   const auto offset_of = [&](std::int64_t kind) {
     return Duration{std::chrono::seconds{number_at(bytes, kinds + count(3) + 6 * static_cast<std::uint64_t>(kind), 4)}};
   };
-  constexpr std::int64_t kFarthest = 1LL << 40;  // seconds; some files begin with the big bang
+  constexpr std::int64_t kFarthest = 1LL << 40;  // In seconds; some files begin with the big bang.
   ZoneHistory history{offset_of(0), {}};
   Timestamp at{};
   for (std::uint64_t index = 0; index < count(3); ++index) {
@@ -138,13 +138,13 @@ std::optional<ZoneHistory> read_zone_file(std::string_view bytes) {
   return history;
 }
 
-/// `time` plus the offset that belongs to it. `sign` is -1 for a local time, whose changes are where to_utc() has them.
+/// Returns SQL that adds the zone's offset to `time`. With a `sign` of -1 it converts from local time, like to_utc().
 std::string moved_sql(const TimeZone& zone, const std::string& time, int sign, Timestamp from, Timestamp until) {
   if (zone.is_utc()) return time;
   if (time == "?")
     return "(SELECT " + moved_sql(zone, "given", sign, from, until) +
            " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
-  constexpr std::int64_t kSecondsTo1970 = 62167219200;  // as TO_SECONDS() counts
+  constexpr std::int64_t kSecondsTo1970 = 62167219200;  // TO_SECONDS() counts from the year 0.
   std::string bounds;
   std::string offsets;
   const auto add = [&](Timestamp at, Duration offset) {
@@ -172,7 +172,7 @@ std::shared_ptr<const TimeZone> TimeZone::named(std::string_view text) {
   if (text.empty()) return nullptr;
   if (std::shared_ptr<const TimeZone> zone = find(text)) return zone;
   throw ConfigError("time_zone: '" + std::string(text) +
-                    "' is no offset like +08:00, and no name like Asia/Shanghai that this machine knows; names come "
+                    "' is neither an offset like +08:00 nor a known zone like Asia/Shanghai; zone names come "
                     "with the package tzdata");
 }
 
@@ -202,7 +202,7 @@ Timestamp TimeZone::from_steady(Timestamp local) const {
   const auto next = std::partition_point(changes_.begin(), changes_.end(),
                                          [&](auto& one) { return one.at + std::max(one.before, one.after) <= local; });
   if (next == changes_.end() || local < next->at + std::min(next->before, next->after)) return to_utc(local);
-  if (next->before < next->after) return next->at;  // The clocks skip it, so it has come when they do.
+  if (next->before < next->after) return next->at;  // The clocks skip this time, so it comes with the change.
   return next->at - (next->before - next->after) + 2 * (local - (next->at + next->after));
 }
 

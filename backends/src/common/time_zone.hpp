@@ -1,5 +1,5 @@
 #pragma once
-// A time zone by its name or its offset, and the conversions between UTC and what its clocks show.
+// Time zones, given by name or offset, and conversions between UTC and local time.
 
 #include <memory>
 #include <string>
@@ -10,9 +10,8 @@
 
 namespace waybill::backends {
 
-/// A zone's offsets from 1970 to 2100; before and after, the nearest one holds. A local time is kept as the Timestamp
-/// that has its digits. Times at the very ends of the calendar stand for "always" and "never", and are not moved.
-/// Immutable.
+/// Immutable. It has the offsets from 1970 to 2100; outside that range the nearest one applies. A local time is the
+/// Timestamp with the same digits. Times at the ends of the calendar mean "always" and "never", and stay unchanged.
 class TimeZone {
  public:
   struct Change {
@@ -23,9 +22,9 @@ class TimeZone {
   static constexpr Timestamp kFirstMoved{std::chrono::sys_days{std::chrono::year{2} / 1 / 1}};
   static constexpr Timestamp kEndOfMoved{std::chrono::sys_days{std::chrono::year{9999} / 1 / 1}};
 
-  /// `UTC`, an offset (`+08:00`, `+0530`, `GMT+8`), or a name in this machine's zone files. nullptr: none of these.
+  /// Accepts `UTC`, an offset (`+08:00`, `+0530`, `GMT+8`) or the name of a zone file. Otherwise returns nullptr.
   [[nodiscard]] static std::shared_ptr<const TimeZone> find(std::string_view text);
-  /// As find(), but nullptr is for an empty text only. Throws ConfigError.
+  /// Like find(), but returns nullptr only for an empty text, and throws ConfigError for an unknown zone.
   [[nodiscard]] static std::shared_ptr<const TimeZone> named(std::string_view text);
 
   TimeZone(std::string name, Duration first, std::vector<Change> changes)
@@ -38,11 +37,11 @@ class TimeZone {
   [[nodiscard]] Duration offset_at(Timestamp time) const;
 
   [[nodiscard]] Timestamp to_local(Timestamp time) const;
-  /// Of a time that the clocks show twice, or skip, the later reading: nothing is due before its time.
+  /// For a local time that occurs twice or never, returns the later reading, so that nothing is due early.
   [[nodiscard]] Timestamp to_utc(Timestamp local) const;
 
-  /// The same for a table whose times the database compares with each other, as it does with leases. This clock never
-  /// runs backwards: where others show an hour twice, it takes two hours to pass through it.
+  /// These convert for a table whose times the database compares, such as leases. That local clock never runs
+  /// backwards: it takes two hours to pass through an hour that other clocks show twice.
   [[nodiscard]] Timestamp to_steady(Timestamp time) const;
   [[nodiscard]] Timestamp from_steady(Timestamp local) const;
 
@@ -52,14 +51,14 @@ class TimeZone {
   std::vector<Change> changes_;
 };
 
-/// `+08:00`.
+/// Formats an offset like `+08:00`.
 [[nodiscard]] std::string format_offset(Duration offset);
 
-// The conversions as expressions of MySQL, whose own CONVERT_TZ() knows no names until its zone tables are loaded. A
-// `time` of `?` stands once in the result.
+// These return the conversions as MySQL expressions, because CONVERT_TZ() knows no names until the server's zone tables
+// are loaded. If `time` is `?`, it occurs once in the result.
 
 [[nodiscard]] std::string to_utc_sql(const TimeZone& zone, const std::string& time);
-/// With the changes between `from` and `until` only, where a short text matters.
+/// To keep the text short, it covers only the changes between `from` and `until`.
 [[nodiscard]] std::string to_local_sql(const TimeZone& zone, const std::string& time,
                                        Timestamp from = TimeZone::kFirstMoved, Timestamp until = TimeZone::kEndOfMoved);
 

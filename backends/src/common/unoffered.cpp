@@ -1,4 +1,4 @@
-// The searches of SqlSubscriptionTables for pending events that were not offered.
+// Finds the pending events that have not been offered to the subscriptions yet.
 
 #include <array>
 #include <deque>
@@ -28,7 +28,7 @@ std::vector<PendingRow> pending_rows(Table& table, Statement& look) {
   });
 }
 
-/// The pending events with this due time behind `after`, or with `later` those of all later times.
+/// Returns the pending events after `place` that have its due time, or with `later` those of all later times.
 std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::PendingPlace& place, bool later,
                                      std::size_t limit) {
   constexpr std::array<std::string_view, 4> kDue{"IS NULL", "= ?", "IS NOT NULL", "> ?"};
@@ -41,8 +41,8 @@ std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::Pe
   return pending_rows(table, add_walk(look, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)));
 }
 
-/// Walks back from the event through its aggregate, up to one that was offered: all before that one were offered with
-/// it. Adds the others to `found`. Returns where it stopped, or nullopt when nothing stands before them.
+/// Walks back from the event through its aggregate, adding events to `found`, until it meets an offered one; all
+/// earlier ones were offered with that. Returns its id, or nullopt at the start of the aggregate.
 std::optional<std::int64_t> walk_back(Table& table, const Event& event, std::size_t most,
                                       ISubscriptionTables::Ids& found) {
   constexpr std::size_t kLargestPage = 1024;
@@ -68,7 +68,7 @@ std::optional<std::int64_t> walk_back(Table& table, const Event& event, std::siz
 
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<PendingPlace>& place, std::size_t limit) {
   Table& table = open_.table();
-  // These may not be in rows() yet. Only rows() tells of a row that has the id and the mark of an earlier one.
+  // The unmarked rows may not be in rows() yet. But only rows() reveals a row that reuses an id and its mark.
   Ids ids = place ? Ids{} : table.unmarked_rows().value_or(Ids{});
   const PendingPlace from = std::exchange(place, std::nullopt).value_or(PendingPlace{});
   for (const bool later : {false, true}) {
@@ -86,12 +86,12 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
                                                                    std::size_t limit) {
   Table& table = open_.table();
   if (std::optional<Ids> unmarked = table.unmarked_rows()) return std::move(*unmarked);
-  // A dialect that has this text makes the index when order is first asked for.
+  // A dialect that has this query creates the index when order is first needed.
   if (!table.rows().driver().text("order_index").empty()) named("order_index").run();
   std::vector<const Event*> latest_first(events.begin(), events.end());
   std::sort(latest_first.begin(), latest_first.end(),
             [&](const Event* a, const Event* b) { return is_before(b->id, a->id); });
-  std::map<std::pair<std::string_view, std::string_view>, std::optional<Id>> stops;  // by aggregate
+  std::map<std::pair<std::string_view, std::string_view>, std::optional<Id>> stops;  // For each aggregate.
   Ids found;
   for (const Event* event : latest_first) {
     const auto [stop, is_first] = stops.try_emplace({event->aggregate_type, event->aggregate_id});

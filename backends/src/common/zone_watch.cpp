@@ -18,14 +18,14 @@ using Minutes = std::chrono::minutes;
 
 constexpr std::size_t kNewestLookedAt = 32;
 constexpr std::chrono::seconds kPatrolEvery{3};
-constexpr Duration kWritersSkew = Minutes{1};   ///< that a writer's clock may be ahead
-constexpr Duration kPromptly = Minutes{2};      ///< An event is seen, or claimed, so soon after it was written.
-constexpr Duration kWorthTelling = Minutes{5};  ///< So much of an age must not be hidden without a word.
+constexpr Duration kWritersSkew = Minutes{1};   ///< A writer's clock may be ahead by so much.
+constexpr Duration kPromptly = Minutes{2};      ///< A prompt relay sees or claims an event within this time.
+constexpr Duration kWorthTelling = Minutes{5};  ///< A larger error in the ages is reported.
 constexpr Duration kLeastZoneShift = Minutes{15};
 constexpr Duration kSameStatement = std::chrono::seconds{2};
 constexpr Duration kMostZoneShift = std::chrono::hours{26};
 
-/// The least offset in use somewhere that is not below `least`.
+/// Returns the smallest offset of any real zone that is not below `least`.
 std::optional<Duration> zone_from(Duration least) {
   constexpr std::array kBetweenHours{-570, -210, -150, 210, 270, 330, 345, 390, 525, 570, 630, 765, 825};  // minutes
   Duration zone = std::max(std::chrono::ceil<std::chrono::hours>(least), std::chrono::hours{-11});
@@ -41,12 +41,12 @@ bool was_claimed_by_us(const Event& event) {
   return event.last_publish_time && !is_whole_second(*event.last_publish_time);
 }
 
-/// The event was there by then.
+/// Returns a time at which the event is known to have existed.
 Timestamp witnessed(const Event& event, Timestamp now) {
   return was_claimed_by_us(event) ? *event.last_publish_time : now;
 }
 
-/// How far create_time is ahead of the time by which the event was there: its writer's shift, less the time between.
+/// Returns how far create_time is ahead of witnessed(): the writer's shift, less the time that the event waited.
 Duration lead_of(const Event& event, Timestamp now) {
   return std::clamp(event.create_time, Timestamp{}, TimeZone::kEndOfMoved) -
          std::clamp(witnessed(event, now), Timestamp{}, TimeZone::kEndOfMoved);
@@ -54,13 +54,13 @@ Duration lead_of(const Event& event, Timestamp now) {
 
 bool fits_shift(Duration lead, Duration shift) { return lead <= shift + kWritersSkew && lead >= shift - kPromptly; }
 
-/// Neither a retry nor a schedule explains why it was witnessed late.
+/// Returns true if neither a retry nor a schedule can explain a late claim.
 bool had_no_wait(const Event& event, Timestamp now) {
   return event.retry_count == 0 &&
          (!event.next_retry_time || *event.next_retry_time < witnessed(event, now) - kLeastZoneShift);
 }
 
-/// The shift to the west that fits the event, if it was witnessed promptly.
+/// Returns the westward shift that explains the event's times, assuming that it was seen promptly.
 std::optional<Duration> western_shift(const Event& event, Timestamp now, Duration assumed) {
   const Duration lead = lead_of(event, now);
   const std::optional<Duration> zone = zone_from(assumed + lead - kWritersSkew);
@@ -68,7 +68,7 @@ std::optional<Duration> western_shift(const Event& event, Timestamp now, Duratio
   return *zone - assumed;
 }
 
-// One old event proves nothing, since it may have waited. But a backlog does not keep each event for the same hours.
+// One old event proves nothing, since it may have waited. But a backlog does not delay each by the same hours.
 std::optional<Duration> steady_western_shift(std::span<const Event> events, Timestamp now, Duration assumed) {
   std::vector<const Event*> claimed;
   for (const Event& event : events)
@@ -81,7 +81,7 @@ std::optional<Duration> steady_western_shift(std::span<const Event> events, Time
   return apart && std::all_of(claimed.begin(), claimed.end(), agrees) ? shift : std::nullopt;
 }
 
-/// One event is enough for a zone that is likely anyway: the newest, or one that seems older than those before it.
+/// For a zone that is likely anyway, one event is enough: the newest, or one that seems older than earlier ones.
 bool shows_western_shift(std::span<const Event> events, Timestamp now, Duration shift) {
   for (std::size_t at = 0; at < events.size(); ++at) {
     const Event& event = events[at];
@@ -94,7 +94,7 @@ bool shows_western_shift(std::span<const Event> events, Timestamp now, Duration 
   return false;
 }
 
-/// NOW() as its due time, beside a create_time from the column's default.
+/// Detects a due time from NOW() beside a create_time from the column's default.
 bool is_due_after_shift(const Event& event, Duration shift) {
   return event.publish_status == Status::pending && !event.last_publish_time && event.next_retry_time &&
          *event.next_retry_time >= event.create_time + shift - kSameStatement &&
@@ -145,7 +145,7 @@ std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::o
   if (sample.counts_only) return std::nullopt;
   if (const std::optional<Duration> shift = steady_western_shift(events, now, offsets.assumed))
     return Shift{*shift, offsets.assumed + *shift};
-  if (offsets.told) return std::nullopt;  // What follows are only signs, which the user's word outweighs.
+  if (offsets.told) return std::nullopt;  // The checks below are only hints, which a configured zone outweighs.
   for (const Duration shift : {to_server, -offsets.assumed}) {
     if (shift < -kLeastZoneShift && shows_western_shift(events, now, shift))
       return Shift{shift, offsets.assumed + shift};
@@ -156,7 +156,7 @@ std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::o
   return std::nullopt;
 }
 
-// What was not there at the last patrol has been written since, whatever it says.
+// An event that was not there at the last patrol has been written since, whatever its create_time says.
 std::optional<ZoneWatch::Shift> ZoneWatch::shift_of_arrivals(const Sample& sample) const {
   if (!patrolled_) return std::nullopt;
   std::optional<Duration> common;
@@ -176,7 +176,7 @@ Finding ZoneWatch::finding_of(const Shift& shift, const Sample& sample) {
   if (!shift.zone || sample.counts_only)
     return {Finding::Level::warning, "future-times",
             "events say that they were created up to " + size + " from now, so their ages are not known",
-            std::string("unless this clock was set back, mend their writer's clock") +
+            std::string("unless this clock was set back, correct their writer's clock") +
                 (sample.counts_only ? ", and let it count from 1970 in UTC, not in its time zone" : "")};
   const bool east = shift.size > Duration{0};
   const std::string zone = format_offset(*shift.zone);
@@ -225,7 +225,7 @@ void ZoneWatch::patrol() {
     const Finding finding = finding_of(*shift, sample);
     log_(LogLevel::warning, finding.detail + "; " + finding.advice);
   } catch (const StorageError& error) {
-    // A relay may have the rights to deliver and no others.
+    // A relay may have only the privileges to deliver.
     if (error.code() != ErrorCode::denied) throw;
   }
 }
@@ -233,7 +233,7 @@ void ZoneWatch::patrol() {
 std::optional<Timestamp> ZoneWatch::true_time(std::optional<Timestamp> created) {
   if (!real_time_ || !created) return created;
   const Timestamp now = front_.now();
-  // Right and wrong writers may share a table. One to the east shows by being ahead, or by the whole seconds of NOW().
+  // Right and wrong writers may share a table. One to the east is ahead, or has the whole seconds of NOW().
   const bool ahead = *created > now + kLeastZoneShift;
   const bool may_be_east = ahead || (!times_.counts_only() && is_whole_second(*created));
   const bool may_be_west = !times_.counts_only() && *created < now - kLeastZoneShift;
@@ -241,7 +241,7 @@ std::optional<Timestamp> ZoneWatch::true_time(std::optional<Timestamp> created) 
   const std::optional<Shift> shift = shift_in(look(), created);
   if (!shift || !shift->zone || shift->due_times_only || !(shift->size > Duration{0} ? may_be_east : may_be_west))
     return created;
-  // One that would be from the future then is of a writer who is right, or of one who is much more wrong.
+  // If the correction would put it in the future, its writer was right, or wrong by much more.
   return *created - shift->size <= now + kWritersSkew ? std::min(*created - shift->size, now) : *created;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Notices writers whose times are in another zone than the one in which they are read (docs/time-zones.md).
+// Detects writers whose times are in a different zone from the one in which they are read (docs/time-zones.md).
 
 #include <chrono>
 #include <functional>
@@ -13,36 +13,35 @@ namespace waybill::backends {
 /// It reads a few events by their ids, so it is quick at any size. Thread-confined; no transaction may be open.
 class ZoneWatch {
  public:
-  /// A `clock` other than the system's is a simulation, with which no writer agrees: then nothing is looked for.
+  /// With a `clock` other than the system's it detects nothing, since no real writer agrees with a simulated clock.
   ZoneWatch(OpenStore& store, IEventRepository& front, StoreTimes& times, const IClock* clock, LogSink log);
 
   [[nodiscard]] std::vector<Finding> findings();
-  /// For a relay to call at will. Every few seconds it looks at new events, and logs each finding once.
+  /// Checks new events every few seconds and logs each finding once. A relay may call it as often as it likes.
   void patrol();
-  /// When an event that says `created` was created, as far as its writer's offset can be told.
+  /// Corrects a create_time by its writer's offset, as far as that can be inferred.
   [[nodiscard]] std::optional<Timestamp> true_time(std::optional<Timestamp> created);
 
  private:
-  /// By how much the writers' times are ahead of what they would be in the assumed zone.
+  /// The amount by which the writers' times are ahead of the assumed zone.
   struct Shift {
     Duration size{};
-    std::optional<Duration> zone;  ///< the offset that explains it; none: a clock is wrong
+    std::optional<Duration> zone;  ///< The offset that explains it, or empty if a clock is simply wrong.
     bool due_times_only{false};
   };
-  /// What one look sees.
   struct Sample {
-    std::vector<Event> newest;  ///< the last one first
+    std::vector<Event> newest;  ///< The newest comes first.
     Timestamp now{};
     StoreTimes::Offsets offsets{};
     bool counts_only{false};
   };
 
   [[nodiscard]] Sample look();
-  /// `waiting`: the create_time of a further event, which is unfinished.
+  /// `waiting` is the create_time of one more event, which is unfinished.
   [[nodiscard]] static std::optional<Shift> shift_in(const Sample& sample, std::optional<Timestamp> waiting);
   [[nodiscard]] std::optional<Shift> shift_of_arrivals(const Sample& sample) const;
   [[nodiscard]] static Finding finding_of(const Shift& shift, const Sample& sample);
-  /// True the first time in this process: the workers of a relay each have a store, and one more is asked at its start.
+  /// Returns true once per process and table, because each worker of a relay has a store of its own.
   [[nodiscard]] bool is_first_report(const Shift& shift) const;
 
   OpenStore& store_;
@@ -51,7 +50,7 @@ class ZoneWatch {
   bool real_time_;
   LogSink log_;
   std::chrono::steady_clock::time_point next_patrol_{};
-  // As of the last patrol:
+  // The time and the events of the last patrol.
   std::optional<Timestamp> patrolled_;
   std::vector<std::int64_t> seen_;
 };

@@ -1,5 +1,5 @@
 #pragma once
-// Which rows of an in-memory database a question or a command is about.
+// Applies filters and pages to the rows of an in-memory database.
 
 #include <algorithm>
 #include <map>
@@ -31,11 +31,10 @@ namespace waybill::in_memory {
 }
 
 [[nodiscard]] inline Event without_payload(Event event) {
-  std::string().swap(event.event_payload);  // clear() would keep its memory
+  std::string().swap(event.event_payload);  // clear() would keep the memory.
   return event;
 }
 
-/// IEventQueries::query().
 [[nodiscard]] inline std::vector<Event> page_of(const std::map<std::int64_t, Event>& rows, const EventFilter& filter,
                                                 const Page& page, Timestamp now) {
   std::vector<Event> events;
@@ -63,7 +62,7 @@ namespace waybill::in_memory {
   return is_final(event.publish_status) && event.update_time < before;
 }
 
-/// The first `limit` finished rows last changed before `before` that no subscription needs, by id.
+/// Returns the ids of the first `limit` finished rows, last changed before `before`, that no subscription needs.
 [[nodiscard]] inline std::vector<std::int64_t> old_ids(const MemoryDatabase& database, Timestamp before,
                                                        std::size_t limit) {
   const auto& rows = database.table.rows();

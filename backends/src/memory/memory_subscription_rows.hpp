@@ -1,5 +1,5 @@
 #pragma once
-// What an in-memory database holds of subscriptions.
+// The subscription data of an in-memory database.
 
 #include <algorithm>
 #include <map>
@@ -14,7 +14,7 @@ struct MemorySubscriptionRows {
   struct Deliveries {
     std::map<Id, Timestamp> queued;
     std::map<Id, ISubscriptionTables::Held> held;
-    // Of those that are held:
+    // Two indexes of `held`.
     std::set<std::pair<Timestamp, Id>> by_time;
     std::set<std::pair<Id, Id>> by_aggregate;
   };
@@ -24,7 +24,7 @@ struct MemorySubscriptionRows {
     bool catching_up{false};
   };
 
-  /// Whether the event has to stay for a subscription.
+  /// Returns whether a subscription still needs the event.
   [[nodiscard]] bool need(Id event) const {
     return std::any_of(listed.begin(), listed.end(), [&](const auto& one) {
       const auto own = deliveries.find(one.first);
@@ -33,7 +33,7 @@ struct MemorySubscriptionRows {
     });
   }
 
-  /// Lists an event that was cancelled or dropped, so that its deliveries follow.
+  /// Queues an event that was cancelled or dropped, so that its deliveries follow.
   void note_changed(Id event) {
     if (!listed.empty()) deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event);
   }

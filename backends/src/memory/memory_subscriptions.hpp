@@ -1,5 +1,5 @@
 #pragma once
-// The subscriptions of an in-memory database.
+// Implements ISubscriptionTables for an in-memory database.
 
 #include <memory>
 
@@ -7,7 +7,7 @@
 
 namespace waybill {
 
-/// For one connection, whose wake() sets `woken` under the database's mutex. Both must outlive it.
+/// `woken` is the flag that the connection's wake() sets under the mutex. Both arguments must outlive the result.
 [[nodiscard]] std::unique_ptr<ISubscriptionTables> subscription_tables_of(MemoryDatabase& database, bool& woken);
 
 }  // namespace waybill

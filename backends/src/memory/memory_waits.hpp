@@ -1,5 +1,5 @@
 #pragma once
-// Leases and retry times of an in-memory database, for the watch over the clock.
+// Implements WaitRows (clock_watch.hpp) for an in-memory database.
 
 #include "common/clock_watch.hpp"
 #include "memory_database.hpp"

@@ -1,4 +1,4 @@
-// A backup of a server's store is SQL, a statement a line, which its own client can load as well.
+// A MySQL backup is an SQL script with one statement per line, which the server's own client can load as well.
 
 #include <algorithm>
 #include <cstdlib>
@@ -19,13 +19,13 @@ constexpr std::string_view kDumpDelete = "DELETE FROM ";
 constexpr std::string_view kDumpInsert = "INSERT INTO ";
 constexpr std::string_view kDumpAlter = "ALTER TABLE ";
 constexpr std::string_view kDumpNextId = " AUTO_INCREMENT=";
-constexpr std::size_t kDumpLineBytes = 256U << 10;  ///< a longer line is one row
-/// What our own sessions have; and to empty an adopted table must not cascade into the user's other ones.
+constexpr std::size_t kDumpLineBytes = 256U << 10;  ///< Only a line with a single row can be longer.
+/// Waybill's usual session, but without foreign keys: emptying an adopted table must not cascade to other tables.
 constexpr std::string_view kDumpSession =
     "SET NAMES utf8mb4, time_zone = '+00:00', sql_safe_updates = 0, foreign_key_checks = 0, "
     "sql_mode = 'STRICT_TRANS_TABLES,ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO';";
 
-/// FNV-1a, against accidents.
+/// An FNV-1a checksum, which detects accidental damage only.
 class DumpSum {
  public:
   void add(std::string_view line) {
@@ -37,19 +37,19 @@ class DumpSum {
   std::uint64_t sum_{0xCBF29CE484222325};
 };
 
-/// One statement may be about a whole table.
+/// Extends the timeout, since one statement may read or write a whole table.
 MysqlOptions patient(MysqlOptions options, OpenMode mode) {
   options.timeout = std::max<Duration>(options.timeout, std::chrono::hours{1});
   options.mode = mode;
   return options;
 }
 
-/// Those of waybill's that hold data, and the chosen one. The copies of a table's rows come after it, so that they
-/// replace those that its trigger makes while it is restored.
+/// Returns waybill's data tables and the adopted one. A table of copies comes after its original, so that the dumped
+/// copies replace those that the trigger makes during the restore.
 std::vector<std::string> dumped_tables(Statements& statements, const MysqlOptions& options) {
   std::set<std::string> tables{"biz_event_inbox",          "biz_event_stat",  "biz_message_stat", "waybill_stat_day",
                                "waybill_message_stat_day", "waybill_attempt", "waybill_counter",  "waybill_note"};
-  // `init` makes none beside somebody's own table of that name.
+  // `init` creates no delivery table beside an unrelated table of that name.
   if (const std::string& messages = known_table("biz_message_event")->delivery_table; has_table(statements, messages))
     tables.insert(messages);
   if (has_table(statements, "waybill_subscription"))
@@ -62,7 +62,7 @@ std::vector<std::string> dumped_tables(Statements& statements, const MysqlOption
   return in_order;
 }
 
-/// Without those that the server computes.
+/// Leaves out generated columns.
 std::string dumped_columns(Statements& statements, const std::string& table) {
   std::string list;
   Statement& columns = statements.get(
@@ -84,11 +84,12 @@ std::string dumped_value(MYSQL* mysql, const MYSQL_FIELD& field, const char* val
   return (is_bytes ? "X'" : "'") + text + "'";
 }
 
-/// Row by row as the server sends them: a table need not fit the memory.
+/// Streams the rows from the server, so the table need not fit in memory.
 void dump_table(Connection& connection, const std::string& table, const std::function<void(std::string)>& write) {
   const std::string columns = dumped_columns(connection.statements(), table);
   MYSQL* mysql = connection.handle();
-  connection.execute("SELECT " + (columns.empty() ? "*" : columns) + " FROM " + quoted_name(table));  // * to hear why
+  // If no column is visible, `*` makes the server say why.
+  connection.execute("SELECT " + (columns.empty() ? "*" : columns) + " FROM " + quoted_name(table));
   const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> rows(mysql_use_result(mysql), &mysql_free_result);
   if (!rows) throw_last_error(mysql, "read " + table);
   write(std::string(kDumpDelete) + quoted_name(table) + ";");
@@ -112,15 +113,15 @@ std::uint64_t next_id_in(const std::string& text) {
   return at == std::string::npos ? 0 : std::strtoull(text.c_str() + at + kDumpNextId.size(), nullptr, 10);
 }
 
-/// `table` is quoted. MySQL's information_schema may say yesterday's.
+/// `table` must be quoted. MySQL's information_schema can't be used, as it caches the value for a day.
 std::uint64_t next_id_of(Connection& connection, const std::string& table) {
   const auto show = connection.statements().driver().prepare("SHOW CREATE TABLE " + table);
   const Query row(*show);
   return row->next() ? next_id_in(std::string(row->text(1))) : 0;
 }
 
-/// Else a new database would give the ids of archived and purged events again. It ends a transaction. Returns
-/// whether the server was behind the backup, and so does not know which ids were given since.
+/// Keeps a new database from reusing the ids of archived and purged events. The ALTER ends any open transaction.
+/// Returns true if the server was behind the backup, and so does not know which ids were assigned since.
 bool raise_next_id(Connection& connection, const std::string& line) {
   const std::string table = line.substr(kDumpAlter.size(), line.rfind(kDumpNextId) - kDumpAlter.size());
   const bool is_behind = next_id_of(connection, table) < next_id_in(line);
@@ -128,7 +129,7 @@ bool raise_next_id(Connection& connection, const std::string& line) {
   return is_behind;
 }
 
-/// Shows each line but the first and the last to `use`; returns when the backup was taken.
+/// Passes each line but the first and the last to `use`, verifies the checksum, and returns the backup's time.
 std::string read_dump(const std::string& path, const std::function<void(const std::string&)>& use) {
   std::ifstream file(path, std::ios::binary);
   if (!file) backends::throw_file_error("read", path);
@@ -136,16 +137,16 @@ std::string read_dump(const std::string& path, const std::function<void(const st
   std::string taken;
   if (!file.read(line.data(), std::ssize(line)) || line != kDumpTitle || !std::getline(file, taken) ||
       !parse_time(taken))
-    throw StorageError(ErrorCode::invalid, "'" + path + "' is not what `waybill backup` writes of a MySQL store");
+    throw StorageError(ErrorCode::invalid, "'" + path + "' is not a MySQL backup from `waybill backup`");
   DumpSum sum;
   for (sum.add(line + taken); std::getline(file, line); sum.add(line)) {
     if (line == sum.last_line()) return taken;
     use(line);
   }
-  throw StorageError(ErrorCode::corrupt, "'" + path + "' is cut off or damaged; nothing was restored");
+  throw StorageError(ErrorCode::corrupt, "'" + path + "' is truncated or damaged; nothing was restored");
 }
 
-/// Of the table that the line would empty. A fresh store has notes, and counters once it was looked after.
+/// Checks the table that the line would empty. Notes and counters are exempt, as even an unused store has some.
 void require_empty(Statements& statements, const std::string& line) {
   const std::string table = line.substr(kDumpDelete.size(), line.size() - kDumpDelete.size() - 1);
   if (table == "`waybill_note`" || table == "`waybill_counter`") return;
@@ -160,7 +161,7 @@ namespace waybill {
 
 BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   backends::DraftFile draft(file);
-  require_current(mysql::Connection(store).statements(), "'" + store.database + "'");  // within the URL's own timeout
+  require_current(mysql::Connection(store).statements(), "'" + store.database + "'");  // This uses the URL's timeout.
   mysql::Connection connection(mysql::patient(store, OpenMode::read_only));
   connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   connection.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
@@ -188,7 +189,7 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
 BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   std::vector<std::string> deletes;
   std::vector<std::string> alters;
-  // To its end first, so that no line of a damaged file is run.
+  // The whole file is verified first, so that no line of a damaged one is run.
   const std::string taken = mysql::read_dump(file.path, [&](const std::string& line) {
     if (line.starts_with(mysql::kDumpDelete)) deletes.push_back(line);
     if (line.starts_with(mysql::kDumpAlter)) alters.push_back(line);

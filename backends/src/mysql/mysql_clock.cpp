@@ -1,4 +1,4 @@
-// Leases and retry times on a server, for the watch over the clock.
+// Implements WaitRows (clock_watch.hpp) for a MySQL store.
 
 #include <deque>
 #include <map>
@@ -11,12 +11,11 @@
 namespace waybill::mysql {
 namespace {
 
-/// One pass over the events in progress notes so many expired leases, for the looks that follow.
+/// One scan of the events in progress remembers up to so many expired leases for the following checks.
 constexpr std::size_t kMostNoted = 50'000;
-/// Fewer notes than this are not worth keeping: a new pass is cheap, and has the present order.
+/// Fewer remembered leases are not worth keeping: a new scan is then cheap, and has the current order.
 constexpr std::size_t kFewestNoted = 500;
-/// What the holder of a lease has to renew or settle it, once its row is no longer locked. A relay tries twice a
-/// second.
+/// The time that a lease's holder gets to renew or settle it after its row is unlocked. Relays try twice a second.
 constexpr std::chrono::seconds kGraceAfterLock{2};
 
 class Waits final : public backends::StoredWaits {
@@ -57,7 +56,7 @@ class Waits final : public backends::StoredWaits {
   }
 
  private:
-  /// The first of the noted leases that can be recovered. They stay noted; those passed over are left to the next pass.
+  /// Returns the first remembered leases that can be recovered, and keeps them. The next scan finds the skipped ones.
   std::vector<ExpiredLease> first_noted(std::size_t limit) {
     std::vector<ExpiredLease> leases;
     while (leases.size() < limit && !noted_.empty()) {
@@ -83,8 +82,8 @@ class Waits final : public backends::StoredWaits {
     return leases;
   }
 
-  // The holder of a locked row can neither renew its lease nor record its outcome. To recover the event in the moment
-  // when the lock ends would repeat a delivery that went well.
+  // The holder of a locked row can neither renew its lease nor record its outcome. Recovering the event as soon as the
+  // lock ends would repeat a delivery that succeeded.
   bool spares(std::int64_t id, bool is_locked, Timestamp time) {
     if (is_locked) {
       spared_[id].reset();
@@ -111,7 +110,7 @@ class Waits final : public backends::StoredWaits {
   }
 
   Store& store_;
-  std::deque<std::int64_t> noted_;  ///< expired as of the last pass, the longest first
+  std::deque<std::int64_t> noted_;  ///< The leases that the last scan found expired, the oldest first.
   /// Expired leases whose rows were seen locked, and when they were first seen free again.
   std::map<std::int64_t, std::optional<Timestamp>> spared_;
 };

@@ -13,7 +13,7 @@ namespace {
 namespace queries = sql::mysql;
 using Level = Finding::Level;
 
-/// The server's global variables and status. What it does not have is empty, off and 0.
+/// The server's global variables and status. An unknown name reads as empty, off or 0.
 class ServerFacts {
  public:
   explicit ServerFacts(Statements& statements) {
@@ -76,7 +76,7 @@ Finding id_spacing_finding(const ServerFacts& facts) {
   return {Level::ok, "cluster-ids", "each node gives ids of its own", {}};
 }
 
-// No fault, however many: they cost time only.
+// Conflicts only cost time, so no number of them is a warning.
 Finding conflict_finding(const ServerFacts& facts) {
   const std::uint64_t conflicts = facts.count("wsrep_local_cert_failures") + facts.count("wsrep_local_bf_aborts");
   const std::uint64_t commits = facts.count("wsrep_local_commits");
@@ -86,11 +86,11 @@ Finding conflict_finding(const ServerFacts& facts) {
           conflicts > commits / 10 ? "relays on several nodes claim the same events; give them --partitions" : ""};
 }
 
-/// The host whose changes this server applies, if it does and the user may know.
+/// Returns the host that this server replicates from, if there is one and the user may see it.
 std::optional<std::string> replication_source(Statements& statements) {
   constexpr int kHost = 1;
   constexpr int kApplying = 11;
-  constexpr unsigned kBadSyntax = 1064;  // MySQL before 8.0.22
+  constexpr unsigned kBadSyntax = 1064;  // MySQL before 8.0.22 does not know the statement.
   try {
     for (const Query rows(statements.get(queries::replica_status)); rows->next();)
       if (rows->text(kApplying) == "Yes") return std::string(rows->text(kHost));
@@ -114,13 +114,13 @@ Finding replica_finding(const ServerFacts& facts, const std::string& source) {
 }
 
 Finding primary_finding(const ServerFacts& facts) {
-  // MySQL has a plugin under either name, MariaDB the older one.
+  // MySQL has the plugin under either name, and MariaDB only under the older one.
   const bool newer =
       !facts.text("rpl_semi_sync_source_enabled").empty() || facts.text("rpl_semi_sync_master_enabled").empty();
   const std::string role = newer ? "source" : "master";
   const std::string prefix = "rpl_semi_sync_" + role;
   const std::string risk = ": promoting a replica can lose the newest events";
-  if (!facts.is_on(prefix + "_enabled"))  // no fault in itself: the log may be for backups alone
+  if (!facts.is_on(prefix + "_enabled"))  // This is no warning, as the log may only be for backups.
     return {Level::ok, "replication", "commits wait for no replica (" + prefix + "_enabled)" + risk, {}};
   if (!facts.is_on("Rpl_semi_sync_" + role + "_status"))
     return {Level::warning, "replication", "commits have stopped waiting for a replica" + risk,

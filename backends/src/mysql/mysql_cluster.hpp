@@ -1,5 +1,5 @@
 #pragma once
-// What `doctor` says of a server that is not alone.
+// The findings of `doctor` about Galera clusters and replication.
 
 #include <vector>
 
@@ -8,7 +8,7 @@
 
 namespace waybill::mysql {
 
-/// Of Galera and of replication; none for a server that shows no sign of either.
+/// Returns no findings for a standalone server.
 [[nodiscard]] std::vector<Finding> cluster_findings(Connection& connection);
 
 }  // namespace waybill::mysql

@@ -1,4 +1,4 @@
-// Outcomes that say the same are recorded in one statement, by primary key and version.
+// Appends, claims and settlements in MySQL. Equal outcomes are recorded in one statement, by primary key and version.
 
 #include <algorithm>
 #include <array>
@@ -21,7 +21,7 @@ namespace queries = sql::mysql;
 /// More ids than this are left over from settlements that nobody tried again, and are forgotten.
 constexpr std::size_t kMostApart = 100'000;
 
-/// Consecutive tokens of one owner and one version, at most kMostPlaces of them.
+/// Splits the tokens into runs with the same owner and version, of at most kMostPlaces each.
 std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
   std::vector<std::span<const Token>> parts;
   while (!tokens.empty()) {
@@ -36,7 +36,7 @@ std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
   return parts;
 }
 
-/// The places of {list}, then version and owner, which all of them share.
+/// Binds the {list} of ids, and then the version and the owner that all the tokens share.
 void add_tokens(Statement& statement, std::span<const Token> tokens) {
   statement.add_list(tokens, [](const Token& token) { return token.id; });
   statement.add(tokens.front().version, tokens.front().owner);
@@ -48,7 +48,7 @@ std::vector<Token> tokens_of(const std::vector<Event>& events) {
   return tokens;
 }
 
-/// Those of the tokens that hold, locked. Within a transaction.
+/// Locks the rows and returns the tokens that are still valid. Call it in a transaction.
 std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : by_holder(tokens)) {
@@ -63,28 +63,27 @@ std::vector<Token> held(Store& store, std::span<const Token> tokens) {
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  // Before the scans: what arrives while they run is then seen as new. Only a relay that finds too little will wait.
+  // The signs are read before the scans, so that later arrivals count as new. Only a relay with a short claim waits.
   store.memory().signs.reset();
   if (store.memory().short_claim) store.memory().signs = store.signs();
   ClaimResult result = store.table().claim(request, [&] { return store.scanner().claim(request); });
   backends::note_claimed(store.table(), result.events);
   store.memory().short_claim = result.events.size() < request.limit && !result.more;
-  // The server's clock was set since it was last asked: retry times of these events must not be reckoned by the old
-  // one.
+  // If the server's clock was set since it was last read, the retry times of these events must use the new one.
   Connection& connection = store.connection();
   if (!result.events.empty() && std::chrono::abs(result.events.back().update_time - connection.now()) > kClockTolerance)
     connection.forget_time();
   return result;
 }
 
-/// What SKIP LOCKED comes to between the nodes of a cluster: others were faster, and there may be more behind theirs.
+/// The result of a claim that another node of a cluster won. As with SKIP LOCKED, more events may follow theirs.
 ClaimResult lost_race() {
   ClaimResult result;
   result.more = true;
   return result;
 }
 
-// Ours are those that carry our name and the version we gave them; the others were rolled back.
+// The events that have our owner name and the version that we gave them are ours. The others were rolled back.
 ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
   const std::vector<Token> tokens = tokens_of(intended.events);
   ClaimResult result;
@@ -95,8 +94,7 @@ ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
   return result;
 }
 
-/// A statement has waited in vain, for a lock that SKIP LOCKED does not show: one on a range of an index. Never leaves
-/// this file.
+/// Thrown within this file when a statement times out on an index range lock, which SKIP LOCKED does not reveal.
 struct LockWaitTimedOut {};
 
 /// Settlements that differ in nothing but the event.
@@ -180,7 +178,7 @@ struct RowState {
   std::string reason;
 };
 
-/// True when the row stands as the settlement would have left it. Only the holder of a version can have done so.
+/// Returns true if the row is as the settlement would have left it. Only the version's holder can have done that.
 bool is_settled(const RowState& row, const Settlement& settlement) {
   if (row.version != settlement.token.version) return false;
   const bool cancelled = settlement.cancel_if_dead && row.status == Status::cancelled;
@@ -188,7 +186,7 @@ bool is_settled(const RowState& row, const Settlement& settlement) {
   return !query_of(settlement.command).has_reason || row.reason == clip_reason(settlement.reason);
 }
 
-// One statement for all that failed in the same way.
+// Events that failed in the same way share one statement.
 void record_attempts(Store& store, std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
   if (!store.keeps_attempts()) return;
   struct Failure {
@@ -216,9 +214,9 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
   }
 }
 
-// In a transaction of its own: in that of a settlement two relays could wait for each other here.
+// This has its own transaction, because within a settlement two relays could wait for each other here.
 void trim_attempts(Store& store) noexcept {
-  // It walks all that stay.
+  // Trimming scans all attempts that stay, so it runs less often when more are kept.
   if (store.memory().newest_attempt <
       store.memory().trimmed_at + std::max<std::int64_t>(backends::kTrimEvery, store.options().attempts / 16))
     return;
@@ -230,7 +228,7 @@ void trim_attempts(Store& store) noexcept {
       });
     store.memory().trimmed_at = store.memory().newest_attempt;
   } catch (const std::exception&) {
-    // The next time. What was settled is settled.
+    // The settlements are committed already, and the next call tries again.
   }
 }
 
@@ -247,7 +245,7 @@ std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> 
   return statuses;
 }
 
-/// Of the settlements that are not to wait, the events that others have locked. The rest is locked by this transaction.
+/// Locks the rows of the settlements with `skip_locked`, and returns the events that others have locked.
 std::set<std::int64_t> locked_among(Store& store, std::span<const Settlement> settlements) {
   std::vector<std::int64_t> ids;
   for (const Settlement& one : settlements)
@@ -275,8 +273,7 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
   return statuses;
 }
 
-/// Runs `work`. If one of the settlements is not to wait, a lock wait time-out is LockWaitTimedOut, and is not
-/// repeated.
+/// Runs `work`. If a settlement has `skip_locked`, a lock timeout becomes LockWaitTimedOut, which is not retried.
 template <class Work>
 void without_lock_retry(std::span<const Settlement> settlements, Work work) {
   try {
@@ -288,7 +285,7 @@ void without_lock_retry(std::span<const Settlement> settlements, Work work) {
   }
 }
 
-/// A transaction of `work(together)`; when some turn out to be fenced, it is rolled back and done again row by row.
+/// Runs `work(together)` in a transaction, and again row by row if some settlements turn out to be fenced.
 template <class Work>
 void settling(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
   backends::settle_with_fallback([&](backends::Batching rows) {
@@ -297,8 +294,8 @@ void settling(Store& store, const char* doing, std::span<const Settlement> settl
   });
 }
 
-// What stands as we would have left it was ours. FOR UPDATE waits for a COMMIT that is still under way on a lost
-// connection.
+// A row that is as we would have left it was settled by us. FOR UPDATE waits for a COMMIT that is still running on a
+// lost connection.
 SettleStatus settle_unless_done(Store& store, const Settlement& settlement) {
   const std::span one(&settlement, 1);
   if (!locked_among(store, one).empty()) return SettleStatus::locked;
@@ -330,8 +327,8 @@ void put_apart(Store& store, std::span<const Settlement> settlements) {
   for (const Settlement& one : settlements) apart.insert(one.token.id);
 }
 
-// The slow way, for settlements whose COMMIT got no answer or whose transaction waited in vain: each has a transaction
-// of its own, and may have been recorded already. Those that are locked come this way again.
+// The slow path, after a COMMIT without an answer or a lock timeout. Each settlement gets its own transaction, and may
+// have been recorded already. Those that are locked take this path again next time.
 std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements) {
   put_apart(store, settlements);  // A failure leaves them all in doubt.
   std::vector<SettleStatus> statuses;
@@ -361,7 +358,7 @@ std::vector<SettleStatus> settle_together(Store& store, std::span<const Settleme
 
 }  // namespace
 
-// After a lost COMMIT what was committed is found by the ids it got, what was not is inserted now.
+// After a lost COMMIT, the committed events are recognised by their ids, and the others are inserted again.
 std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
   auto results = store.write_repeatable("append", [&] {
     store.memory().digits.look(store.table().upkeep(), batch.events);
@@ -382,7 +379,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   } catch (const LostCommit& lost) {
     return store.look_up("claim", lost, [&] { return claim_after_lost_commit(store, claimed); });
   } catch (const StorageError& error) {
-    // A node that can't catch up is busy too, but at BEGIN: that is told.
+    // A node that can't catch up is also busy, but already at BEGIN, and that error is passed on.
     if (error.code() != ErrorCode::busy || runs_in_galera < 2) throw;
     return lost_race();
   }
@@ -406,7 +403,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
     settling(store, "exchange", settlements, [&](bool together) {
       result.settled = settle_within(store, settlements, together);
       store.scanner().hint(settlements);
-      // In a cluster claims conflict and settlements hardly ever: these must not be rolled back again and again.
+      // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
       const bool outrun = std::exchange(claimed_before, true) && store.connection().in_galera();
       result.claimed = outrun ? lost_race() : claim_within(store, request);
     });

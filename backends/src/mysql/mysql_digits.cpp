@@ -13,7 +13,7 @@ constexpr std::size_t kSafeDigits = std::numeric_limits<double>::digits10;
 
 bool in_mantissa(char c) { return (c >= '0' && c <= '9') || c == '.'; }
 
-/// Reads about every sixteenth byte of most payloads.
+/// A quick test for long runs of digits, which reads only about every sixteenth byte of most payloads.
 bool has_long_digits(std::string_view json) {
   for (std::size_t at = kSafeDigits; at < json.size(); at += kSafeDigits + 1)
     for (std::size_t run = 0; in_mantissa(json[at]); --at)
@@ -70,7 +70,7 @@ std::optional<std::string> rounding_of(Statements& statements) {
   const Query columns(statements.get(sql::mysql::table_columns).add(std::string_view(table)));
   while (columns->next())
     if (columns->text(0) == column && columns->text(1) == "json")
-      return "MySQL's JSON type rounds numbers to about 16 digits, but for 64-bit integers; write longer ones as "
+      return "MySQL's JSON type rounds numbers to about 16 digits, except 64-bit integers; write longer ones as "
              "strings, or make " +
              table + "." + column + " LONGTEXT (for new tables: payload=text in the URL)";
   return std::nullopt;

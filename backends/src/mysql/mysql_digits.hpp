@@ -10,17 +10,17 @@
 
 namespace waybill::mysql {
 
-/// Cause and cure, if the payload's column is of that type. In the table that the statements are about.
+/// Returns a warning with advice if the payload column of the statements' table has that type.
 [[nodiscard]] std::optional<std::string> rounding_of(Statements& statements);
 
-/// Warns of the first appended event that loses digits. Thread-compatible.
+/// Warns about the first appended event that loses digits. Thread-compatible.
 class DigitWatch {
  public:
   explicit DigitWatch(LogSink log) : log_(std::move(log)) {}
   void look(Statements& statements, std::span<const NewEvent> events);
 
  private:
-  LogSink log_;  ///< empty: nothing is left to tell
+  LogSink log_;  ///< It is cleared after the first such event.
 };
 
 }  // namespace waybill::mysql

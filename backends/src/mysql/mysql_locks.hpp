@@ -1,5 +1,5 @@
 #pragma once
-// Rows that other transactions have locked: how they are found without waiting for them.
+// Finds rows that other transactions have locked, without waiting for them.
 
 #include <set>
 
@@ -11,11 +11,11 @@ namespace waybill::mysql {
 /// `lockable` selects the ids of a {list} with SKIP LOCKED, and `present` selects the same without a lock.
 [[nodiscard]] std::set<std::int64_t> try_lock_rows(Statements& statements, std::span<const std::int64_t> ids,
                                                    std::string_view lockable, std::string_view present);
-/// The same for the rows that hold the state of delivery.
+/// Does the same for the rows that hold the delivery state.
 [[nodiscard]] std::set<std::int64_t> try_lock_rows(Statements& statements, std::span<const std::int64_t> ids);
 
-/// While it lives, the connection waits for a lock for 1 s only. MySQL allows no less, and with 0 MariaDB 10.11 fails
-/// a SKIP LOCKED that meets a lock (error 1180).
+/// Limits the connection's lock waits to 1 s while it lives. MySQL allows no less, and with 0 MariaDB 10.11 fails a
+/// SKIP LOCKED that meets a lock (error 1180).
 class ShortLockWait {
  public:
   explicit ShortLockWait(Connection& connection);

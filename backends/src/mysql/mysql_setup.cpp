@@ -14,7 +14,7 @@ Finding writes_finding(Connection& connection) {
   if (connection.refusal_under_statement_log() != 0)
     return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};
   const Query row(connection.statements().get(queries::write_settings));
-  if (row->next() && row->integer(0) != 0)  // no fault in itself: monitors ask replicas
+  if (row->next() && row->integer(0) != 0)  // This is no warning, as monitors query replicas.
     return {Level::ok, "writes", "the server is read-only: a replica, or a failover is under way",
             "for a relay, name the primary in the URL; it waits until it may write"};
   return {Level::ok,
@@ -37,7 +37,7 @@ std::vector<NeededRights> needed_rights(backends::Table& table) {
                                    {"waybill_counter", "SELECT, INSERT, UPDATE", "value"},
                                    {"waybill_attempt", "SELECT, INSERT, DELETE"}};
   const backends::TableTexts& source = table.upkeep().texts();
-  // Its owner may well keep INSERT and DELETE to himself.
+  // The owner of an adopted table may well withhold INSERT and DELETE.
   if (source.table != needed.front().table)
     needed.push_back({source.table, "SELECT, UPDATE", source.name_of("publish_status")});
   if (!table.traits().archive) return needed;
@@ -47,7 +47,7 @@ std::vector<NeededRights> needed_rights(backends::Table& table) {
   return needed;
 }
 
-/// The server judges a statement that is prepared and never run: the catalogue would not tell of roles and wildcards.
+/// Prepares statements without running them, because the catalogue does not reflect roles and wildcards.
 std::string lacking_rights(Statements& plain, const NeededRights& needed) {
   std::string lacking;
   for (const std::string_view text :
@@ -80,8 +80,9 @@ Finding rights_finding(Statements& plain, backends::Table& table) {
     finding.detail += between + lacking + " on " + needed.table;
     finding.advice += between + "GRANT " + lacking + " ON " + database + ".`" + needed.table + "` TO " + account;
   }
-  // The account of a monitor, as it should be.
-  if (only_reads) return {Level::ok, "rights", account + " may only read: too little for a relay", finding.advice};
+  // Read-only privileges are right for a monitor's account.
+  if (only_reads)
+    return {Level::ok, "rights", account + " may only read, which is not enough for a relay", finding.advice};
   return finding.advice.empty() ? Finding{Level::ok, "rights", account + " has what delivery needs", {}} : finding;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// What `doctor` finds in the way a server is set up: its settings, the user's rights, the payload's type.
+// The findings of `doctor` about a server's setup: its settings, the user's privileges and the payload's type.
 
 #include <vector>
 
@@ -8,7 +8,6 @@
 
 namespace waybill::mysql {
 
-/// Changes nothing.
 [[nodiscard]] std::vector<Finding> setup_findings(Connection& connection, backends::Table& table);
 
 }  // namespace waybill::mysql

@@ -11,7 +11,7 @@ namespace {
 using backends::ColumnShape;
 using backends::replaced_everywhere;
 
-/// One collation by its names, and as comments that only the one or the other server reads.
+/// The names of one collation in MySQL and in MariaDB.
 struct Collation {
   std::string_view mysql;
   std::string_view mariadb;
@@ -27,7 +27,7 @@ constexpr std::string_view kFullCharset = "utf8mb4";
 
 enum class TypeKind { whole, text, time, other };
 
-/// `size` compares those of one kind: bits, characters, or digits of a second's fraction.
+/// `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
 struct TypeMeasure {
   TypeKind kind;
   std::uint64_t size;
@@ -42,7 +42,7 @@ std::uint64_t figure_behind(std::string_view text, std::string_view mark) {
 
 std::string_view base_of(std::string_view type) { return type.substr(0, type.find_first_of("( ")); }
 
-// The TEXT types count bytes, of which a character takes up to four. JSON is less than LONGTEXT: it rounds numbers.
+// The TEXT types count bytes, up to four per character. JSON ranks below LONGTEXT because it rounds numbers.
 TypeMeasure measure_of(std::string_view type) {
   using enum TypeKind;
   constexpr std::array<std::pair<std::string_view, TypeMeasure>, 10> kFixed{{{"tinyint", {whole, 8}},
@@ -70,9 +70,9 @@ std::string server_type_for(const ColumnShape& real, const ColumnShape& wanted) 
   const std::string_view base = base_of(real.type);
   if (needed.kind == TypeKind::time)
     return is.kind == TypeKind::time || base == "timestamp" || base == "date" ? wanted.type : "";
-  // Hibernate maps a Boolean to BIT. The place of a value in an ENUM is not the number that is meant.
+  // Hibernate maps a Boolean to BIT. An ENUM can't be converted, as its values would become their positions.
   if (needed.kind == TypeKind::whole) return is.kind == TypeKind::whole || real.type == "bit(1)" ? wanted.type : "";
-  // What is there may be no JSON, and must stay as it is.
+  // The existing values may not be valid JSON, and must stay as they are.
   if (wanted.type == "json" || base.ends_with("blob")) return "longtext";
   // CHAR drops trailing blanks, and BINARY is not compared as text.
   const bool is_longer = (base == "char" || base.ends_with("binary")) && is.size > needed.size;
@@ -150,13 +150,13 @@ backends::ShapeRules shape_rules(const MysqlOptions& options) {
 
 void mend_table(Statements& statements, const backends::TableDrift& drift) {
   const std::string& table = drift.real.name;
-  const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "mend " + table); };
+  const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "repair " + table); };
   std::string changes;
   const auto add = [&](const std::string& change) { changes += (changes.empty() ? " " : ", ") + change; };
   for (const backends::ColumnDrift& column : drift.columns) {
     const ColumnShape& mended = column.mended;
     if (column.nulls.count != 0) {
-      // The default comes first, or writers that are at work would add more such rows before the table is altered.
+      // The default is set first, or running writers would add more such rows before the table is altered.
       if (!mended.default_value.starts_with('('))
         run("ALTER TABLE " + table + " ALTER `" + mended.name + "` SET DEFAULT " + mended.default_value);
       run("UPDATE " + table + " SET `" + mended.name + "` = " + mended.default_value + " WHERE `" + mended.name +

@@ -10,10 +10,10 @@
 namespace waybill::mysql {
 namespace {
 
-constexpr std::chrono::hours kLongestAlter{24};    ///< an index on a large table takes its time
-constexpr std::chrono::seconds kNextTimeAfter{1};  ///< a server that did not say the time is not asked again so long
+constexpr std::chrono::hours kLongestAlter{24};    ///< Building an index on a large table takes long.
+constexpr std::chrono::seconds kNextTimeAfter{1};  ///< The pause after the server failed to tell the time.
 constexpr int kMostAttempts = 12;
-constexpr std::chrono::seconds kLongestBusy{10};  ///< no further attempt after so long, or after the time-out
+constexpr std::chrono::seconds kLongestBusy{10};  ///< Retries end after so long, or after the timeout.
 constexpr std::chrono::seconds kAskRoleEvery{1};
 
 void pause_before(int attempt) {
@@ -47,16 +47,15 @@ void Store::open() {
     patient.timeout = std::max<Duration>(options_.timeout, kLongestAlter);
     Connection connection(patient);
     migrate(connection, options_);
-    options_.mode = OpenMode::read_write;  // to reopen it is not to create it
+    options_.mode = OpenMode::read_write;  // A reconnect must not migrate again.
   }
   session_ = std::make_unique<Session>(options_);
   broken_ = false;
   memory_.signs.reset();
 }
 
-// After a failover the old primary goes on answering reads, so a connection that has nothing to write would never
-// notice. The old connection is kept until a better one can be had: it still serves reads, and an administrator's
-// writes.
+// After a failover the old primary still answers reads, so a connection with nothing to write would never notice. The
+// old connection is kept until there is a better one: it still serves reads and an administrator's writes.
 void Store::follow_primary() {
   const auto now = std::chrono::steady_clock::now();
   if (options_.mode == OpenMode::read_only || now < ask_role_again_) return;
@@ -77,7 +76,7 @@ void Store::follow_primary() {
   say("takes writes again, on a new connection");
 }
 
-// Who waits for work on a server that refuses its writes must not seem to be well.
+// A relay that waits for work on a server that refuses its writes must not appear healthy.
 void Store::require_primary() {
   guarded("wait", [&] {
     if (read_only_) connection().write_nothing();
@@ -103,7 +102,7 @@ void Store::run_guarded(const char* doing, const Task& task) {
       broken_ = broken_ || breaks_connection(error.number());
       // The user's table may have been altered. A new session reads what it is like now.
       if (error.code() == ErrorCode::schema && options_.table) broken_ = true;
-      // So says a node that can't catch up because it is cut off. A new connection tells, or leads to another node.
+      // A node that is cut off reports a lock timeout. A new connection reveals that, or leads to another node.
       if (error.number() == kLockWaitTimeout && session_ != nullptr && connection().in_galera()) broken_ = true;
       const auto passed = std::chrono::steady_clock::now() - begun;
       const bool again =
@@ -142,7 +141,7 @@ void Store::run_write(const char* doing, const Task& task) {
   }
 }
 
-// The relay asks in the middle of a delivery, too: its outcomes must not be lost because the server is away just then.
+// The relay also asks during a delivery, and must not lose its outcomes because the server is away just then.
 Timestamp Store::now() {
   using std::chrono::steady_clock;
   if (options_.clock != nullptr) return options_.clock->now();

@@ -1,5 +1,5 @@
 #pragma once
-// An open MySQL or MariaDB database: what is tried again, and what a lost COMMIT means.
+// An open MySQL or MariaDB database, with its retries and its handling of a lost COMMIT.
 
 #include <condition_variable>
 #include <mutex>
@@ -11,10 +11,10 @@
 
 namespace waybill::mysql {
 
-/// The one that the options name. Throws StorageError `schema` when waybill can't work on it.
+/// Opens the table that the options name. Throws StorageError `schema` if waybill can't work on it.
 [[nodiscard]] std::unique_ptr<backends::Table> open_table(Connection& connection, const MysqlOptions& options);
 
-/// Has one connection. In read() each statement sees a moment of its own.
+/// One connection to a server. In read(), each statement sees its own snapshot.
 ///
 /// Every write is one short transaction at READ COMMITTED. A deadlock or a lock wait time-out is repeated here with
 /// jitter; a connection that breaks is opened again at once, and by the next call when that fails or the server kept
@@ -26,15 +26,15 @@ class Store final : public backends::OpenStore {
   /// Numbers that change when there may be something to claim that the last claim did not see.
   using Signs = std::pair<ClaimScanner::Signs, std::int64_t>;
 
-  /// What the functions over the store keep from call to call, whatever becomes of the connection.
+  /// State that the store's operations keep between calls, even across a reconnect.
   struct Memory {
     DigitWatch digits;
-    /// Events whose settlement lost its COMMIT or waited in vain for a lock, and is not known to be recorded yet.
+    /// Events whose settlement lost its COMMIT or timed out on a lock, and is not known to be recorded yet.
     std::set<std::int64_t> settled_apart{};
     std::int64_t newest_attempt{0};
-    std::int64_t trimmed_at{0};    ///< the newest attempt when the oldest were removed
-    bool short_claim{false};       ///< the last claim saw all and brought less than asked for
-    std::optional<Signs> signs{};  ///< as of the last claim; empty: look at once
+    std::int64_t trimmed_at{0};    ///< The value of newest_attempt at the last trim.
+    bool short_claim{false};       ///< The last claim saw everything and got fewer events than its limit.
+    std::optional<Signs> signs{};  ///< They are from the last claim. If empty, the next wait ends at once.
     bool slow_replay_told{false};
   };
 
@@ -45,27 +45,26 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] Memory& memory() noexcept { return memory_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
   [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }
-  /// The claim index has retry_count as third column.
+  /// Returns whether the claim index has retry_count as its third column.
   [[nodiscard]] bool seed_index() const { return session_->seed_index; }
   backends::Table& table() override { return *session_->table; }
   void start_over() override;
   [[nodiscard]] Signs signs() { return {scanner().signs(), table().sign()}; }
   [[nodiscard]] Timestamp now();
   bool wait_for_work(Duration timeout);
-  /// ISubscriptionTables::wait(): the server tells of no commit.
+  /// Implements ISubscriptionTables::wait() by sleeping, since the server announces no commits.
   void wait_for_commit(Duration timeout);
-  /// As now(), but it never opens the connection again.
+  /// Like now(), but it never reopens the connection.
   [[nodiscard]] Timestamp now_in_transaction() { return options_.clock ? options_.clock->now() : connection().now(); }
-  /// ISubscriptionTables::commits(). A server does not tell of them.
   [[nodiscard]] static std::optional<std::int64_t> commits() { return std::nullopt; }
   void wake() noexcept;
 
-  /// As write(), for work that can be looked up: after a lost COMMIT it throws LostCommit.
+  /// Like write(), but throws LostCommit if the COMMIT gets no answer, so that the caller can look up its outcome.
   template <class Work>
   auto transact(const char* doing, Work work) {
     return result_of(work, [&](const Task& task) { run_transaction(doing, task); });
   }
-  /// `look` finds out what became of a lost COMMIT. Whatever hinders it, the outcome stays unknown.
+  /// Calls `look` to find out what became of a lost COMMIT. If that fails, the outcome is reported as unknown.
   template <class Look>
   auto look_up(const char* doing, const LostCommit& lost, Look look) -> decltype(look()) {
     try {
@@ -76,7 +75,7 @@ class Store final : public backends::OpenStore {
       throw StorageError(ErrorCode::outcome_unknown, lost.error.what() + std::string("; then ") + error.what());
     }
   }
-  /// As write(), for work that is right to do again after a lost COMMIT, whether that was carried out or not.
+  /// Like write(), for work that is safe to repeat after a lost COMMIT, whether or not that took effect.
   template <class Work>
   auto write_repeatable(const char* doing, Work work) {
     try {
@@ -87,7 +86,7 @@ class Store final : public backends::OpenStore {
   }
 
  private:
-  /// What is tied to one connection; made anew after it broke.
+  /// The state of one connection, which is rebuilt after it breaks.
   struct Session {
     explicit Session(const MysqlOptions& options);
     Connection connection;
@@ -96,7 +95,7 @@ class Store final : public backends::OpenStore {
     ClaimScanner scanner;
   };
 
-  /// Repeats as long as the failure allows it: nothing was written then.
+  /// Retries the task after failures that are known to have written nothing.
   void run_guarded(const char* doing, const Task& task) override;
   void run_read(const char* doing, const Task& task) override { run_guarded(doing, task); }
   void run_write(const char* doing, const Task& task) override;
@@ -110,14 +109,13 @@ class Store final : public backends::OpenStore {
   std::unique_ptr<Session> session_;
   bool broken_{false};
   int depth_{0};           ///< The number of tasks that are running. A task may call the store again.
-  bool read_only_{false};  ///< the server was, when it was last asked
+  bool read_only_{false};  ///< The server was read-only when it was last asked.
   std::chrono::steady_clock::time_point ask_role_again_{};
   Memory memory_{DigitWatch(options_.log)};
-  // The server's time as of the last answer:
+  // The server's time at its last answer.
   std::optional<Timestamp> known_time_;
   std::chrono::steady_clock::time_point known_time_at_{};
   std::chrono::steady_clock::time_point ask_time_again_{};
-  // Waiting:
   std::mutex wake_mutex_;
   std::condition_variable waking_;
   bool woken_{false};

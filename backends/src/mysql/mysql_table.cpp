@@ -1,4 +1,4 @@
-// The two kinds of table in a MySQL or MariaDB database.
+// Waybill's own table and an adopted table in a MySQL or MariaDB database.
 
 #include "common/adopted_store.hpp"
 #include "common/own_table.hpp"
@@ -47,7 +47,7 @@ class Adopted final : public backends::AdoptedStore {
     return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));
   }
 
-  // Counted without a lock, so that the search that locks ends with the last of them.
+  // The rows are counted without a lock first, so that the locking search stops at the last of them.
   std::size_t remove_finished(Timestamp before, std::size_t limit) override {
     const std::size_t due = count_finished(before, limit);
     return due == 0 ? 0 : AdoptedStore::remove_finished(before, due);

@@ -1,4 +1,4 @@
-// A store's time zone: moving its tables to the one that is asked for, and following when another program has.
+// Converts a store's tables to the configured time zone, and follows when another program has done so.
 
 #include <algorithm>
 #include <map>
@@ -15,7 +15,7 @@ using backends::format_offset;
 
 Zone zone_or_utc(const std::string& name) { return backends::TimeZone::named(name.empty() ? "UTC" : name); }
 
-/// Not those of a biz_message_event that is somebody's own, and of another shape.
+/// Leaves out the columns of a biz_message_event that waybill does not serve.
 std::vector<OwnTime> served_times(Statements& statements) {
   std::vector<OwnTime> times = own_times(statements);
   if (!has_table(statements, known_table("biz_message_event")->delivery_table))
@@ -23,8 +23,8 @@ std::vector<OwnTime> served_times(Statements& statements) {
   return times;
 }
 
-/// A condition: the time in this column is likely to be waybill's own, or its default's. Those have a fraction of a
-/// second, which NOW() has not, and do not lie ahead. `shift` is how far the new zone is ahead of `from`.
+/// Returns the condition that waybill or a column default probably wrote this time. Such times have a fraction of a
+/// second, unlike NOW(), and are not in the future. `shift` is how far the new zone is ahead of `from`.
 std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Duration shift) {
   const auto has_fraction = [](const std::string& column) { return "MICROSECOND(" + column + ") <> 0"; };
   const std::string claimed = time.table.starts_with("biz_outbox_event") ? "last_publish_time" : "last_handle_time";
@@ -45,7 +45,7 @@ std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Dur
          ", " + created + " AND NOT (" + is_local + "))";
 }
 
-/// An assignment that lets a time of ours keep its meaning. The others were written in the new zone all along.
+/// Returns an assignment that converts waybill's own times. The others were written in the new zone all along.
 std::string time_moved(const OwnTime& time, const backends::TimeZone& from, const backends::TimeZone& to,
                        Timestamp now) {
   const std::string column = backends::quoted_name(time.column);
@@ -54,22 +54,22 @@ std::string time_moved(const OwnTime& time, const backends::TimeZone& from, cons
          ")";
 }
 
-/// One transaction, so that the note is always true of the rows. False: another program was first.
+/// Uses one transaction, so that the note always matches the rows. Returns false if another program was first.
 bool move_tables(Connection& connection, const std::string& noted, const backends::TimeZone& to) {
   Statements statements(driver_of(connection.handle()));
   const Zone from = zone_or_utc(noted);
-  std::map<std::string, std::string> assignments;  // by table; they are made from left to right
+  std::map<std::string, std::string> assignments;  // By table. MySQL applies them from left to right.
   for (const OwnTime& time : served_times(statements)) {
     std::string& list = assignments[time.table];
     list += (list.empty() ? "" : ", ") + time_moved(time, *from, to, connection.now());
   }
   const bool has_marks = has_table(statements, "waybill_subscription_mark");
   Transaction transaction(connection);
-  statements.named("add_note").add(kZoneNote, "").run();  // This locks it, be it there or not.
+  statements.named("add_note").add(kZoneNote, "").run();  // This locks the note, even a new one.
   if (noted_zone(statements) != noted) return false;
   for (const auto& [table, list] : assignments)
     statements.prepare(sql::mysql::move_times, {{"table", table}, {"assignments", list}})->run();
-  // Else subscriptions would take each event whose create_time is now read otherwise for a new one.
+  // Otherwise subscriptions would take each event whose create_time now reads differently for a new one.
   if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
   statements.named("set_note").add(kZoneNote, to.name()).run();
   try {
@@ -160,7 +160,7 @@ class ServerTimes final : public backends::StoreTimes {
     }
   }
 
-  // Daylight saving time is spelled out in them, for as far ahead as a short text allows. Each `init` renews that.
+  // The defaults spell out daylight saving time for as many years as a short text allows. Each `init` renews them.
   void set_defaults(OpenMode mode) {
     const Timestamp now = store_.now();
     const Timestamp until = now + std::chrono::years{25};

@@ -13,22 +13,22 @@ namespace waybill::mysql {
 #ifdef MARIADB_PACKAGE_VERSION
 namespace {
 
-// Unless it checks certificates, Connector/C goes on in plain text with a server that offers no TLS, and still takes
-// the connection for encrypted: caching_sha2_password then sends the password as it is. The only code of ours that can
-// run between the server's greeting and the first answer is an authentication plugin. This one settles TLS and proves
-// nothing, upon which the server asks for the account's own plugin.
+// Unless it verifies certificates, Connector/C falls back to plain text with a server that offers no TLS, yet treats
+// the connection as encrypted, so caching_sha2_password sends the password in clear. Only an authentication plugin can
+// run between the server's greeting and the first answer. This one decides on TLS and sends no credentials, so the
+// server then asks for the account's own plugin.
 template <MysqlTls Mode>
 int settle_tls(MYSQL_PLUGIN_VIO* channel, MYSQL* mysql) {
   if ((mysql->server_capabilities & CLIENT_SSL) == 0) {
     if (Mode == MysqlTls::required) return CR_ERROR;
     const Flag no = 0;
     mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &no);
-    mysql_options(mysql, MYSQL_OPT_SSL_CA, nullptr);  // or it would turn TLS on again
+    mysql_options(mysql, MYSQL_OPT_SSL_CA, nullptr);  // A CA would turn TLS on again.
   }
   return channel->write_packet(channel, nullptr, 0) == 0 ? CR_OK : CR_ERROR;
 }
 
-/// As in <mysql/client_plugin.h>, which includes a header that is not installed.
+/// Mirrors the struct in <mysql/client_plugin.h>, which includes a header that is not installed.
 struct AuthenticationPlugin {
   AuthenticationPlugin(const char* name, int (*function)(MYSQL_PLUGIN_VIO*, MYSQL*)) : authenticate(function) {
     head.type = 2;  // MYSQL_CLIENT_AUTHENTICATION_PLUGIN
@@ -51,7 +51,7 @@ void set_tls(MYSQL* mysql, const MysqlOptions& options) {
   static AuthenticationPlugin preferred("waybill_tls_preferred", settle_tls<MysqlTls::preferred>);
   static AuthenticationPlugin required("waybill_tls_required", settle_tls<MysqlTls::required>);
   st_mysql_client_plugin& plugin = (options.tls == MysqlTls::required ? required : preferred).head;
-  // Each time, since mysql_library_end() forgets it. Older versions call a second time an error.
+  // It is registered each time, since mysql_library_end() forgets it. Older versions report a repeat as an error.
   (void)mysql_client_register_plugin(mysql, &plugin);
   if (mysql_client_find_plugin(mysql, plugin.name, plugin.type) == nullptr) throw_last_error(mysql, "set up TLS");
   mysql_options(mysql, MYSQL_DEFAULT_AUTH, plugin.name);

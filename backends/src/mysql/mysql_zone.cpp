@@ -18,7 +18,7 @@ std::string datetime_literal(Timestamp time) {
   return "TIMESTAMP '" + text;
 }
 
-/// TimeZone::to_steady() of a time that is near `now`: no connection lives for ten years.
+/// Returns SQL for TimeZone::to_steady(). It covers the next ten years, which no connection outlives.
 std::string steady_sql(const TimeZone& zone, const std::string& time, Timestamp now) {
   const auto moved = [&](Duration offset) {
     return time + " + INTERVAL " + std::to_string(offset / std::chrono::seconds{1}) + " SECOND";
@@ -40,8 +40,8 @@ std::string steady_sql(const TimeZone& zone, const std::string& time, Timestamp 
   return "(" + (branches.empty() ? last : "CASE" + branches + " ELSE " + last + " END") + ")";
 }
 
-/// Where the texts, which are written for UTC, ask the server for a time or reckon with one, and what stands for that
-/// in the zone. All other times pass through Statement. Of phrases that begin alike, the longer comes first.
+/// The queries are written for UTC. This returns replacements for the phrases that read the server's clock or compute
+/// with a time; all other times pass through Statement. Of phrases that begin alike, the longer comes first.
 Phrases phrases_in(const TimeZone& zone, Timestamp now) {
   return {{"UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND",
            "(SELECT " + steady_sql(zone, "ahead", now) +

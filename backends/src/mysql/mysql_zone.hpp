@@ -14,27 +14,27 @@ using Zone = std::shared_ptr<const backends::TimeZone>;
 
 inline constexpr std::string_view kZoneNote = "time zone";
 
-/// driver_of() for the zone that the database remembers, or else the one that is `asked` for. Throws ConfigError for a
-/// zone that is not known here, and StorageError `denied` when the tables have a zone that this user can't learn.
+/// Like driver_of(), for the zone that the database records, or else the `asked` one. Throws ConfigError for an unknown
+/// zone, and StorageError `denied` if the tables have a zone that this user may not read.
 [[nodiscard]] backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestamp now);
 
-/// The name that the database remembers. Empty: none. nullopt: this user may not read it.
+/// Returns the recorded zone's name, an empty one if there is none, or nullopt if this user may not read it.
 [[nodiscard]] std::optional<std::string> noted_zone(Statements& statements);
 
-/// Whether the tables have to be moved from the `noted` zone. They stay for one that makes no difference from now on,
-/// as +08:00 does beside Asia/Shanghai.
+/// Returns whether the tables must be converted from the `noted` zone. They need not if both zones agree from now on,
+/// as +08:00 and Asia/Shanghai do.
 [[nodiscard]] bool is_move(const Zone& asked, const std::string& noted, Timestamp now);
-/// What is moved, for the log and for the plan of `init`.
+/// Describes the conversion for the log and for the plan of `init`.
 [[nodiscard]] std::string move_in_words(const std::string& noted, const backends::TimeZone& to);
 
 /// A DATETIME column of waybill's tables of events.
 struct OwnTime {
   std::string table;
   std::string column;
-  std::string default_text;  ///< empty unless it is one of waybill's, which do not depend on the writer's session
+  std::string default_text;  ///< Empty unless it is waybill's default, which ignores the writer's session.
 };
 [[nodiscard]] std::vector<OwnTime> own_times(Statements& statements);
-/// The offset of the times that a column's default of waybill's gives now.
+/// Returns the UTC offset of the times that the column's default produces now.
 [[nodiscard]] Duration offset_of_default(Statements& statements, const OwnTime& time);
 
 }  // namespace waybill::mysql

@@ -35,24 +35,24 @@ void require_apart(const std::string& store, const std::string& file) {
       throw StorageError(ErrorCode::invalid, "'" + file + "' is a file of the store itself");
 }
 
-/// Copies a store, checks the copy, and notes in it that it is a backup: of `taken`, unless it is one already.
+/// Copies a store, checks the copy, and marks it as a backup from the time `taken`, unless it is one already.
 BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::string& taken) {
   from.mode = OpenMode::read_only;
   Connection source(from);
   if (!has_table(source.statements(), "waybill_note"))
-    throw StorageError(ErrorCode::schema, "'" + from.path + "' has no tables of waybill's");
+    throw StorageError(ErrorCode::schema, "'" + from.path + "' has no waybill tables");
   (void)known_version(source.statements(), "'" + from.path + "'");
   const BareHandle copy = open_bare(to);
   Statements statements(driver_of(copy.get()));
   const std::string doing = "copy '" + from.path + "'";
-  statements.driver().execute("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", doing);  // a draft is synced once
+  statements.driver().execute("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", doing);  // publish() syncs it.
   sqlite3_backup* backup = sqlite3_backup_init(copy.get(), "main", source.handle(), "main");
   if (backup == nullptr) throw_last_error(copy.get(), doing);
-  // In one step, which is one snapshot: between two steps every commit would make it begin again.
+  // One step copies one snapshot. With several steps, every commit between them would restart the copy.
   const int code = sqlite3_backup_step(backup, -1);
   sqlite3_backup_finish(backup);
   if (code != SQLITE_DONE) throw_error(code, doing, sqlite3_errstr(code));
-  // Without a WAL it is one file, whoever reads it. Rows are taken as they are, as the store does.
+  // Without a WAL the backup stays one file, whoever reads it. CHECK constraints are ignored, as in the store.
   statements.driver().execute(
       "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE; PRAGMA ignore_check_constraints = 1", doing);
   if (const auto found = first_text(statements.get("PRAGMA quick_check(1)")); found != "ok")
@@ -61,17 +61,17 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
   return {backup_time(statements).value_or(""), count_stored_events(statements, from.table), {}};
 }
 
-/// Throws `busy` when a program has the file open. Closing it moves a WAL that was left over into the file.
+/// Throws `busy` if a program has the file open. Closing the handle moves a leftover WAL into the file.
 void require_unused(const std::string& path) {
   const BareHandle handle = open_bare(path);
-  sqlite3_exec(handle.get(), "SELECT count(*) FROM sqlite_schema", nullptr, nullptr, nullptr);  // it may be damaged
+  sqlite3_exec(handle.get(), "SELECT count(*) FROM sqlite_schema", nullptr, nullptr, nullptr);  // It may be damaged.
   if (is_open_elsewhere(path, 1))
     throw StorageError(
         ErrorCode::busy,
         "'" + path + "' is in use: stop relays, `waybill serve` and every other program that has it open");
 }
 
-/// Those who could use the old file, or else its mark or its folder, can use the new one.
+/// Gives the draft the owner and mode of the old file, or else of its mark file or its folder.
 void inherit_access(const std::string& path, const std::string& draft) {
   struct stat model {};
   if (::stat(path.c_str(), &model) != 0 && ::stat((path + "-mark").c_str(), &model) != 0) {
@@ -83,12 +83,12 @@ void inherit_access(const std::string& path, const std::string& draft) {
   ::chmod(draft.c_str(), model.st_mode & 0666U);
 }
 
-/// A WAL that stayed would be played into the new file. The mark stays: it knows what the backup lacks.
+/// Renames the old file and its WAL, which would be replayed into the new one. The mark stays, with the highest id.
 std::string keep_replaced(const std::string& path) {
   std::string name;
   for (int number = 1; name.empty() || is_on_disk(name) || is_on_disk(name + "-wal"); ++number)
     name = path + ".replaced-" + std::to_string(number);
-  // With a second name there is a store at every moment; not every file system has those.
+  // A hard link keeps a store in place at every moment, but not every file system has links.
   const bool is_there = is_on_disk(path);
   if (is_there && ::link(path.c_str(), name.c_str()) != 0 && std::rename(path.c_str(), name.c_str()) != 0)
     backends::throw_file_error("move", path);
@@ -109,7 +109,7 @@ void take_backup_into_use(Store& store) {
   const std::string words = store.write("restore", [&]() -> std::string {
     Statements& statements = store.connection().statements();
     const std::optional<std::string> taken = backup_time(statements);
-    if (!taken) return {};  // another one was first
+    if (!taken) return {};  // Another connection was first.
     statements.named("forget_note").add(kBackupNote, *taken).run();
     backends::renumber_lost_keys(statements, store.now());
     const std::int64_t last = last_event_id(statements);
@@ -157,7 +157,7 @@ BackupFacts restore(const SqliteOptions& store, const BackupFile& file) {
   facts.set_aside = sqlite::keep_replaced(path);
   draft.publish();
   options.path = store.path;
-  options.mode = OpenMode::create;  // a backup may be older than this program's tables
+  options.mode = OpenMode::create;  // The backup may have an older schema version.
   options.table.reset();
   (void)open_sqlite(options);
   return facts;

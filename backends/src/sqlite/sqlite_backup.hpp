@@ -1,13 +1,13 @@
 #pragma once
-// A backup that stands where its store stood, by `restore` or by hand.
+// Recognises a backup that was put in the store's place, by `restore` or manually.
 
 #include "sqlite/sqlite_store.hpp"
 
 namespace waybill::sqlite {
 
-/// When the backup was taken that this file is; nullopt: it is none, or has been written to as a store.
+/// Returns when this backup was taken, or nullopt if the file is not a backup or is in use as a store already.
 [[nodiscard]] std::optional<std::string> backup_time(Statements& statements);
-/// When a file is opened for writing: makes a backup the store, and says what it lacks. Ids are not given twice.
+/// Turns a backup into the store when it is opened for writing, and logs the ids that it lacks and will not reuse.
 void take_backup_into_use(Store& store);
 
 }  // namespace waybill::sqlite

@@ -1,4 +1,4 @@
-// Leases and retry times of a file, for the watch over the clock.
+// Implements WaitRows (clock_watch.hpp) for a SQLite store.
 
 #include "common/stored_waits.hpp"
 #include "sqlite/sqlite_operations.hpp"

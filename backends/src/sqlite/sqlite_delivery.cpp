@@ -26,8 +26,8 @@ bool has_wal_room(Store& store, std::uint64_t incoming) {
   return store.connection().wal_bytes() + incoming <= wal_share(store.options().max_bytes);
 }
 
-// The WAL of a bounded store starts over, and is cut, with the first commit after a complete checkpoint, unless
-// somebody reads just then. Such a commit makes the WAL longer when it does not start over: hence `restarts_left`.
+// A bounded store's WAL restarts, and is truncated, with the first commit after a complete checkpoint, unless a reader
+// is active. In that case the commit only makes the WAL longer, so `restarts_left` limits the attempts.
 void make_wal_room(Store& store, std::uint64_t incoming, int& restarts_left) {
   const bool emptied = store.guarded("append", [&] {
     return !has_wal_room(store, incoming) && store.connection().checkpoint(store.options().busy_timeout);
@@ -44,7 +44,7 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
   if (wal_need > wal_share(store.options().max_bytes))
     throw StorageError(ErrorCode::full,
                        "append on '" + store.options().path + "': " + std::to_string(batch.events.size()) +
-                           " events at once are too much for max_bytes=" + std::to_string(store.options().max_bytes) +
+                           " events at once are too many for max_bytes=" + std::to_string(store.options().max_bytes) +
                            "; append fewer, or raise it; nothing was written");
   const auto give_up = std::chrono::steady_clock::now() + std::min(store.options().busy_timeout, kLongest);
   int restarts_left = 6;
@@ -52,7 +52,7 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
   for (int attempt = 1;; ++attempt) {
     make_wal_room(store, wal_need, restarts_left);
     auto appended = store.write_for(Purpose::append, "append", [&]() -> std::optional<std::vector<AppendResult>> {
-      if (!has_wal_room(store, wal_need)) return std::nullopt;  // others have committed meanwhile, or somebody reads
+      if (!has_wal_room(store, wal_need)) return std::nullopt;  // Others wrote meanwhile, or are reading.
       return store.table().append(batch);
     });
     if (appended) return std::move(*appended);
@@ -88,7 +88,7 @@ std::string_view settle_query(Command command) {
     case Command::expire:
       return queries::settle_expire;
     default:
-      throw StorageError(ErrorCode::invalid, "settle: '" + std::string(to_string(command)) + "' is no outcome");
+      throw StorageError(ErrorCode::invalid, "settle: '" + std::string(to_string(command)) + "' is not an outcome");
   }
 }
 
@@ -102,17 +102,17 @@ void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
     store.rows().get(queries::trim_attempts).add(newest - store.options().attempts).run();
 }
 
-/// Whether a power cut may take a claim: its owner goes with it. Not so where the claim's time is a place in a replay,
-/// which subscribers record_attempt.
+/// Returns whether claims may stay unsynced: a power cut that loses one also ends its owner. They may not where the
+/// claim's time is a replay position, which subscribers record_attempt.
 bool may_lose_claims(Store& store) {
   return store.options().profile == SqliteProfile::device &&
          store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
 }
 
-/// Producers write the very rows that are claimed: no search has to bring their events in, or give them ids.
+/// Returns true if producers write the very rows that are claimed, so that no search has to register them.
 bool is_written_directly(Store& store) { return store.table().traits().other_writers; }
 
-/// A lone success rides on the next commit, once the one before it is on the disk: a power cut repeats one event.
+/// A single success is synced by the next commit if the previous one is on disk, so a power cut repeats one event.
 Sync sync_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.size() > 1 || !may_lose_claims(store)) return Sync::now;
   if (settlements.empty()) return Sync::later;
@@ -122,7 +122,7 @@ Sync sync_for(Store& store, std::span<const Settlement> settlements) {
   return rides ? Sync::later : Sync::now;
 }
 
-/// One write transaction of `work`, which records these settlements.
+/// Runs `work`, which records these settlements, in one write transaction.
 template <class Work>
 auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<const Settlement> settlements,
                     Work work) {
@@ -133,8 +133,8 @@ auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<
   return result;
 }
 
-/// Of a claim that was not written. True: the event is given back as it was, so there is nothing to write. Else the
-/// claim is written now, unless somebody else has had the event meanwhile.
+/// Handles the settlement of a probe whose claim was never written. Returns true if the event is released unchanged, so
+/// that nothing needs writing. Otherwise it writes the claim now, unless another owner had the event meanwhile.
 bool ends_unwritten(Store& store, const Settlement& settlement) {
   const std::optional<DeferredWrites::Probe>& probe = store.session().deferred.probe;
   if (!probe || probe->token != settlement.token) return false;
@@ -157,8 +157,7 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   row.add(token.id, token.version, token.owner, now);
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
-  if (settlement.command == Command::expire)
-    repair_token_columns(store.rows(), token.id);  // or no token would ever fit
+  if (settlement.command == Command::expire) repair_token_columns(store.rows(), token.id);  // Or no token would match.
   if (row.run() == 0) return SettleStatus::fenced;
   if (is_failure(settlement.command) && store.keeps_attempts()) record_attempt(store, settlement, now);
   if (settlement.cancel_if_dead) store.rows().get(queries::cancel_dead).add(token.id, now).run();
@@ -195,7 +194,7 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
   return statuses;
 }
 
-// As append() would have answered: a duplicate is dropped, a conflict waits for an operator.
+// Treats a number that exists both as text and as BLOB like append(): a duplicate is cancelled, a conflict is dead.
 void set_twins_aside(Store& store, ClaimResult& claimed) {
   if (claimed.events.empty() || !has_byte_numbers(store.rows())) return;
   const auto set_aside = [&](const Event& event) {
@@ -212,7 +211,7 @@ void set_twins_aside(Store& store, ClaimResult& claimed) {
   if (std::erase_if(claimed.events, set_aside) != 0) claimed.more = true;
 }
 
-/// After a claim. Searches and sweeps come again after a while.
+/// Returns true if nothing can become claimable without a commit. Searches and sweeps would have to run again.
 bool is_at_rest(Store& store, const ClaimResult& claimed) {
   return claimed.events.empty() && !claimed.more && !claimed.next_due && !claimed.rescan_in &&
          is_written_directly(store) && !store.scanner().has_passed_rows() &&
@@ -227,7 +226,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   if (has_news) store.table().note_commit();
   if (has_news) store.scanner().note_commit();
   ClaimResult result = store.table().claim(request, [&] {
-    // Only here: the rows that an adopted table has just registered count too.
+    // The changes are counted only here, to include the rows that an adopted table has just registered.
     const int changes = sqlite3_total_changes(store.connection().handle());
     if (std::exchange(store.session().seen_changes, changes) != changes || has_news) store.scanner().note_change();
     return store.scanner().claim(request, store.now(), writes);
@@ -252,7 +251,7 @@ void prepare_claim(Store& store, const ClaimRequest& request) {
   store.session().order_index = true;
 }
 
-/// `step` for all items, in as few parts as the disk has room for.
+/// Calls `step` for all items, in as few parts as the disk has room for.
 template <class Item, class Step>
 std::vector<SettleStatus> all_fitting(Store& store, std::span<const Item> items, Step step) {
   std::vector<SettleStatus> statuses;
@@ -316,7 +315,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   prepare_claim(store, request);
   const auto apart = [&]() -> ExchangeResult {
     if (settlements.empty()) return {{}, claim_events(store, request)};
-    // The claim is left to the next call: were it to fail here, the caller would not hear what was settled.
+    // The claim is left to the next call: if it failed here, the caller would not learn what was settled.
     ExchangeResult half{settle_events(store, settlements), {}};
     half.claimed.more = true;
     return half;

@@ -10,13 +10,13 @@ namespace {
 
 using Millis = std::chrono::milliseconds;
 
-constexpr int kRestPerWork = 2;       // others need more than a third: they sleep through the start of a rest
-constexpr Millis kSharedStretch{25};  // of work, beside a program that commits
-constexpr Millis kQuietStretch{100};  // beside one that only has the file open
+constexpr int kRestPerWork = 2;       // Others need over a third of the time, as they sleep through a pause's start.
+constexpr Millis kSharedStretch{25};  // The work between pauses, beside a program that commits.
+constexpr Millis kQuietStretch{100};  // The same beside one that only has the file open.
 constexpr Millis kSharingLasts{300};
-constexpr Millis kTimeToWake{10};  // on a busy machine
+constexpr Millis kTimeToWake{10};  // A sleeper needs so long to wake on a busy machine.
 
-/// The longest that sqliteDefaultBusyCallback may sleep on, when it has waited so long.
+/// Returns the longest sleep of sqliteDefaultBusyCallback after it has waited so long.
 Pace::Time nap_after(Pace::Time waited) {
   if (waited < Millis{128}) return Millis{25};
   return Millis{waited < Millis{228} ? 50 : 100};
@@ -25,7 +25,7 @@ Pace::Time nap_after(Pace::Time waited) {
 }  // namespace
 
 Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& has_company) {
-  const Time free_from = released_ >= taken_ ? released_ : now;  // else its holder has not said yet, or has died
+  const Time free_from = released_ >= taken_ ? released_ : now;  // The holder may not have reported yet, or died.
   owed_ += free_from - taken_ - (now - free_from) / kRestPerWork;
   if (has_missed(commits)) sharing_until_ = std::max(now, since_) + kSharingLasts;
   commits_ = std::uint64_t{commits} + 1;
@@ -48,7 +48,7 @@ Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool(
 
 void Pace::release(Time now, std::uint64_t committed) {
   released_ = now;
-  commits_ = commits_ - 1 + committed;  // take() has counted one ahead
+  commits_ = commits_ - 1 + committed;  // take() has counted one in advance.
 }
 
 bool Pace::is_busy() const { return owed_ >= kSharedStretch / 2 || since_ > taken_; }
@@ -63,7 +63,7 @@ bool Pace::supersedes(const Pace& own, Time now) const {
          within(since_, now + kLongestRest) && within(sharing_until_, now + kLongestRest + kSharingLasts);
 }
 
-// Each connection in WAL mode keeps a shared lock on the file. It is asked for through SQLite's own descriptor: closing
+// Each connection in WAL mode holds a shared lock on the file. The test uses SQLite's own descriptor, because closing
 // one of ours would drop all locks that this process has on the file.
 bool is_open_elsewhere(const std::string& real_path, int own) {
   int open_here = 0;

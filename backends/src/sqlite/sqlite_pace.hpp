@@ -1,9 +1,9 @@
 #pragma once
-// Leaving the write lock to other programs.
+// Paces writes so that other programs get the write lock, too.
 //
-// SQLite has no queue for its lock. Its own busy handler tries again after ever longer naps, and leaves no trace while
-// it waits: beside a relay that begins one transaction after the other it hardly ever gets in. So waybill rests, for
-// longer than such a nap, whenever it has had the lock for a while and somebody else has the file open.
+// SQLite has no queue for its lock. Its busy handler retries after ever longer sleeps and leaves no trace while it
+// waits, so it hardly ever gets in beside a relay that runs transactions back to back. Therefore waybill pauses for
+// longer than such a sleep whenever it has held the lock for a while and another program has the file open.
 
 #include <chrono>
 #include <cstdint>
@@ -12,36 +12,35 @@
 
 namespace waybill::sqlite {
 
-/// How much of the lock waybill has had of late. A plain value without a clock: the processes on a file pass it on in
-/// `PATH-mark` and rest together, since otherwise each would fill the rests of the others.
+/// Tracks how long waybill has recently held the lock. It is a plain value without a clock. The processes on a file
+/// share it in `PATH-mark` and pause together, since otherwise each would fill the others' pauses.
 class Pace {
  public:
-  using Time = std::chrono::microseconds;  ///< a length, or a reading of the machine's steady clock
+  using Time = std::chrono::microseconds;  ///< A duration, or a reading of the machine's steady clock.
   static constexpr Time kLongestRest = std::chrono::milliseconds{600};
 
-  /// The lock was got at `now`, after so many commits to the file. Returns for how long it is to be let go at once; 0:
-  /// go on. `has_company` is asked about ten times a second at most.
+  /// Records that the lock was taken at `now`, after `commits` commits to the file. Returns how long to release it
+  /// first, or 0 to go on. `has_company` is called at most about ten times a second.
   [[nodiscard]] Time take(Time now, std::uint32_t commits, const std::function<bool()>& has_company);
   void release(Time now, std::uint64_t committed);
 
-  /// Whether the lock was held so much of late that a rest may come of it.
+  /// Returns whether the lock was recently held so long that a pause may follow.
   [[nodiscard]] bool is_busy() const;
-  /// Whether there were commits that this one was not told of.
+  /// Returns whether the file has commits that this object has not counted.
   [[nodiscard]] bool has_missed(std::uint32_t commits) const;
-  /// Whether this one, which was read from a file, knows more than `own`; not so when it is of another boot, or
-  /// damaged.
+  /// Returns whether this value, read from a file, is newer than `own` and neither damaged nor from another boot.
   [[nodiscard]] bool supersedes(const Pace& own, Time now) const;
 
  private:
-  Time since_{0};  ///< when the running stretch of work began; during a rest, when the next one will
+  Time since_{0};  ///< The start of the current stretch of work, or during a pause of the next one.
   Time taken_{0};
   Time released_{0};
-  Time owed_{0};              ///< time with the lock that no time without it has made up for
-  Time sharing_until_{0};     ///< another program has committed shortly before this
-  std::uint64_t commits_{0};  ///< of the file, once the last holder is done
+  Time owed_{0};              ///< The time with the lock that no pause has made up for yet.
+  Time sharing_until_{0};     ///< Until then, another program counts as an active writer.
+  std::uint64_t commits_{0};  ///< The file's commit count once the last holder is done.
 };
 
-/// Whether another process has the file open, or this one more often than `own` times. True when there is no telling.
+/// Returns true if another process has the file open, or this one more than `own` times, or that can't be told.
 [[nodiscard]] bool is_open_elsewhere(const std::string& real_path, int own);
 
 }  // namespace waybill::sqlite

@@ -21,16 +21,16 @@ namespace {
 constexpr const char* kReserveSuffix = "-reserve";
 constexpr std::int64_t kKiB = 1024;
 constexpr std::int64_t kRoomToWork = 384 * kKiB;
-constexpr std::int64_t kSmallWal = 96 * kKiB;  // not worth a checkpoint
+constexpr std::int64_t kSmallWal = 96 * kKiB;  // A smaller WAL is not worth a checkpoint.
 constexpr std::int64_t kSmallestReserve = 1024 * kKiB;
 constexpr std::uint64_t kLargestReserve = std::uint64_t{1} << 40;
-constexpr std::uint64_t kTendEvery = 256;  // transactions, on a disk with room
+constexpr std::uint64_t kTendEvery = 256;  // Counted in transactions, on a disk with room.
 
-/// One that does not tell its size has room.
+/// The defaults describe a disk that does not report its size, which is assumed to have room.
 struct DiskSpace {
   std::int64_t size{std::int64_t{1} << 60};
   std::int64_t free{size};
-  std::int64_t for_root{0};  ///< beside that; some of it is not even root's
+  std::int64_t for_root{0};  ///< Free blocks that ordinary users can't use. Not even root can use them all.
 };
 
 DiskSpace disk_of(const std::string& path) {
@@ -47,7 +47,7 @@ std::int64_t length_of(const std::string& path) {
   return ::stat(path.c_str(), &info) == 0 ? info.st_size : 0;
 }
 
-/// By the page size in the WAL's head. SQLite holds no lock on that file which closing it here would drop.
+/// Reads the page size from the WAL's header. SQLite holds no lock on that file that closing it would drop.
 std::int64_t pages_in_wal(const std::string& wal) {
   std::array<char, 12> head{};
   std::ifstream(wal, std::ios::binary).read(head.data(), head.size());
@@ -55,8 +55,8 @@ std::int64_t pages_in_wal(const std::string& wal) {
   return length_of(wal) / std::max(page, 512);
 }
 
-/// False, and it stays as it was, when the disk has not so much. Where nothing can be kept back (no fallocate, no
-/// permission), whether so much is free.
+/// Returns false, and changes nothing, if the disk lacks the space. Where nothing can be reserved (no fallocate, no
+/// permission), it returns whether that much is free.
 bool resize_reserve(const std::string& store, std::int64_t bytes) {
   const std::int64_t held = length_of(store + kReserveSuffix);
   if (bytes == held) return true;
@@ -69,7 +69,7 @@ bool resize_reserve(const std::string& store, std::int64_t bytes) {
   return done || disk_of(store).free >= bytes - held;
 }
 
-/// To `bytes`, or nearly: a file system needs some of what it calls free for itself.
+/// Grows as close to `bytes` as possible, since a file system needs some of its free space for itself.
 void grow_reserve(const std::string& store, std::int64_t bytes) {
   const auto held = [&] { return length_of(store + kReserveSuffix); };
   for (std::int64_t step = bytes - held(); step >= kKiB && held() < bytes; step /= 2)
@@ -85,7 +85,7 @@ std::int64_t most_reserved(const SqliteOptions& options) {
 }  // namespace
 
 void make_room_to_open(const std::string& store) {
-  const std::int64_t index = 32 * kKiB + 8 * pages_in_wal(store + "-wal");  // in blocks
+  const std::int64_t index = 32 * kKiB + 8 * pages_in_wal(store + "-wal");  // It is allocated in blocks.
   const std::int64_t missing = index - length_of(store + "-shm") - disk_of(store).free;
   if (missing > 0)
     resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));
@@ -116,7 +116,7 @@ Reserve::Sizes Reserve::measure() {
   if (options_.max_bytes != 0) return sizes;
   const std::int64_t rows = std::min(outbox_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
   const std::int64_t unused = outbox_.integer("PRAGMA freelist_count") * sizes.page;
-  sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, most_);  // an eighth: split pages
+  sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, most_);  // 1/8 is for page splits.
   return sizes;
 }
 
@@ -131,20 +131,20 @@ void Reserve::begin(bool draw) {
 std::string Reserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
   constexpr std::size_t kBrief = 40;  // bytes
   std::string kept = clip_reason(reason);
-  // In the place of the owner's name, a reason does not lengthen the row.
+  // A reason no longer than the owner's name, which it replaces, does not lengthen the row.
   std::size_t end = begun_.room() < begun_.to_work ? owner.size() : kBrief;
   if (kept.size() <= end || !is_scarce()) return kept;
-  while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // within a character
+  while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // Do not cut within a character.
   return kept.substr(0, end);
 }
 
 void Reserve::admit(Purpose purpose) {
   if (low_) require_room(purpose);
   if (!drawn_) return;
-  // The commit lets go of the lock. So its pages are written before, but for the last ones.
+  // The commit releases the lock, so all but its last pages are written before it.
   if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
     throw_error(code, "sqlite", sqlite3_errstr(code));
-  take_back(4 * std::max(begun_.page, 4 * kKiB));  // a disk gives whole blocks
+  take_back(4 * std::max(begun_.page, 4 * kKiB));  // A disk allocates whole blocks.
 }
 
 void Reserve::give_up() {
@@ -159,7 +159,7 @@ void Reserve::lend(std::int64_t but) {
 }
 
 void Reserve::take_back(std::int64_t but) {
-  // What a disk has left is known only by asking for it.
+  // The only way to learn how much a disk has left is to allocate it.
   const DiskSpace disk = disk_of(path_);
   const std::int64_t before = held();
   grow_reserve(path_, std::min(before + disk.free + disk.for_root, lent_from_ + but));
@@ -168,7 +168,7 @@ void Reserve::take_back(std::int64_t but) {
 
 void Reserve::require_room(Purpose purpose) {
   const Sizes sizes = measure();
-  // Behind a WAL that does not fit any more there is nothing to protect: delivery goes as far as it gets.
+  // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
   if (sizes.file <= begun_.file || (purpose != Purpose::append && !begun_.wal_fits())) return;
   std::int64_t needed = sizes.growth;
   if (purpose == Purpose::append) needed += sizes.to_deliver;
@@ -184,23 +184,23 @@ void Reserve::tend() noexcept {
   if (most_ == 0 || (tended_++ % kTendEvery != 0 && !low_ && !outgrown)) return;
   if (outgrown) covered_wal_pages_ = 2 * connection_.wal_pages();
   try {
-    // Others on the file run no checkpoint, and the disk may be full before ours is due.
+    // Other programs on the file may run no checkpoint, and the disk may be full before ours is due.
     if (is_low() && length_of(path_ + "-wal") > std::max(kSmallWal, disk_of(path_).free))
       try_empty_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
     refill();
   } catch (const std::exception&) {
-    tended_ = 0;  // what was committed stands; the next write meets the trouble
+    tended_ = 0;  // The commit stands, and the next write meets the error.
   }
 }
 
 void Reserve::refill() {
   Sizes sizes = measure();
-  if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // the other writers may be root as well
+  if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // The other writers may be root as well.
   const std::int64_t share = low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
   const std::int64_t wanted =
       (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(most_ - most_ / 32, std::max(share, sizes.to_deliver));
   const std::int64_t now = held();
-  const std::int64_t ample = wanted + wanted / 32;  // so that not each transaction changes it
+  const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.
   if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable));
   if (now > wanted + wanted / 16) resize_reserve(path_, ample);
 }
@@ -218,7 +218,7 @@ bool Reserve::try_empty_wal(Duration wait_for_lock) {
 }
 
 bool Reserve::empty_wal() {
-  constexpr int kTries = 8;  // a short read is over by then
+  constexpr int kTries = 8;  // A short read is over by then.
   try {
     for (int tried = 1; !try_empty_wal(options_.busy_timeout / kTries); ++tried) {
       if (tried == kTries) return false;

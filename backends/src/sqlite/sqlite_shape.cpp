@@ -11,7 +11,7 @@ using backends::TableShape;
 constexpr const char* kInboxName = "biz_event_inbox";
 constexpr std::string_view kBareInboxTime = "consume_time INTEGER NOT NULL,";
 
-/// The table's CREATE statement first, then those of its indexes and triggers.
+/// Returns the table's CREATE statement, followed by those of its indexes and triggers.
 std::vector<std::string> parts_of(Statements& statements, const std::string& table) {
   std::vector<std::string> parts;
   for (const Query row(statements.get(sql::sqlite::schema_parts)); row->next();)
@@ -28,8 +28,8 @@ TableShape read_file_table(Statements& statements, const std::string& table) {
   return shape;
 }
 
-// Only a type's affinity matters, but that the row's own number, and the time that tells ours from a user's table of
-// jobs, are called INTEGER.
+// Only a type's affinity matters, with two exceptions that must be spelt INTEGER: the rowid, and create_time, by which
+// waybill tells its own jobs table from a user's.
 std::string file_type_for(const ColumnShape& real, const ColumnShape& wanted) {
   const auto has = [&](std::string_view part) { return real.type.find(part) != std::string::npos; };
   if (wanted.name == "id" || wanted.name == "create_time") return "integer";
@@ -42,13 +42,13 @@ std::string file_collation_for(const ColumnShape& real, const ColumnShape& /*wan
   return real.collation == "binary" ? real.collation : "";
 }
 
-// A CHECK that a tool has dropped does not come back: it would refuse values that its writers have sent since.
+// A CHECK that a tool has dropped is not restored: it would refuse values that writers have sent since.
 std::string file_definition(const ColumnShape& column) {
   return column.name + " " + column.type + (column.not_null ? " NOT NULL" : "") +
          (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) + column.rest;
 }
 
-/// SQLite can't alter a column. Views, triggers and foreign keys of other tables go on naming the new table.
+/// Rebuilds a table, as SQLite can't alter a column. Views, triggers and foreign keys then refer to the new one.
 void make_anew(Statements& statements, const std::string& table, const std::string& create, const std::string& columns,
                const std::string& values) {
   std::string script = "PRAGMA legacy_alter_table = ON; ALTER TABLE " + table + " RENAME TO waybill_former; " +
@@ -56,7 +56,7 @@ void make_anew(Statements& statements, const std::string& table, const std::stri
                        ") SELECT " + values + " FROM waybill_former; DROP TABLE waybill_former";
   const std::vector<std::string> parts = parts_of(statements, table);
   for (const std::string& part : std::span(parts).subspan(1)) script += "\n;" + part;
-  statements.driver().execute(script, "mend " + table);
+  statements.driver().execute(script, "repair " + table);
 }
 
 void mend_columns(Statements& statements, const backends::TableDrift& drift) {
@@ -79,14 +79,14 @@ void mend_columns(Statements& statements, const backends::TableDrift& drift) {
       add(definitions, mended != nullptr ? file_definition(*mended) : real.text);
     if (const std::string rest = backends::in_small_letters(real.rest);
         rest.starts_with(" generated") || rest.starts_with(" as"))
-      continue;  // SQLite works it out itself
+      continue;  // SQLite computes a generated column itself.
     const std::string name = "\"" + real.name + "\"";
     add(columns, name);
     add(values,
         mended != nullptr && found->nulls.count != 0 ? "coalesce(" + name + ", " + mended->default_value + ")" : name);
   }
   if (!has_key)
-    throw StorageError(ErrorCode::schema, table.name + " can't be mended while id is not its primary key; nothing " +
+    throw StorageError(ErrorCode::schema, table.name + " can't be repaired while id is not its primary key; nothing " +
                                               "was changed. `waybill init --print-sql` shows how it should be");
   for (const backends::ColumnDrift& column : drift.columns)
     if (!column.real) add(definitions, file_definition(column.mended));
@@ -139,10 +139,10 @@ backends::ShapeRules shape_rules() {
 
 void mend_table(Statements& statements, const backends::TableDrift& drift) {
   const std::string& table = drift.real.name;
-  const auto run = [&](const std::string& script) { statements.driver().execute(script, "mend " + table); };
+  const auto run = [&](const std::string& script) { statements.driver().execute(script, "repair " + table); };
   for (const backends::KeyDrift& key : drift.keys) run("DROP INDEX " + key.wanted.name + "; " + key.wanted.text);
   if (!drift.columns.empty()) mend_columns(statements, drift);
-  // The ids of events that were purged are not given again either.
+  // The ids of purged events must not be reused either.
   const std::int64_t given = read_file_table(statements, table).last_id;
   if (const std::int64_t last = std::max(drift.real.last_id, drift.archived_id); last > given)
     run("DELETE FROM sqlite_sequence WHERE name = '" + table + "'; INSERT INTO sqlite_sequence VALUES ('" + table +

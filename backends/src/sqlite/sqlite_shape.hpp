@@ -1,27 +1,27 @@
 #pragma once
-// Waybill's tables in a file: how they are to be, and how one that differs is made anew.
+// The intended shape of waybill's tables in SQLite, and the rebuild of a table that differs.
 
 #include "common/drift.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {
 
-/// A migration as it is run. Released ones are never edited, and theirs has no default for the inbox's time.
+/// Adds a default for the inbox's time to a migration. The released migration lacks it and is never edited.
 [[nodiscard]] std::string with_inbox_default(std::string_view migration);
-/// Whether the inbox is there, and just as that migration made it.
+/// Returns whether the inbox exists exactly as the released migration created it.
 [[nodiscard]] bool lacks_inbox_default(Statements& statements);
-/// Within a transaction.
+/// Rebuilds the inbox with that default. Call it in a transaction.
 void add_inbox_default(Statements& statements);
-/// The migrations one after the other: the schema as it is now.
+/// Returns all migrations as one script.
 [[nodiscard]] std::string current_schema();
 
-/// Whether biz_outbox_event still has its AUTOINCREMENT, without which SQLite does not know its highest id ever.
+/// Returns whether biz_outbox_event still has AUTOINCREMENT, without which SQLite forgets its highest id.
 [[nodiscard]] bool counts_its_ids(Statements& statements);
 
 [[nodiscard]] backends::ShapeRules shape_rules();
-/// InitRun::Steps::mend, within a transaction. Rows, further columns, constraints, indexes and triggers stay.
+/// Implements InitRun::Steps::mend in a transaction. Rows, extra columns, constraints, indexes and triggers stay.
 void mend_table(Statements& statements, const backends::TableDrift& drift);
-/// Table::writer_findings() of biz_outbox_event and biz_message_event; of any other table, none.
+/// Implements Table::writer_findings() for biz_outbox_event and biz_message_event. Other tables have none.
 [[nodiscard]] std::vector<Finding> writer_findings_of(Statements& statements);
 
 }  // namespace waybill::sqlite

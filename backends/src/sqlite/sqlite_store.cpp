@@ -19,14 +19,14 @@ namespace {
 SqliteOptions completed(SqliteOptions options) {
   if (options.clock == nullptr) options.clock = std::make_shared<const SystemClock>();
   if (options.boot_id.empty()) options.boot_id = kernel_boot_id();
-  // Half of the WAL's share, so that a transaction fits in behind what makes a checkpoint due.
+  // A checkpoint is due at half of the WAL's share, so that one more transaction still fits.
   if (options.max_bytes != 0)
     options.checkpoint_pages = static_cast<std::uint32_t>(
         std::min<std::uint64_t>(options.checkpoint_pages, wal_share(options.max_bytes) / 2 / 4096));
   return options;
 }
 
-/// Throws `schema` when the tables are not as this build needs them.
+/// Throws StorageError `schema` unless the tables have this build's version.
 std::int64_t birth_of(Statements& statements, const std::string& path) {
   require_current(statements, "'" + path + "'");
   return statements.integer(sql::sqlite::store_birth);
@@ -42,7 +42,6 @@ Pace::Time pace_now() {
   return std::chrono::duration_cast<Pace::Time>(std::chrono::steady_clock::now().time_since_epoch());
 }
 
-/// That this thread has had of a processor.
 Pace::Time thread_time() {
   timespec time{};
   ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
@@ -50,8 +49,8 @@ Pace::Time thread_time() {
                                                 std::chrono::nanoseconds{time.tv_nsec});
 }
 
-/// Books the time for which it lives as time with the write lock. Made once the lock is held. Other
-/// processes hear of it only when it matters to them: an idle relay's looks write nothing.
+/// Accounts its lifetime as time with the write lock, so create it once the lock is held. It tells other processes only
+/// when that matters to them, so that an idle relay's checks write nothing.
 class PacedHold {
  public:
   PacedHold(WriterQueue& writers, Connection& connection, HighMark& mark)
@@ -66,7 +65,7 @@ class PacedHold {
     const Pace::Time now = pace_now();
     if (theirs.supersedes(writers.pace, now)) writers.pace = theirs;
     rest_ = writers.pace.take(now, commits, [&] {
-      // The question takes as long as the process has files: with a hundred stores, longer than the work.
+      // The check takes longer the more files are open: with a hundred stores, longer than the work itself.
       constexpr int kKnownPerLook = 100;
       if (now < writers.company_known_until) return writers.shares_pace;
       const Pace::Time begun = thread_time();
@@ -81,15 +80,15 @@ class PacedHold {
     const Pace theirs = tells ? mark_.pace() : Pace{};
     const Pace::Time now = pace_now();
     writers_.pace.release(now, connection_.own_commits() - own_commits_);
-    // Behind a commit the next one may have the lock already.
+    // After the commit, the next writer may have the lock already.
     if (tells && !theirs.supersedes(writers_.pace, now)) mark_.set_pace(writers_.pace);
   }
   PacedHold(const PacedHold&) = delete;
   PacedHold& operator=(const PacedHold&) = delete;
 
-  /// For how long the lock is to be left to others first.
+  /// Returns how long the lock must be left to others first.
   [[nodiscard]] Duration rest() const noexcept { return rest_; }
-  /// Else the next holder could take this commit for another program's.
+  /// Publishes the pace, or the next holder could take this commit for another program's.
   void before_commit() {
     if (sqlite3_total_changes(connection_.handle()) != changes_) share();
   }
@@ -140,8 +139,8 @@ bool Store::open(bool damage_seen) {
 bool Store::open_once(bool damage_seen) {
   broken_ = true;
   session_.reset();
-  const std::string path = real_path_of(options_.path);  // anew: the file may have moved and left a link
-  const bool cut_off = holds_bytes(path + "-wal");       // whoever closes a file last removes it
+  const std::string path = real_path_of(options_.path);  // The file may have moved and left a link.
+  const bool cut_off = holds_bytes(path + "-wal");       // The last connection to close a file removes its WAL.
   make_room_to_open(path);
   Recovery recovery;
   const Doubt doubt = damage_seen ? Doubt::damage : cut_off ? Doubt::left_open : Doubt::none;
@@ -150,7 +149,7 @@ bool Store::open_once(bool damage_seen) {
   if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
   session_ = std::make_unique<Session>(options_);
   writers_ = WriterQueue::at(connection().real_path());
-  wakeup_.follow(connection().wal_path());  // the file may be another one than before
+  wakeup_.follow(connection().wal_path());  // The path may lead to another file than before.
   broken_ = false;
   session_->cut_off = cut_off;
   if (options_.mode != OpenMode::read_only) report_losses(*this, recovery.last_id);
@@ -166,8 +165,8 @@ bool Store::open_once(bool damage_seen) {
   return true;
 }
 
-// A damaged file is set aside at once: the next program to open it would know of no reason to look. Who has appended
-// to it must hear that those events are gone; for anybody else it is as if the damage was found at the opening.
+// A damaged file is set aside at once, since the next program to open it would have no reason to check it. A caller
+// that has appended must learn that its events are gone; others go on as if the opening had found the damage.
 void Store::run_recovering(const Task& task) {
   const backends::WorkLevel level(depth_);
   if (broken_) open(options_.verify);
@@ -207,7 +206,7 @@ void Store::run_read(const char* doing, const Task& task) {
   });
 }
 
-// A deleted or replaced file would swallow our commits, and tell of what is no longer so.
+// A deleted or replaced file would swallow our commits and return stale data.
 void Store::require_in_place() {
   int moved = 0;
   if (sqlite3_file_control(connection().handle(), "main", SQLITE_FCNTL_HAS_MOVED, &moved) == SQLITE_OK && moved != 0) {
@@ -216,7 +215,7 @@ void Store::require_in_place() {
 }
 
 void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
-  Duration patience = options_.busy_timeout / 4;  // other threads wait for this turn, with the same timeout
+  Duration patience = options_.busy_timeout / 4;  // Other threads wait for this turn, with the same timeout.
   for (Duration rest{0};; patience -= rest) {
     std::this_thread::sleep_for(rest);
     WriteTransaction transaction(connection());
@@ -255,7 +254,7 @@ void Store::transact(Purpose purpose, const Task& work, Sync sync) {
       throw;
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::full || !reserve().is_low()) throw;
-      scanner().start_over();  // its cursors have passed events that are not claimed after all
+      scanner().start_over();  // Its cursors have passed events whose claim was rolled back.
       const bool emptied = reserve().empty_wal();
       // While a reader pins the WAL, new events would use up the reserve.
       if (!draw && (emptied || purpose != Purpose::append)) continue;

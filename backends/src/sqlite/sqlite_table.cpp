@@ -1,4 +1,4 @@
-// The two kinds of table in a SQLite file.
+// Waybill's own table and an adopted table in a SQLite file.
 
 #include <new>
 
@@ -35,7 +35,7 @@ void sql_hash(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
   sqlite3_result_int64(call, backends::hash_of_text(blob_of(values[0])));
 }
 
-/// SQLite takes any bytes for text. Only our statements call these; nothing in the file names them.
+/// SQLite accepts any bytes as text. Only waybill's statements call these functions; the file never names them.
 void add_byte_functions(sqlite3* db) {
   for (const auto& [name, function] :
        {std::pair{"waybill_is_utf8", &sql_is_utf8}, {"waybill_text", &sql_text}, {"waybill_hash", &sql_hash}})

@@ -18,27 +18,27 @@ using backends::TimeZone;
 
 constexpr std::int64_t kMicrosPerDay = 86'400'000'000;
 constexpr double kJulianDayOf1970 = 2440587.5;
-constexpr double kEndOfJulianDays = 5373484.5;                  // the year 10000
-constexpr std::int64_t kEndOfSeconds = 100'000'000'000;         // the year 5138, and 1973 in milliseconds
-constexpr std::int64_t kEndOfMillis = 100'000'000'000'000;      // the same, one unit up
-constexpr std::int64_t kEndOfMicros = 253'402'300'800'000'000;  // the year 10000
+constexpr double kEndOfJulianDays = 5373484.5;                  // This is the year 10000.
+constexpr std::int64_t kEndOfSeconds = 100'000'000'000;         // This is the year 5138, or 1973 in milliseconds.
+constexpr std::int64_t kEndOfMillis = 100'000'000'000'000;      // These are the same years, one unit further.
+constexpr std::int64_t kEndOfMicros = 253'402'300'800'000'000;  // This is the year 10000.
 constexpr std::int64_t kTicksTo1970 = 621'355'968'000'000'000;  // .NET counts 100 ns from the year 1.
-constexpr std::int64_t kEndOfTicks = 662'380'416'000'000'000;   // the year 2100, and 1990 in nanoseconds
-constexpr std::int64_t kFewestTellingSeconds = 100'000'000;     // Less is "none", or from a clock that was not set.
+constexpr std::int64_t kEndOfTicks = 662'380'416'000'000'000;   // This is the year 2100, or 1990 in nanoseconds.
+constexpr std::int64_t kFewestTellingSeconds = 100'000'000;     // Less means "none", or comes from an unset clock.
 
-/// How a value says its time.
+/// The format in which a value stores its time.
 struct TimeForm {
   enum class Unit { text, julian_days, seconds, millis, micros, nanos, ticks };
   Unit unit{Unit::text};
   bool real{false};
-  bool telling{true};  ///< Other times of its column will look like it.
-  // Of a text:
+  bool telling{true};  ///< The value can serve as a sample of its column's format.
+  // The rest applies to texts.
   char date_mark{'-'};
   char separator{' '};
   std::size_t decimals{3};
   bool has_offset{false};
   Duration offset{};
-  std::string_view zone_words{};  ///< all that stands behind the time of day and says its zone
+  std::string_view zone_words{};  ///< The text after the time of day that names its zone.
 };
 
 struct ReadTime {
@@ -81,7 +81,7 @@ std::optional<int> month_named(std::string_view name) {
                                                                          : std::nullopt;
 }
 
-/// `2026-01-02`, `2026/01/02`, JavaScript's `Fri Jan 02 2026` and HTTP's `Fri, 02 Jan 2026`.
+/// Reads `2026-01-02`, `2026/01/02`, JavaScript's `Fri Jan 02 2026` or HTTP's `Fri, 02 Jan 2026`.
 std::optional<Day> read_date(TextCursor& text, TimeForm& form) {
   std::optional<int> year;
   std::optional<int> month;
@@ -103,7 +103,7 @@ std::optional<Day> read_date(TextCursor& text, TimeForm& form) {
   return date.ok() ? std::optional(Day{date}) : std::nullopt;
 }
 
-/// `15:04`, `15:04:05` or `15:04:05.999999999`.
+/// Reads `15:04`, `15:04:05` or `15:04:05.999999999`.
 std::optional<Duration> read_time_of_day(TextCursor& text, TimeForm& form) {
   constexpr int kMissing = 99;
   const int hour = text.number(1, 2).value_or(kMissing);
@@ -116,8 +116,8 @@ std::optional<Duration> read_time_of_day(TextCursor& text, TimeForm& form) {
   return std::chrono::seconds{3600 * hour + 60 * minute + second} + Duration{*TextCursor(fraction).number(6, 6)};
 }
 
-/// `Z`, ` UTC`, `+08:00`, Go's ` +0800 CST m=+0.1`, Java's `+08:00[Asia/Shanghai]`, JavaScript's ` GMT+0800 (CST)`, or
-/// nothing. An abbreviation alone says nothing: CST is in China, too.
+/// Reads `Z`, ` UTC`, `+08:00`, Go's ` +0800 CST m=+0.1`, Java's `+08:00[Asia/Shanghai]`, JavaScript's ` GMT+0800
+/// (CST)`, or nothing. An abbreviation alone is refused as ambiguous: CST is in China, too.
 bool read_zone_words(TextCursor& text, TimeForm& form) {
   form.zone_words = text.rest().substr(0, text.rest().find(" m="));
   while (text.skip(" ")) continue;
@@ -147,7 +147,7 @@ std::optional<ReadTime> time_of_text(std::string_view whole, const TimeZone& zon
   return read;
 }
 
-/// A column of the type TEXT makes texts of the numbers that it is given.
+/// Reads a number that a column of the type TEXT has converted to text.
 std::optional<ReadTime> time_of_digits(sqlite3_value* value, std::string_view text) {
   std::int64_t count = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
@@ -189,13 +189,13 @@ void give_as_number(sqlite3_context* call, Timestamp time, const TimeForm& form)
   if (form.unit == Unit::millis) count = micros / 1000;
   if (form.unit == Unit::nanos && micros < INT64_MAX / 1000 && micros > 0) count = micros * 1000;
   if (form.unit == Unit::ticks) count = micros * 10 + kTicksTo1970;
-  // The size tells the unit: a time around 1970, from a clock that is not set, would pass for another one.
+  // The magnitude tells the unit, so a time around 1970, from an unset clock, must be written in seconds.
   if (form.unit == Unit::seconds || time_of_count(count).form.unit != form.unit)
     count = std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
   sqlite3_result_int64(call, count);
 }
 
-/// The zone that was last asked for on a connection is kept with its functions.
+/// Caches the zone that a function was last called with on its connection.
 struct KeptZone {
   std::string name;
   std::shared_ptr<const TimeZone> zone;

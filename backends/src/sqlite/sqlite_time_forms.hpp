@@ -17,7 +17,7 @@ struct sqlite3;
 namespace waybill::sqlite {
 
 void add_time_functions(sqlite3* db);
-/// `zone`: SqliteOptions::time_zone. Throws ConfigError.
+/// Sets the driver's zones from SqliteOptions::time_zone. Throws ConfigError for an unknown zone.
 [[nodiscard]] backends::Driver with_writers_zone(backends::Driver driver, std::string_view zone);
 
 }  // namespace waybill::sqlite

@@ -1,6 +1,6 @@
 #pragma once
-// Rows whose values are of another type than their columns: SQLite keeps what plain SQL gives it. What the producer
-// wrote stays as it is, since its own queries compare by type too; only delivery's own columns are rewritten.
+// Handles values of another type than their columns, which SQLite stores as plain SQL gives them. Only delivery's own
+// columns are rewritten. What the producer wrote stays, since its own queries compare by type, too.
 
 #include <cstdint>
 
@@ -9,13 +9,13 @@
 
 namespace waybill::sqlite {
 
-/// Whether a row of kEventColumns needs repair_token_columns() before it is claimed.
+/// Returns whether a row of kEventColumns needs repair_token_columns() before it is claimed.
 [[nodiscard]] bool has_invalid_token_columns(const Statement& row);
-/// Within a write transaction: version, counts and owner become values that a token can match.
+/// Rewrites the version, counts and owner to values that a token can match. Call it in a write transaction.
 void repair_token_columns(Statements& statements, std::int64_t id);
-/// The same for a row that is about to be claimed; returns it as it is then.
+/// Repairs a row that is about to be claimed in that way, and returns the repaired event.
 [[nodiscard]] Event mended(Statements& statements, std::int64_t id);
-/// Whether some event number is a BLOB, which the unique index takes for another one than the same text.
+/// Returns whether any event number is a BLOB, which the unique index tells apart from the same text.
 [[nodiscard]] bool has_byte_numbers(Statements& statements);
 [[nodiscard]] Finding types_finding(Statements& statements);
 

@@ -16,7 +16,7 @@ constexpr std::int64_t kFirstSecond = 1'000'000'000;
 constexpr std::int64_t kLastSecond = 4'200'000'000;
 constexpr std::int64_t kNanosPerSecond = 1'000'000'000;
 
-/// What the number means if it is not microseconds; nullopt: its size fits no other unit.
+/// Returns the time that the number means in another unit, or nullopt if its magnitude fits none.
 std::optional<Timestamp> in_other_unit(Timestamp written) {
   const std::int64_t count = written.time_since_epoch().count();
   const auto counts = [&](std::int64_t per_second) {
@@ -30,7 +30,6 @@ std::optional<Timestamp> in_other_unit(Timestamp written) {
 
 bool is_by_a_set_clock(Timestamp time) { return time >= kEarliestSetClock; }
 
-/// A row of the statements that look for other units.
 Event read_times(const Statement& row) {
   Event event;
   event.id = row.integer(0);
@@ -54,7 +53,7 @@ class FileTimes final : public backends::StoreTimes {
     return {zone ? zone->offset_at(store_.now()) : Duration{0}, std::nullopt, zone != nullptr};
   }
 
-  // A subscription knows an event by its create_time, too, so the row must say the same as the event that it marks.
+  // A subscription also identifies an event by its create_time, so the row must agree with the event that it marks.
   void put_in_units(std::span<Event> events) override {
     if (model()) return;  // ColumnTimes has read them.
     const Timestamp now = store_.now();
@@ -98,7 +97,7 @@ bool put_in_units(Event& event, Timestamp now) {
   const bool untouched = event.publish_status == Status::pending && !event.last_publish_time;
   const bool clock_was_set = untouched && is_by_a_set_clock(event.update_time);
   bool changed = false;
-  // Without a witness, only a recent time is plain: for three seconds of its uptime a device writes the same.
+  // Without other evidence only a recent time is corrected: a device writes the same in three seconds of its uptime.
   for (Timestamp* time : {&event.create_time, &event.update_time}) {
     const std::optional<Timestamp> meant = in_other_unit(*time);
     if (!meant || *meant > now + std::chrono::days{1}) continue;
@@ -106,7 +105,7 @@ bool put_in_units(Event& event, Timestamp now) {
     *time = *meant;
     changed = true;
   }
-  // A release hands back the due time that the event had, and that may be from before the clock was set.
+  // A release restores the event's earlier due time, which may date from before the clock was set.
   const bool is_writers = !event.last_publish_time ||
                           (event.publish_status == Status::failed && is_by_a_set_clock(*event.last_publish_time));
   const std::optional<Timestamp> due = event.next_retry_time ? in_other_unit(*event.next_retry_time) : std::nullopt;

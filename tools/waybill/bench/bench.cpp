@@ -80,7 +80,7 @@ constexpr Measure kMeasures[] = {
      For::mysql_by_name},
 #endif
 #ifdef WAYBILL_WITH_SQLITE
-    // The last one: the threads of its libraries stay, and others fork.
+    // This must come last: the threads of its libraries stay, and other measures fork.
     {{"brokers", "a relay to each --broker beside the bare client; only with that flag"},
      measure_brokers,
      For::sqlite_by_name},

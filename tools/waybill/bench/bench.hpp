@@ -1,6 +1,6 @@
 #pragma once
-// `waybill bench`: how fast the store is on this machine, beside a hand-written loop, in the same run on fresh files in
-// the same directory. The store URL names the directory and the options to measure with; its file is never opened.
+// `waybill bench` measures the store on this machine against a hand-written loop, in the same run and on new files in
+// the same directory. The store URL gives the directory and the options; its own file is never opened.
 
 #include <iosfwd>
 #include <span>
@@ -11,21 +11,21 @@
 namespace waybill::bench {
 
 struct BenchOptions {
-  std::string store{"sqlite:waybill.db"};  ///< --store URL: its path (or, if that is a folder, it) says where to work
-  std::vector<std::string> only;           ///< --only NAME[,NAME…]: these measures; empty: all the store can do
-  bool quick{false};                       ///< --quick: smaller counts, under a minute; says less
-  unsigned rounds{0};                      ///< --rounds N: 1..99; 0: 7, with quick 3
-  bool json{false};                        ///< --json: one object instead of the table
-  std::string command;                     ///< the program measured as `relay --drain`; empty: this one. No flag
-  std::ostream* progress{nullptr};         ///< one rewritten line; pass std::cerr when it is a terminal, else nothing
-  std::vector<std::string> brokers{};      ///< --broker URL: where the measure `brokers` sends its events
+  std::string store{"sqlite:waybill.db"};  ///< --store URL. The run works in the folder of its path.
+  std::vector<std::string> only;           ///< --only NAME[,NAME…]. If empty, all suitable measures run.
+  bool quick{false};                       ///< --quick uses smaller counts and takes under a minute.
+  unsigned rounds{0};                      ///< --rounds N, from 1 to 99. 0 means 7, or 3 with `quick`.
+  bool json{false};                        ///< --json prints one object in place of the table.
+  std::string command;                     ///< The waybill program to measure. If empty, it is this one.
+  std::ostream* progress{nullptr};         ///< Gets one line that is rewritten, so pass only a terminal.
+  std::vector<std::string> brokers{};      ///< --broker URL. The measure `brokers` sends its events there.
 };
 
 struct MeasureInfo {
-  std::string_view name;  ///< as --only takes it
-  std::string_view help;  ///< one line
+  std::string_view name;
+  std::string_view help;
 };
-/// In the order they run; for the help text.
+/// Returns the measures that --only accepts, in the order in which they run.
 [[nodiscard]] std::span<const MeasureInfo> measures() noexcept;
 
 /// Measures and writes the report to `out`. Returns the exit status: 0 done, whether or not a goal was reached; 1 ended

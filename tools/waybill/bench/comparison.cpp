@@ -14,7 +14,7 @@
 namespace waybill::bench {
 namespace {
 
-/// One side of one round: its file, its connection and what it has used so far.
+/// One side of one round: its connection and the resources that it has used so far.
 class Side {
  public:
   using Open = std::function<std::shared_ptr<Loop>()>;

@@ -1,6 +1,6 @@
 #pragma once
-// Ours and the hand-written loop taking turns: both files are open beside each other and each side gets the same events
-// in short turns, so that a disk that becomes slow is slow for both.
+// An A/B benchmark of waybill against the hand-written loop. Both files are open at once, and both sides get the same
+// events in short turns, so that a disk that slows down is slow for both.
 
 #include <functional>
 #include <memory>
@@ -24,11 +24,10 @@ struct Comparison {
   std::optional<History> files{};
 };
 
-/// The time of a side is that of its turns, of settling what is left and of closing the file (with the checkpoint that
-/// brings), so that nobody leaves work behind.
+/// Runs all rounds. A side's time includes its last settlement and the checkpoint at closing, so no work is left out.
 [[nodiscard]] std::vector<Round> run_rounds(Context& context, const Comparison& comparison);
 
-/// The line of the table: medians of the rates, the ratio of each round, CPU and bytes below.
+/// Returns the report's line: the median rates, the ratio of each round, and a note with CPU time and bytes.
 [[nodiscard]] Measurement line_of(const Comparison& comparison, const std::vector<Round>& rounds);
 
 }  // namespace waybill::bench

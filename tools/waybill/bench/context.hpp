@@ -1,5 +1,5 @@
 #pragma once
-// What all measures of a run share.
+// The state that all measures of a run share.
 
 #include <filesystem>
 #include <map>
@@ -15,30 +15,30 @@
 
 namespace waybill::bench {
 
-/// Events, rows and seconds of each measure.
+/// The numbers of events, rows and seconds that the measures use.
 struct Sizes {
-  std::size_t chunks{10};  ///< turns each side gets in a round
+  std::size_t chunks{10};  ///< The turns that each side gets in a round.
   std::size_t append_1{200};
-  std::size_t batch_100{2000};  ///< events in a turn
+  std::size_t batch_100{2000};  ///< The events of one turn.
   std::size_t batch_1000{4000};
   std::uint64_t finished{1'000'000};
   std::uint64_t pending{1'000'000};
   std::uint64_t dead{100'000};
   std::uint64_t future{100'000};
-  std::size_t claims{20};  ///< in a round
+  std::size_t claims{20};  ///< Per round.
   std::size_t blocked{10'000};
-  std::size_t followers{50};  ///< of each blocked aggregate
+  std::size_t followers{50};  ///< Per blocked aggregate.
   std::size_t healthy{50'000};
   std::size_t wakeups{1000};
   int idle_seconds{4};
   int contention_seconds{3};
-  std::size_t group{2000};  ///< events of all producers together
+  std::size_t group{2000};  ///< The events of all producers together.
   std::uint64_t drain{1'000'000};
 
   [[nodiscard]] static Sizes quick();
 };
 
-/// What one side used in one round.
+/// The resources that one side used in one round.
 struct Effort {
   std::size_t events{0};
   double seconds{0};
@@ -55,7 +55,7 @@ struct Round {
   std::optional<Effort> naive;
 };
 
-/// Files with a long history, built when first asked for: finished rows, later also pending, dead and future ones.
+/// Files with a long history, built on first use. They have finished rows, and if `crowded` also unfinished ones.
 struct History {
   std::filesystem::path ours;
   std::filesystem::path naive;
@@ -76,7 +76,7 @@ struct Context {
   std::optional<History> history{};
 
   void progress(const std::string& text) const;
-  /// The waybill command, for measures of the whole program.
+  /// Returns the path of the waybill command, for measures of the whole program.
   [[nodiscard]] std::string program() const;
   /// Creates an empty store under a new name in the workspace, and returns its path.
   [[nodiscard]] std::filesystem::path new_store(const std::string& stem);

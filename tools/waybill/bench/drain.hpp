@@ -1,5 +1,5 @@
 #pragma once
-// A relay that delivers all that waits in a store, once.
+// Runs a relay until it has delivered all the events of a store.
 
 #include <filesystem>
 #include <memory>
@@ -9,7 +9,7 @@
 
 namespace waybill::bench {
 
-inline constexpr std::size_t kRelayBatch = 100;  // the relay's default
+inline constexpr std::size_t kRelayBatch = 100;  // This is the relay's default.
 
 [[nodiscard]] Route route_to(std::unique_ptr<ITransport> transport);
 
@@ -20,14 +20,14 @@ class NullTransport final : public ITransport {
   }
 };
 
-/// Or until a signal comes.
+/// Runs a relay until the store is drained or a signal arrives.
 RunSummary run_to_the_end(const OurStore& store, const std::filesystem::path& file,
                           std::unique_ptr<ITransport> transport, RunnerOptions options);
 
-/// Events per second. Throws std::runtime_error when the destination does not take them.
+/// Drains the store and returns the events per second. Throws std::runtime_error if the destination refuses any.
 [[nodiscard]] double drain(const Context& context, const std::filesystem::path& file,
                            std::unique_ptr<ITransport> transport, bool overlap = true);
-/// The store's side alone.
+/// Drains to a NullTransport, which measures the store alone.
 [[nodiscard]] double drain_to_nobody(const Context& context, const std::filesystem::path& file);
 
 }  // namespace waybill::bench

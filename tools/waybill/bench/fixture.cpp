@@ -10,7 +10,7 @@
 namespace waybill::bench {
 namespace {
 
-// ?1 first number, ?2 last number, ?3 now, ?4 blocked aggregates. The payload is that of samples.cpp.
+// ?1 and ?2 are the first and last number, ?3 the time, ?4 the blocked aggregates. The payload is as in samples.cpp.
 constexpr const char* kFillTable = R"sql(
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel,
     topic, event_payload, publish_status, retry_count, next_retry_time, last_publish_time, published_time, fail_reason,
@@ -51,7 +51,7 @@ std::string insert_sql(RowKind kind) {
   return replaced(replaced(kFillTable, "%AGGREGATE%", aggregate), "%STATE%", state_of(kind));
 }
 
-/// The filler that makes a payload of x exactly kPayloadBytes long.
+/// Returns the filler that makes a payload exactly kPayloadBytes long.
 std::string filler() {
   const std::size_t fixed = Samples(kFirstSample).one().event_payload.find("\"note\":\"") + 8;
   return std::string(kPayloadBytes - 2 - fixed, 'n');
@@ -95,7 +95,7 @@ void fill(const std::filesystem::path& file, const Rows& rows) {
 
 const History& history_of(Context& context, bool crowded) {
   const Sizes& sizes = context.sizes;
-  constexpr std::uint64_t kBytesPerRow = 1000;  // with its index entries, both sides' WAL and some room
+  constexpr std::uint64_t kBytesPerRow = 1000;  // This includes index entries, both WALs and a margin.
   std::uint64_t number = 1;
   if (!context.history) {
     context.workspace.require_room(2 * kBytesPerRow * (sizes.finished + (crowded ? sizes.pending : 0)));

@@ -1,5 +1,5 @@
 #pragma once
-// Many rows at once, written by SQL: both sides' tables have the same columns.
+// Fills a table with many rows by SQL. The tables of both sides have the same columns.
 
 #include <cstdint>
 #include <filesystem>
@@ -12,23 +12,22 @@ enum class RowKind {
   finished,
   pending,
   dead,
-  future,     ///< one half scheduled, the other waiting for a retry
-  followers,  ///< pending, of the aggregates `blocked-N`
-  heads       ///< dead, of the aggregates `blocked-N`, one each
+  future,     ///< Half of them are scheduled, and half wait for a retry.
+  followers,  ///< Pending events of the aggregates `blocked-N`.
+  heads       ///< One dead event for each aggregate `blocked-N`.
 };
 
 struct Rows {
   RowKind kind{RowKind::finished};
-  std::uint64_t first{1};  ///< number of the first
+  std::uint64_t first{1};  ///< The number of the first row.
   std::uint64_t count{0};
-  std::uint64_t blocked{1};  ///< followers, heads: how many aggregates
+  std::uint64_t blocked{1};  ///< The number of aggregates, for followers and heads.
 };
 
-/// Adds the rows in one go without a journal (the file is thrown away when that fails) and makes the file durable.
-/// Throws Interrupted after a signal.
+/// Adds the rows without a journal, so a failure ruins the file, and syncs it. Throws Interrupted after a signal.
 void fill(const std::filesystem::path& file, const Rows& rows);
 
-/// The files with 1,000,000 finished rows; with `crowded` also the pending, dead and future ones.
+/// Returns the files with Sizes::finished rows. With `crowded` they also have pending, dead and future ones.
 [[nodiscard]] const History& history_of(Context& context, bool crowded);
 
 }  // namespace waybill::bench

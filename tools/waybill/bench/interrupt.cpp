@@ -5,7 +5,7 @@
 namespace waybill::bench {
 namespace {
 
-volatile std::sig_atomic_t g_interrupted = 0;  // the only thing a signal handler may portably write
+volatile std::sig_atomic_t g_interrupted = 0;  // A signal handler can portably write only this type.
 
 void note_signal(int) { g_interrupted = 1; }
 

@@ -11,7 +11,8 @@ class Interrupted : public std::exception {
   [[nodiscard]] const char* what() const noexcept override { return "interrupted"; }
 };
 
-/// While it lives, the first SIGINT or SIGTERM only makes check() throw; a second one ends the process. One at a time.
+/// While it lives, the first SIGINT or SIGTERM makes check_interrupt() throw, and a second ends the process.
+/// Only one may exist at a time.
 class InterruptGuard {
  public:
   InterruptGuard();
@@ -28,7 +29,7 @@ class InterruptGuard {
 [[nodiscard]] bool interrupted() noexcept;
 /// Throws Interrupted after a signal. Call it between the steps of anything that takes longer than a second.
 void check_interrupt();
-/// In a forked child: signals end it as usual.
+/// Restores the default handling of signals in a forked child.
 void forget_interrupts() noexcept;
 
 }  // namespace waybill::bench

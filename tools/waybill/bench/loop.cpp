@@ -44,7 +44,7 @@ void deliver_exactly(Loop& loop, std::size_t events, std::size_t batch) {
   for (std::size_t done = 0; done < events;) {
     check_interrupt();
     const std::size_t claimed = loop.relay(std::min(batch, events - done));
-    if (claimed == 0) throw std::runtime_error("a claim came back empty although events wait");
+    if (claimed == 0) throw std::runtime_error("a claim came back empty although events are waiting");
     done += claimed;
   }
 }

@@ -1,5 +1,5 @@
 #pragma once
-// The work both sides do: append events, deliver them to nobody, record the outcome.
+// The work that both sides do: append events, claim them, and record them as delivered.
 
 #include <cstddef>
 #include <filesystem>
@@ -16,22 +16,21 @@ namespace waybill::bench {
 
 class MysqlDatabases;
 
-inline constexpr std::size_t kBatch = 100;  ///< events of a claim: the relay's default
+inline constexpr std::size_t kBatch = 100;  ///< The events of one claim, as in a relay with its defaults.
 
-/// A connection to one store. Closing it is its destructor.
+/// A connection to one store, which the destructor closes.
 class Loop {
  public:
   virtual ~Loop() = default;
-  /// One transaction.
+  /// Appends the events in one transaction.
   virtual void append(std::span<const NewEvent> events) = 0;
-  /// One round of a relay whose transport takes everything at once; returns how many events were claimed.
+  /// Runs one step of a relay whose transport accepts everything, and returns the number of claimed events.
   virtual std::size_t relay(std::size_t limit) = 0;
   /// Settles what the last relay() claimed and has not settled yet.
   virtual void finish() = 0;
 };
 
-/// The store under test, through its port, in the way Relay does it: settle the last batch and claim the next in one
-/// call.
+/// The store under test. Like Relay, it settles the last batch and claims the next in one call.
 class OurLoop final : public Loop {
  public:
   explicit OurLoop(std::unique_ptr<IEventRepository> repository) : repository_(std::move(repository)) {}
@@ -45,20 +44,19 @@ class OurLoop final : public Loop {
   std::vector<Settlement> outcomes_;
 };
 
-/// The store URL with another file, or another database.
+/// Creates and opens stores that have the options of one URL, each in its own file or database.
 class OurStore {
  public:
   explicit OurStore(Url url);
   [[nodiscard]] bool is_sqlite() const { return url_.scheme == "sqlite"; }
-  /// Each "file" is then a database on its server.
+  /// For MySQL, each `file` stands for a database on the server.
   [[nodiscard]] bool is_mysql() const { return mysql_ != nullptr; }
   [[nodiscard]] std::string url_of(const std::filesystem::path& file) const;
-  /// Makes the tables.
   void create(const std::filesystem::path& file) const;
   void remove(const std::filesystem::path& file) const noexcept;
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const std::filesystem::path& file) const;
   [[nodiscard]] const Url& url() const noexcept { return url_; }
-  /// Only when is_mysql().
+  /// Call it only if is_mysql().
   [[nodiscard]] MysqlDatabases& mysql() const noexcept { return *mysql_; }
 
  private:
@@ -67,7 +65,7 @@ class OurStore {
 };
 
 [[nodiscard]] ClaimRequest claim_request(std::size_t limit);
-/// All of them delivered.
+/// Returns settlements that record all the events as delivered.
 [[nodiscard]] std::vector<Settlement> delivered(std::span<const Event> events);
 /// Claims and settles exactly `events` events. Throws std::runtime_error if the backlog has fewer.
 void deliver_exactly(Loop& loop, std::size_t events, std::size_t batch);

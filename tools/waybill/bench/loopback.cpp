@@ -33,7 +33,7 @@ struct Socket {
   Socket& operator=(const Socket&) = delete;
 };
 
-/// One request at a time.
+/// An HTTP connection with one request at a time.
 class Client {
  public:
   explicit Client(std::uint16_t port) {
@@ -50,7 +50,7 @@ class Client {
     if (::send(socket_.fd, request.data(), request.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(request.size()))
       throw std::runtime_error("a request was not taken");
   }
-  /// Whether the answer is whole now.
+  /// Reads what has arrived, and returns whether the answer is complete.
   bool read() {
     std::array<char, 4096> part{};
     const ssize_t size = ::recv(socket_.fd, part.data(), part.size(), 0);

@@ -1,5 +1,5 @@
 #pragma once
-// Ports of this machine, for servers that are measured.
+// Servers on the loopback address, and a fast HTTP client for measuring them.
 
 #include <cstddef>
 #include <cstdint>
@@ -23,9 +23,8 @@ class LoopbackServer {
   std::uint16_t port_;
   Child child_;
 };
-/// Sends these HTTP requests, whole texts, over so many connections that are kept, each with one at a time; all on the
-/// calling thread and with as little work as can be, because who asks shares the machine with the server. Throws at an
-/// answer that is not 2xx.
+/// Sends these complete HTTP requests over `connections` keep-alive connections, one at a time on each. It runs on the
+/// calling thread and does little work, as it shares the machine with the server. Throws unless an answer is 2xx.
 void send_requests(std::uint16_t port, const std::vector<std::string>& requests, std::size_t connections);
 
 }  // namespace waybill::bench

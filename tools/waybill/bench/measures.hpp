@@ -1,5 +1,5 @@
 #pragma once
-// Each measure adds its lines to the report. Those below the line need SQLite.
+// The measures of `waybill bench`. Each adds its lines to the report.
 
 #include "context.hpp"
 #include "interrupt.hpp"
@@ -19,7 +19,7 @@ void measure_http(Context& context);
 void measure_subscriptions(Context& context);
 void measure_many_subscriptions(Context& context);
 
-// Those of the MySQL store:
+// These need a MySQL store:
 void measure_mysql_relays(Context& context);
 void measure_mysql_claim(Context& context);
 void measure_mysql_ordered(Context& context);
@@ -27,7 +27,7 @@ void measure_mysql_partitions(Context& context);
 void measure_mysql_deadlocks(Context& context);
 void measure_mysql_partition_deadlocks(Context& context);
 
-// Those of the SQLite store:
+// These need a SQLite store:
 void measure_history(Context& context);
 void measure_claim(Context& context);
 void measure_ordered(Context& context);
@@ -37,9 +37,9 @@ void measure_relay(Context& context);
 void measure_retention(Context& context);
 void measure_wear(Context& context);
 void measure_brokers(Context& context);
-void measure_ingest(Context& context);  // and HTTP
+void measure_ingest(Context& context);  // It also needs HTTP.
 
-// Those of ZeroMQ, from SQLite:
+// These need ZeroMQ and a SQLite store:
 void measure_zmq(Context& context);
 void measure_zmq_latency(Context& context);
 

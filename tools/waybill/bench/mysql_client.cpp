@@ -83,7 +83,7 @@ void MysqlDatabases::drop(const std::string& file) noexcept {
   try {
     admin().run("DROP DATABASE IF EXISTS " + name_of(file));
   } catch (const std::runtime_error&) {
-    // A server that is gone keeps it; the name says what it is.
+    // An unreachable server keeps the database, whose name shows where it came from.
   }
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// A plain connection for what is measured beside the store, and the databases of a run.
+// A plain MySQL connection for the baselines, and the databases of a run.
 
 #include <mysql.h>
 
@@ -16,13 +16,13 @@ namespace waybill::bench {
 /// Thread-confined. Every method throws std::runtime_error.
 class MysqlClient {
  public:
-  /// Without a database when the URL's path is empty.
+  /// Selects no database if the URL's path is empty.
   explicit MysqlClient(const Url& url);
 
-  using Row = std::vector<std::string>;  ///< NULL is empty
+  using Row = std::vector<std::string>;  ///< NULL reads as an empty string.
   std::vector<Row> query(const std::string& sql);
   void run(const std::string& sql) { static_cast<void>(query(sql)); }
-  /// In quotes, escaped; `NULL` when not set.
+  /// Returns the text as an escaped SQL literal.
   [[nodiscard]] std::string quoted(const std::string& text);
   [[nodiscard]] std::uint64_t changed() const noexcept { return mysql_affected_rows(handle_.get()); }
 
@@ -33,7 +33,7 @@ class MysqlClient {
   std::unique_ptr<MYSQL, Close> handle_;
 };
 
-/// The databases of one run, on the server of the store's URL; dropped with the object.
+/// The databases of one run on the server of the store's URL. The destructor drops them.
 class MysqlDatabases {
  public:
   explicit MysqlDatabases(Url url) : url_(std::move(url)) {}
@@ -41,13 +41,13 @@ class MysqlDatabases {
   MysqlDatabases(const MysqlDatabases&) = delete;
   MysqlDatabases& operator=(const MysqlDatabases&) = delete;
 
-  /// The store's URL with the database that stands for that file.
+  /// Returns the store's URL with the database that stands for that file.
   [[nodiscard]] Url url_of(const std::string& file) const;
   void create(const std::string& file);
   void drop(const std::string& file) noexcept;
   [[nodiscard]] bool is_mariadb();
   [[nodiscard]] std::string version();
-  /// innodb_flush_log_at_trx_commit and whether there is a binary log.
+  /// Describes innodb_flush_log_at_trx_commit and whether there is a binary log.
   [[nodiscard]] std::string flush_setting();
 
  private:

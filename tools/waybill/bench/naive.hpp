@@ -1,7 +1,7 @@
 #pragma once
-// The loop one writes by hand in an afternoon, and well: SQLite's C API, prepared statements, WAL, the same table, page
-// cache and synchronous as ours. Unique event number, partial index over pending events, full index over aggregates;
-// insert, claim (UPDATE … RETURNING) and settle are a transaction each; checkpoints as SQLite does them by default.
+// The baseline: a competent hand-written outbox loop with SQLite's C API, prepared statements, WAL, and waybill's
+// table, page cache and sync setting. It has a unique event number, a partial index of pending events and an index of
+// aggregates. Insert, claim (UPDATE … RETURNING) and settle are one transaction each, with default checkpoints.
 
 #include <cstdint>
 #include <filesystem>
@@ -15,10 +15,10 @@ namespace waybill::bench {
 
 struct NaiveOptions {
   bool full_sync{true};
-  bool ordered{false};  ///< claim heads of aggregates only, by NOT EXISTS
+  bool ordered{false};  ///< Claims only the first unfinished event of each aggregate, by NOT EXISTS.
 };
 
-/// What a delivery needs to know.
+/// The columns that a delivery needs.
 struct NaiveEvent {
   std::int64_t id{0};
   std::int64_t version{0};
@@ -42,14 +42,13 @@ struct NaiveEvent {
 class NaiveLoop final : public Loop {
  public:
   NaiveLoop(const std::filesystem::path& file, const NaiveOptions& options);
-  /// Makes the tables.
   static void create(const std::filesystem::path& file);
 
   void append(std::span<const NewEvent> events) override;
   std::size_t relay(std::size_t limit) override;
   void finish() override {}
 
-  /// In id order.
+  /// Returns the claimed events in id order.
   [[nodiscard]] std::vector<NaiveEvent> claim(std::size_t limit);
   void settle(const std::vector<NaiveEvent>& events);
 

@@ -1,7 +1,7 @@
 #pragma once
-// The loop one writes by hand in an afternoon, and well, on MySQL: the seed's indexes, READ COMMITTED, one connection;
-// insert 100 rows with one statement, claim with SELECT … FOR UPDATE SKIP LOCKED in index order and an UPDATE by id,
-// settle row by row; a transaction each.
+// The baseline for MySQL: a competent hand-written loop with the customary indexes, on one connection at READ
+// COMMITTED. It inserts a batch with one statement, claims with SELECT … FOR UPDATE SKIP LOCKED in index order and an
+// UPDATE by id, and settles row by row. Each of the three is one transaction.
 
 #include "loop.hpp"
 #include "mysql_client.hpp"
@@ -11,7 +11,6 @@ namespace waybill::bench {
 class NaiveMysqlLoop final : public Loop {
  public:
   explicit NaiveMysqlLoop(const Url& database) : client_(database) {}
-  /// Makes the tables.
   static void create(const Url& database);
 
   void append(std::span<const NewEvent> events) override;

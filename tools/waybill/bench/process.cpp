@@ -34,7 +34,7 @@ double seconds_of(const timeval& time) {
   throw std::system_error(error, std::generic_category(), what);
 }
 
-/// 0 when the process is gone.
+/// Returns 0 if the process is gone.
 std::uint64_t peak_rss_of(pid_t process) {
   std::ifstream status("/proc/" + std::to_string(process) + "/status");
   for (std::string line; std::getline(status, line);)
@@ -49,7 +49,7 @@ std::vector<char*> pointers(std::vector<std::string>& words) {
   return list;
 }
 
-/// Without the settings of a service, which are there when the bench runs in its container.
+/// Drops the WAYBILL_ settings of a service, which are present when the bench runs in its container.
 std::vector<char*> environment_for_measuring() {
   std::vector<char*> kept;
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -60,7 +60,7 @@ std::vector<char*> environment_for_measuring() {
   return kept;
 }
 
-/// posix_spawn, so that the memory of this process is never the child's.
+/// Uses posix_spawn, so that this process's memory never counts as the child's.
 pid_t spawn(const std::vector<std::string>& command, const std::filesystem::path& output,
             const std::filesystem::path& errors) {
   std::vector<std::string> words = command;

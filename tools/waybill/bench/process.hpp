@@ -1,5 +1,5 @@
 #pragma once
-// Other processes, and what a process has used.
+// Child processes, threads and clocks, and the resources that a process has used.
 
 #include <sys/types.h>
 
@@ -13,33 +13,33 @@
 
 namespace waybill::bench {
 
-/// Bytes this process has asked the kernel to write, and those that go to a disk.
+/// The bytes that this process has asked the kernel to write, and those that went to a disk.
 struct IoCounters {
   std::uint64_t wchar{0};
   std::uint64_t write_bytes{0};
 };
 [[nodiscard]] IoCounters io_counters();
 
-/// CPU time of all threads of a process; 0: this one.
+/// Returns the CPU time of all threads of a process. 0 means this process.
 [[nodiscard]] double cpu_seconds(pid_t process = 0);
 
-/// Monotonic nanoseconds, the same clock in all processes.
+/// Reads a monotonic clock that is the same in all processes.
 [[nodiscard]] std::int64_t monotonic_ns();
 
 [[nodiscard]] double seconds_since(std::chrono::steady_clock::time_point start);
 /// Calls `work` with 0 to `count` - 1, each on a thread of its own, and returns the seconds taken. Rethrows a failure.
 [[nodiscard]] double seconds_in_threads(std::size_t count, const std::function<void(std::size_t)>& work);
 
-/// Since 1970.
+/// Returns the microseconds since 1970.
 [[nodiscard]] std::int64_t now_microseconds();
 
-/// For what a child has to do; then the measure is given up.
+/// A measure fails if a child takes longer than this for one task.
 inline constexpr std::chrono::seconds kChildTimeout{300};
 
 /// Sleeps, and throws Interrupted when a signal came.
 void pause_for(std::chrono::microseconds length);
 
-/// A value in memory that forked children share. T: atomics and plain data only.
+/// Memory that forked children share. Shared<T> puts a T in it, which must have only atomics and plain data.
 class SharedMemory {
  public:
   explicit SharedMemory(std::size_t size);
@@ -92,10 +92,10 @@ struct ProgramRun {
   int exit_status{0};
   double seconds{0};
   double cpu_seconds{0};
-  std::uint64_t peak_rss_bytes{0};  ///< VmHWM, sampled: ru_maxrss would count the memory of the process that started it
+  std::uint64_t peak_rss_bytes{0};  ///< This is sampled from VmHWM, as ru_maxrss would include the parent's memory.
 };
 
-/// Runs a program with its output in a file, and waits. Killed when a signal comes (throws Interrupted).
+/// Runs a program with its output in files, and waits for it. After a signal it kills it and throws Interrupted.
 [[nodiscard]] ProgramRun run_program(const std::vector<std::string>& command, const std::filesystem::path& output,
                                      const std::filesystem::path& errors);
 [[nodiscard]] std::string first_line(const std::filesystem::path& file);

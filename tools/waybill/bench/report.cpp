@@ -9,7 +9,7 @@ namespace {
 constexpr std::size_t kColumns = 6;
 using Row = std::array<std::string, kColumns>;
 
-/// Four significant digits at most: 12345.6 -> `12346`, 1.2345 -> `1.23`.
+/// Uses fewer decimals for larger values: 12345.6 becomes `12346`, and 1.2345 becomes `1.23`.
 std::string number(double value) {
   return formatted("%.*f", std::abs(value) >= 100 ? 0 : std::abs(value) >= 10 ? 1 : 2, value);
 }

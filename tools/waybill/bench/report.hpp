@@ -1,5 +1,5 @@
 #pragma once
-// What was measured, as a table for people or as one JSON object.
+// The results of a run, as a table or as one JSON object.
 
 #include <array>
 #include <cstdio>
@@ -64,7 +64,7 @@ struct Condition {
 struct Report {
   std::vector<Condition> conditions;
   std::vector<Measurement> measurements;
-  bool complete{true};  ///< false: interrupted
+  bool complete{true};  ///< False if the run was interrupted.
 };
 
 [[nodiscard]] std::string to_table(const Report& report);

@@ -12,12 +12,12 @@ namespace waybill::bench {
 
 inline constexpr std::size_t kPayloadBytes = 256;
 inline constexpr std::uint64_t kAggregates = 100'000;
-/// Rows that a fixture writes by SQL are numbered from here; appended events come after all of them.
+/// Appended events are numbered from here, after all the rows that a fixture writes by SQL.
 inline constexpr std::uint64_t kFirstSample = 1'000'000'000;
 
-/// Numbered text of 20 characters: `EVT` and 17 digits.
+/// Returns `EVT` followed by 17 digits.
 [[nodiscard]] std::string event_number(std::uint64_t number);
-/// The number in it.
+/// Reverses event_number().
 [[nodiscard]] std::uint64_t number_of(const std::string& event_no);
 
 /// A stream of events; the same start and seed give the same stream.

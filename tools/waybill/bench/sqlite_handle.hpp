@@ -1,5 +1,5 @@
 #pragma once
-// The little RAII the hand-written loop and the fixtures need around SQLite's C API.
+// Minimal RAII wrappers of SQLite's C API, for the hand-written loop and the fixtures.
 
 #include <sqlite3.h>
 

@@ -8,7 +8,7 @@
 
 namespace waybill::bench {
 
-/// The smallest value that at least `share` (0..1) of the values do not exceed; 0 for none.
+/// Returns the smallest value that at least `share` (0 to 1) of the values do not exceed, or 0 without values.
 [[nodiscard]] inline double percentile(std::vector<double> values, double share) {
   if (values.empty()) return 0;
   std::sort(values.begin(), values.end());
@@ -16,7 +16,7 @@ namespace waybill::bench {
   return values[std::min(values.size() - 1, static_cast<std::size_t>(std::max(1.0, rank)) - 1)];
 }
 
-/// Of an even number the mean of the two in the middle.
+/// For an even count, returns the mean of the two middle values.
 [[nodiscard]] inline double median(std::vector<double> values) {
   if (values.empty()) return 0;
   std::sort(values.begin(), values.end());
@@ -28,7 +28,6 @@ namespace waybill::bench {
   return values.empty() ? 0 : *std::max_element(values.begin(), values.end());
 }
 
-/// Median, smallest and largest of the rounds.
 struct Spread {
   double median{0};
   double min{0};

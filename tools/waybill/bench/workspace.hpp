@@ -1,5 +1,5 @@
 #pragma once
-// The temporary folder all files of a run live in.
+// The temporary folder that holds all files of a run.
 
 #include <cstdint>
 #include <filesystem>
@@ -7,23 +7,23 @@
 
 namespace waybill::bench {
 
-/// A folder of its own beside the store's file, removed with everything in it at the end.
+/// Creates a folder beside the store's file, and removes it with all its contents at the end.
 class Workspace {
  public:
-  /// `store_path`: a folder, or a file (which need not exist) in one. Throws ConfigError when it can't be written to.
+  /// `store_path` is a folder, or a file in one that need not exist. Throws ConfigError if the folder is not writable.
   explicit Workspace(const std::filesystem::path& store_path);
   ~Workspace();
   Workspace(const Workspace&) = delete;
   Workspace& operator=(const Workspace&) = delete;
 
   [[nodiscard]] const std::filesystem::path& folder() const noexcept { return folder_; }
-  /// A name nobody has had in this run.
+  /// Returns a path that this run has not used yet.
   [[nodiscard]] std::filesystem::path fresh(const std::string& stem);
   /// Throws std::runtime_error when the disk has less room than that.
   void require_room(std::uint64_t bytes) const;
-  /// `ext4 on /dev/vda`, by the mount table.
+  /// Describes the file system from the mount table, such as `ext4 on /dev/vda`.
   [[nodiscard]] std::string file_system() const;
-  /// Median milliseconds of appending 4 KiB and fdatasync.
+  /// Returns the median milliseconds of a 4 KiB append with fdatasync.
   [[nodiscard]] double sync_milliseconds();
 
  private:

@@ -13,7 +13,7 @@ constexpr std::chrono::milliseconds kLookWithRoom{500};
 constexpr std::chrono::milliseconds kLookWhenFull{50};
 constexpr std::chrono::milliseconds kLookWithQueue{5};
 constexpr std::chrono::seconds kLongPause{5};
-constexpr unsigned kFilesPerSlot = 3;  // its socket, a spool, and one left for stores and destinations
+constexpr unsigned kFilesPerSlot = 3;  // A socket, a spool, and one for stores and destinations.
 
 void shut_down(Slot& slot) {
   slot.phase = Phase::closing;
@@ -79,12 +79,12 @@ void ConnectionLimiter::watch() {
   }
 }
 
-// However busily they send. Those that say or read nothing for `idle` are closed by the library.
+// These limits apply however busily a client sends. The library closes connections that are silent for `idle`.
 void ConnectionLimiter::end_overdue(Moment now) {
   for (Slot& slot : slots_) {
     Duration limit = options_.idle + options_.longest;
     if (slot.phase == Phase::head) limit = std::min(limit, options_.head);
-    if (slot.phase == Phase::idle) limit = options_.idle + options_.head;  // a request's line may be trickling in
+    if (slot.phase == Phase::idle) limit = options_.idle + options_.head;  // A request line may be trickling in.
     const bool sends = slot.phase != Phase::reader && slot.phase != Phase::handler && slot.phase != Phase::closing;
     if (sends && now - slot.entered > limit) shut_down(slot);
   }
@@ -93,14 +93,14 @@ void ConnectionLimiter::end_overdue(Moment now) {
 void ConnectionLimiter::make_room(std::size_t waiting, Moment now) {
   const auto stays = [](const Slot& slot) { return slot.phase != Phase::closing; };
   const auto staying = static_cast<std::size_t>(std::count_if(slots_.begin(), slots_.end(), stays));
-  // A part at a time, so that the crowd that gives way is still told from the others.
+  // Only a part is evicted at a time, so that the largest group still stands out from the others.
   for (std::size_t wanted = staying + std::min<std::size_t>(waiting, 1 + capacity_ / 4); wanted > capacity_; --wanted) {
     Slot* slot = next_to_evict(slots_, now);
     if (slot == nullptr) return;
-    // While answers go out, they will free slots, and no client that only pauses has to lose a request for it.
+    // While responses go out they will free slots, so a client that only pauses need not lose a request.
     if (slot->phase == Phase::idle && now - last_answer_ < kLongQueue && now - slot->entered < kLongPause) return;
     if (slot->phase != Phase::reader && has_unread_bytes(slot->socket)) {
-      slot->credit_until = std::max(slot->credit_until, now);  // it is the server that is behind
+      slot->credit_until = std::max(slot->credit_until, now);  // It is the server that is behind.
       continue;
     }
     shut_down(*slot);

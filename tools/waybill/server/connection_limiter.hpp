@@ -14,8 +14,7 @@
 
 namespace waybill::server {
 
-/// Shuts down connections that are overdue or have to give way; whoever owns them sees that and closes them.
-/// Thread-safe.
+/// Shuts down connections that are overdue or evicted. Their owner notices that and closes them. Thread-safe.
 class ConnectionLimiter {
  public:
   /// The listening socket, options and log must outlive it.
@@ -24,12 +23,12 @@ class ConnectionLimiter {
   ConnectionLimiter(const ConnectionLimiter&) = delete;
   ConnectionLimiter& operator=(const ConnectionLimiter&) = delete;
 
-  /// How many connections may be open: `max_connections`, or fewer under a low limit of open files.
+  /// Returns how many connections may be open: `max_connections`, or fewer under a low limit of open files.
   [[nodiscard]] unsigned capacity() const noexcept { return capacity_; }
-  /// Whether clients have been waiting for kLongQueue.
+  /// Returns whether clients have been queueing for longer than kLongQueue.
   [[nodiscard]] bool has_long_queue() const noexcept { return has_long_queue_; }
 
-  /// The slot is valid until leave(), which must come before the socket is closed.
+  /// The slot is valid until leave(), which must be called before the socket is closed.
   [[nodiscard]] Slot& admit(int socket);
   void leave(const Slot& slot);
   void enter(Slot& slot, Phase phase);
@@ -47,7 +46,7 @@ class ConnectionLimiter {
   std::mutex mutex_;
   std::condition_variable changed_;
   std::list<Slot> slots_;
-  std::optional<Moment> queue_since_;  ///< nobody in the listener's queue came earlier; nullopt: it is empty
+  std::optional<Moment> queue_since_;  ///< No queued client came earlier. It is empty without a queue.
   Moment last_answer_{};
   std::atomic<bool> has_long_queue_{false};
   bool ended_{false};

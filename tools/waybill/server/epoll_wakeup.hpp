@@ -1,5 +1,5 @@
 #pragma once
-// A workaround for libmicrohttpd 0.9.75: when just 128 sockets are ready, it waits for one more before it serves them.
+// Works around libmicrohttpd 0.9.75: when exactly 128 sockets are ready, it waits for one more before serving them.
 
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -11,7 +11,7 @@
 
 namespace waybill::server {
 
-/// Gives an epoll set an event without data, which the library passes over, four times a second. May outlive the set.
+/// Wakes an epoll set four times a second with an event that the library ignores. It may outlive the set.
 class EpollWakeup {
  public:
   explicit EpollWakeup(int epoll) : event_fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {

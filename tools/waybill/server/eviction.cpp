@@ -13,18 +13,18 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kGrace{250};
-/// An idle connection that is closed may cross a request on its way; one that is ended by an answer can't.
+/// Closing an idle connection can lose a request that is on its way, so responses get the first chance to close one.
 constexpr milliseconds kIdleGrace = kLongQueue + kGrace;
-constexpr milliseconds kShortestStay{10};   // for one that used up its grace in the queue
-constexpr milliseconds kCreditPerByte{50};  // 20 bytes a second are progress
+constexpr milliseconds kShortestStay{10};   // It is for a client that used up its grace in the queue.
+constexpr milliseconds kCreditPerByte{50};  // 20 bytes a second count as progress.
 constexpr std::chrono::seconds kMostCredit{10};
-constexpr int kCreditPerAge = 8;  // how many times its age a transfer may be ahead
+constexpr int kCreditPerAge = 8;  // A transfer's credit is at most so many times its age.
 
 std::optional<Phase> busiest_phase(const std::list<Slot>& slots) {
   std::array<std::size_t, static_cast<std::size_t>(Phase::closing) + 1> counts{};
   for (const Slot& slot : slots) ++counts[static_cast<std::size_t>(slot.phase)];
   const auto count = [&](Phase phase) { return counts[static_cast<std::size_t>(phase)]; };
-  // Those who have shown no right to be here go first, as long as they are more than the usual newcomers.
+  // Connections without an accepted request go first, as long as there are more of them than new clients explain.
   for (const Phase phase : {Phase::unwanted, Phase::head})
     if (count(phase) > slots.size() / 4) return phase;
   const Phase largest = std::max({Phase::unwanted, Phase::head, Phase::idle, Phase::reader, Phase::body},
@@ -42,7 +42,7 @@ Slot::Slot(int descriptor, std::string client, Moment connected, Moment now)
       grace_until(std::max(connected + kGrace, now + kShortestStay)),
       credit_until(now) {}
 
-// A request has one grace for all its phases: with one for each, a long queue of slow clients would hardly move.
+// A request has one grace period for all phases. With one for each, a long queue of slow clients would hardly move.
 void Slot::enter(Phase next, Moment now) {
   if (phase == next || phase == Phase::closing) return;
   phase = next;
@@ -55,7 +55,7 @@ void Slot::enter(Phase next, Moment now) {
     grace_until = std::max(grace_until, now + kShortestStay);
 }
 
-// Bounded by its age: a burst at the start buys nothing, and a long transfer outlives new ones.
+// The credit is bounded by age, so that an initial burst buys nothing and a long transfer outlives new ones.
 void Slot::advance(std::size_t bytes, Moment now) {
   const Moment most = now + std::min<Moment::duration>(kCreditPerAge * (now - entered), kMostCredit);
   credit_until = std::min(credit_until + kCreditPerByte * static_cast<milliseconds::rep>(bytes), most);

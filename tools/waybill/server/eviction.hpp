@@ -1,6 +1,6 @@
 #pragma once
-// Protection against slow clients (slowloris): which connection is closed when all are taken and another client waits.
-// Rules only: no sockets, threads or clock.
+// Protects against slow clients (slowloris): decides which connection to close when all are taken and another client
+// waits. These are only the rules, without sockets, threads or a clock.
 
 #include <chrono>
 #include <cstddef>
@@ -13,37 +13,37 @@ using Moment = std::chrono::steady_clock::time_point;
 
 /// What a connection waits for.
 enum class Phase {
-  head,      ///< the TLS handshake, a request's line and headers
-  unwanted,  ///< the end of a body that is refused anyway
+  head,      ///< The TLS handshake, or a request's line and headers.
+  unwanted,  ///< The end of a body that is refused anyway.
   body,
-  reader,   ///< the client to take its answer
-  idle,     ///< the next request
-  handler,  ///< the server itself
+  reader,   ///< The client, which has to read its response.
+  idle,     ///< The next request.
+  handler,  ///< The server itself.
   closing,
 };
 
-/// One connection.
+/// The state of one open connection.
 struct Slot {
   /// `connected` is earlier than `now` by the time that it spent in the listener's queue.
   Slot(int descriptor, std::string client, Moment connected, Moment now);
   void enter(Phase next, Moment now);
-  /// So many bytes of a body or an answer went through.
+  /// Credits the connection for so many transferred bytes of a body or a response.
   void advance(std::size_t bytes, Moment now);
 
   int socket;
   std::string address;
   Phase phase{Phase::head};
-  Moment entered;       ///< its phase
-  Moment grace_until;   ///< a prompt client has left its phase by then
-  Moment credit_until;  ///< `entered`, and later with each byte
+  Moment entered;       ///< The start of its phase.
+  Moment grace_until;   ///< It is not evicted before this, by when a prompt client has left its phase.
+  Moment credit_until;  ///< It starts at `entered` and moves on with each byte. The earliest is evicted first.
 };
 
-/// The one that gives way: in the phase that holds most slots, of the address that has most of those, the one that is
-/// furthest behind. So a crowd displaces its own kind, also where all clients have one address. nullptr: none now, as
-/// that one is still spared or the slots are taken by requests that are being answered.
+/// Picks the busiest phase, then the address with most connections in it, then its slowest connection. So a flood
+/// displaces its own kind, even if all clients share one address. Returns nullptr if that connection is still in its
+/// grace period, or if the slots are taken by requests that are being answered.
 [[nodiscard]] Slot* next_to_evict(std::list<Slot>& slots, Moment now);
 
-/// When clients have waited for a slot so long, answers end their connections: busy clients take turns.
+/// Once clients have queued for so long, responses close their connections, so that busy clients take turns.
 inline constexpr std::chrono::milliseconds kLongQueue{400};
 
 }  // namespace waybill::server

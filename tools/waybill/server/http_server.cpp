@@ -28,12 +28,12 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::size_t kMemoryPerConnection = 32 << 10;  // for the request's line and headers
-constexpr std::size_t kBodiesInMemory = 12 << 20;       // of all connections, while they come and go
-constexpr std::size_t kBodiesAtAll = 1 << 30;           // besides one of `max_body`
-constexpr std::chrono::seconds kShutdownGrace{2};       // for answers to be sent at the end
+constexpr std::size_t kMemoryPerConnection = 32 << 10;  // It holds the request line and the headers.
+constexpr std::size_t kBodiesInMemory = 12 << 20;       // This is the total of all connections.
+constexpr std::size_t kBodiesAtAll = 1 << 30;           // One body of `max_body` is allowed on top.
+constexpr std::chrono::seconds kShutdownGrace{2};       // Responses get so long to be sent at shutdown.
 
-/// A request that comes in, and then waits for its answer.
+/// The state of a request from its headers to its response.
 struct Incoming {
   Incoming(ConnectionLimiter& its_limiter, Slot& its_slot, SpoolSpace& space)
       : limiter(its_limiter), slot(its_slot), spool(space) {}
@@ -41,16 +41,16 @@ struct Incoming {
   ConnectionLimiter& limiter;
   Slot& slot;
   HttpRequest request;
-  Spool spool;  ///< the request's body, later that of a long answer
+  Spool spool;  ///< Holds the request's body, and later that of a long response.
   std::size_t announced{0};
   std::size_t received{0};
-  bool is_wanted{true};                 ///< its body
-  std::optional<HttpResponse> refusal;  ///< for when the body has ended: sent earlier, the client might not get it
-  LateAnswer answer;                    ///< empty until the request is whole
+  bool is_wanted{true};                 ///< The handler needs the body.
+  std::optional<HttpResponse> refusal;  ///< It is sent after the body, as the client might miss it earlier.
+  LateAnswer answer;                    ///< It is empty until the request is complete.
   bool is_answer_spooled{false};
 };
 
-/// Counts requests. Thread-safe; whoever was waited for may still be in add() when the waiter ends it all.
+/// Counts requests. Thread-safe; add() notifies under the lock, because a waiter may destroy this once it wakes.
 class RequestCount {
  public:
   void add(int by) {
@@ -73,9 +73,9 @@ class RequestCount {
   int count_{0};
 };
 
-/// Connections that are left alone until their answers can be had. Many come at once, when a transaction ends, and each
-/// MHD_resume_connection() costs its caller a system call and a lock that the server's thread wants at that moment. So
-/// it is done for the first one only; the server's thread, awake now, does the others. Thread-safe.
+/// The connections that are suspended until their responses are ready. Thread-safe. Many get ready at once when a
+/// transaction ends, and each MHD_resume_connection() costs a system call and a lock that the server's thread wants
+/// just then. So the caller resumes only the first; the server's thread, now awake, resumes the others.
 class Suspended {
  public:
   void add(MHD_Connection* connection) {
@@ -93,7 +93,7 @@ class Suspended {
     MHD_resume_connection(connection);
     count_.add(-1);
   }
-  /// On the server's thread, with each connection that was resumed.
+  /// Call it on the server's thread for each connection that was resumed.
   void resume_others() {
     std::vector<MHD_Connection*> others;
     {
@@ -131,7 +131,7 @@ Slot& slot_of(MHD_Connection* connection) {
   return *static_cast<Slot*>(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context);
 }
 
-/// For GnuTLS.
+/// Returns the GnuTLS priority string that disables all versions below `lowest`.
 std::string priorities_from(TlsVersion lowest) {
   std::string priorities = "NORMAL";
   for (int minor = 0; minor < static_cast<int>(lowest); ++minor) priorities += ":-VERS-TLS1." + std::to_string(minor);
@@ -155,18 +155,19 @@ std::string_view HttpRequest::header(std::string_view name) const {
 struct HttpServer::Impl {
   Impl(const HttpServerOptions& server_options, Handler request_handler, LogSink sink)
       : options(server_options), handler(std::move(request_handler)), log(std::move(sink)) {
-    const int socket = ::fcntl(listener.descriptor(), F_DUPFD_CLOEXEC, 0);  // the daemon closes it
+    const int socket = ::fcntl(listener.descriptor(), F_DUPFD_CLOEXEC, 0);  // The daemon closes it.
     if (socket >= 0) start(socket);
     if (daemon != nullptr) return;
     if (socket >= 0) ::close(socket);
-    throw ConfigError(options.certificate.empty() ? "the HTTP server does not start"
-                                                  : "the HTTP server does not start; do certificate and key fit?");
+    throw ConfigError(options.certificate.empty()
+                          ? "can't start the HTTP server"
+                          : "can't start the HTTP server; check that the key matches the certificate");
   }
   ~Impl() {
     ending = true;
     suspended.wait_for_none(kShutdownGrace);
     has_no_time_left = true;
-    suspended.wait_for_none();  // none may be when the daemon stops
+    suspended.wait_for_none();  // No connection may be suspended when the daemon stops.
     unsent.wait_for_none(kShutdownGrace);
     MHD_stop_daemon(daemon);
   }
@@ -199,12 +200,12 @@ struct HttpServer::Impl {
   MHD_Daemon* daemon{nullptr};
   std::optional<EpollWakeup> wakeup;
   std::atomic<bool> ending{false};
-  std::atomic<bool> has_no_time_left{false};  ///< for requests that still wait in a lane
+  std::atomic<bool> has_no_time_left{false};  ///< Requests that still wait in a lane are then refused.
   ConnectionLimiter limiter{listener.descriptor(), options, troubles};
   SpoolSpace space{kBodiesInMemory, kBodiesAtAll + options.max_body};
   Suspended suspended;
-  RequestCount unsent;                        ///< requests that wait for their answer, and whose answer is on its way
-  std::map<std::string_view, Workers> lanes;  ///< for the server's thread only
+  RequestCount unsent;                        ///< Requests whose response is not completely sent yet.
+  std::map<std::string_view, Workers> lanes;  ///< Only the server's thread uses them.
 };
 
 void HttpServer::Impl::start(int socket) {
@@ -263,14 +264,13 @@ void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void
   auto& impl = *static_cast<Impl*>(self);
   const std::unique_ptr<Incoming> incoming{static_cast<Incoming*>(std::exchange(*state, nullptr))};
   if (incoming != nullptr && incoming->answer) {
-    impl.suspended.resume_others();  // its client may have gone before it was looked at
+    impl.suspended.resume_others();  // The client may have gone before take() was called.
     impl.unsent.add(-1);
   }
   impl.limiter.enter(slot_of(connection), Phase::idle);
 }
 
-// Called once with the headers, then with each part of the body, once more at its end, and again when the answer is
-// ready.
+// The library calls this with the headers, for each part of the body, at its end, and when the response is ready.
 MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, const char* url, const char* method,
                                         const char*, const char* data, std::size_t* size, void** state) {
   auto& impl = *static_cast<Impl*>(self);
@@ -299,13 +299,13 @@ MHD_Result HttpServer::Impl::take(MHD_Connection* connection, Incoming& incoming
     return MHD_YES;
   }
   if (incoming.refusal) return send(connection, incoming, *incoming.refusal);
-  if (ending) return send(connection, incoming, {503, "the server ends\n"});
+  if (ending) return send(connection, incoming, {503, "the server is shutting down\n"});
   begin(connection, incoming);
   return MHD_YES;
 }
 
 void HttpServer::Impl::receive(Incoming& incoming, std::string_view part) {
-  // Most bodies come in one part, and are spared the question.
+  // Most bodies arrive in one part, and for them the call of wants_body is skipped.
   if (incoming.received == 0 && part.size() != incoming.announced && options.wants_body)
     incoming.is_wanted = options.wants_body(incoming.request);
   incoming.received += part.size();
@@ -318,7 +318,7 @@ void HttpServer::Impl::receive(Incoming& incoming, std::string_view part) {
   limiter.enter(incoming.slot, Phase::unwanted);
 }
 
-// The library leaves a suspended connection alone. Whoever resumes it, this thread looks at it after the return.
+// The library ignores a suspended connection. Whoever resumes it, this thread sees it only after the return.
 void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
   limiter.enter(incoming.slot, Phase::handler);
   unsent.add(1);
@@ -330,11 +330,11 @@ void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
     incoming.answer = options.begin(incoming.request, resume);
     if (incoming.answer) return;
   }
-  const auto response = std::make_shared<HttpResponse>(retry_later("too many requests of this kind wait\n"));
+  const auto response = std::make_shared<HttpResponse>(retry_later("too many requests of this kind are waiting\n"));
   incoming.answer = [response] { return std::move(*response); };
   const Load load = options.load ? options.load(incoming.request, length) : Load{};
   Workers& lane = lanes[load.lane];
-  if (load.bytes > 0 && lane.waiting() > limiter.capacity() / 2) return resume();  // the other slots are for others
+  if (load.bytes > 0 && lane.waiting() > limiter.capacity() / 2) return resume();  // Leave slots for other lanes.
   lane.run(load.bytes, [this, &incoming, response, resume] {
     *response = guarded(incoming.request, [&] { return handle(incoming); });
     resume();
@@ -342,11 +342,11 @@ void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
 }
 
 HttpResponse HttpServer::Impl::handle(Incoming& incoming) {
-  if (has_no_time_left) return {503, "the server ends\n"};
+  if (has_no_time_left) return {503, "the server is shutting down\n"};
   if (incoming.spool.size() > 0) incoming.request.body = incoming.spool.take();
   HttpResponse response = handler(incoming.request);
   std::string{}.swap(incoming.request.body);
-  return spooled(incoming, std::move(response));  // now, or long answers would pile up until they are sent
+  return spooled(incoming, std::move(response));  // Otherwise long responses would pile up in memory.
 }
 
 /// Moves a long body into the spool.
@@ -359,7 +359,7 @@ HttpResponse HttpServer::Impl::spooled(Incoming& incoming, HttpResponse response
 
 HttpResponse HttpServer::Impl::no_room() {
   troubles.tell(LogLevel::warning, "HTTP: no room for a long body: too many are under way, or $TMPDIR (/tmp) is full");
-  return retry_later("there is no room for so long a body now\n");
+  return retry_later("there is no room for a body of this size now\n");
 }
 
 HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAnswer& answer) const noexcept {
@@ -367,14 +367,14 @@ HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAns
     return answer();
   } catch (const std::exception& error) {
     if (log) log(LogLevel::error, "answering " + request.method + " " + request.path + ": " + error.what());
-    return {500, "an error that is told in the server's log\n"};
+    return {500, "internal error; see the server's log\n"};
   }
 }
 
 MHD_Result HttpServer::Impl::send(MHD_Connection* connection, Incoming& incoming, const HttpResponse& response) {
   limiter.enter(incoming.slot, Phase::reader);
   if (options.answered) options.answered(response.status);
-  // The library only reads it.
+  // The const_cast is safe, as the library only copies the body.
   const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> answer(
       incoming.is_answer_spooled
           ? MHD_create_response_from_callback(incoming.spool.size(), Spool::kSmall, &read_answer, &incoming, nullptr)

@@ -1,5 +1,5 @@
 #pragma once
-// HTTP for the pages and the API of waybill, over libmicrohttpd.
+// The HTTP server of waybill's pages and API, built on libmicrohttpd.
 
 #include <cstdint>
 #include <functional>
@@ -17,13 +17,13 @@ namespace waybill::server {
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
 struct HttpRequest {
-  std::string method;  ///< GET, POST, …
-  std::string path;    ///< percent-decoded, from the first slash to the question mark
-  Fields query;        ///< percent-decoded, in order
-  Fields headers;      ///< as sent, in order
+  std::string method;
+  std::string path;  ///< It is percent-decoded, and runs from the first slash to the question mark.
+  Fields query;      ///< The parameters are percent-decoded and in order.
+  Fields headers;    ///< They are as sent, and in order.
   std::string body;
 
-  /// The first of that name, whatever its case; empty when there is none.
+  /// Returns the first header of that name in any letter case, or an empty view.
   [[nodiscard]] std::string_view header(std::string_view name) const;
 };
 
@@ -36,42 +36,42 @@ struct HttpResponse {
 
 struct ListenAddress {
   std::string host{"127.0.0.1"};
-  std::uint16_t port{0};  ///< 0: any free one
+  std::uint16_t port{0};  ///< 0 picks any free port.
 
-  /// `PORT` (on 127.0.0.1), `HOST:PORT`, `[::1]:PORT`. Throws ConfigError.
+  /// Parses `PORT` (on 127.0.0.1), `HOST:PORT` or `[::1]:PORT`. Throws ConfigError for anything else.
   [[nodiscard]] static ListenAddress parse(const std::string& text);
 };
 
-/// Gives an answer that was begun before.
+/// Returns the response to a request that a BeginAnswer has accepted.
 using LateAnswer = std::function<HttpResponse()>;
-/// Begins to answer a request, without waiting for anything. `ready` may be called from any thread, once, also before
-/// this returns: then the late answer is asked for. An empty one: this request is not for it, and `ready` is forgotten.
+/// Starts to answer a request without blocking. It calls `ready` once, from any thread and possibly before it returns;
+/// the server then calls the LateAnswer. To decline a request, it returns an empty one and never calls `ready`.
 using BeginAnswer = std::function<LateAnswer(const HttpRequest&, std::function<void()> ready)>;
 
-/// What a request asks of the server. It waits only behind those of its own lane, as Workers says.
+/// The expected cost of a request. Each lane has its own Workers, so a request waits only for others in its lane.
 struct Load {
-  std::string_view lane{};  ///< a literal
-  std::size_t bytes{0};     ///< that its handler may read or write; 0: few
+  std::string_view lane{};  ///< It must be a string literal.
+  std::size_t bytes{0};     ///< The bytes that the handler may read or write, or 0 for few.
 };
 
 enum class TlsVersion { v1_0, v1_1, v1_2, v1_3 };
 
 struct HttpServerOptions {
-  static constexpr std::size_t kShortBody = 64 << 10;  ///< bytes
+  static constexpr std::size_t kShortBody = 64 << 10;  ///< In bytes.
 
   ListenAddress address{};
-  std::string certificate{};  ///< PEM text, with its chain; empty: no TLS
-  std::string private_key{};  ///< PEM text
+  std::string certificate{};  ///< PEM text, with its chain. If it is empty, the server uses no TLS.
+  std::string private_key{};  ///< PEM text.
   TlsVersion lowest_tls{TlsVersion::v1_0};
-  std::size_t max_body{16 << 20};                   ///< bytes; a longer one is answered 413
-  unsigned max_connections{512};                    ///< one more waits until one ends or gives way: eviction.hpp
-  Duration head{std::chrono::seconds{9}};           ///< for the TLS handshake and a request's headers
-  Duration idle{std::chrono::seconds{30}};          ///< a connection that says nothing for so long is closed
-  Duration longest{std::chrono::seconds{150}};      ///< for a body to come in, beyond `idle`
-  BeginAnswer begin{};                              ///< is asked first, with short bodies only; may be empty
-  std::function<void(unsigned status)> answered{};  ///< called with each answer; may be empty
-  /// Is asked with the headers; false: the handler's answer does not depend on the body, which may be dropped. Like
-  /// `load` it must not wait or throw, and may be empty.
+  std::size_t max_body{16 << 20};                   ///< In bytes. A longer body is answered with 413.
+  unsigned max_connections{512};                    ///< Further clients wait for one to end or be evicted.
+  Duration head{std::chrono::seconds{9}};           ///< The limit for the TLS handshake and a request's headers.
+  Duration idle{std::chrono::seconds{30}};          ///< A connection that is silent for so long is closed.
+  Duration longest{std::chrono::seconds{150}};      ///< A body may take so long plus `idle` to arrive.
+  BeginAnswer begin{};                              ///< If set, it is tried first for bodies up to kShortBody.
+  std::function<void(unsigned status)> answered{};  ///< If set, it is called for each response.
+  /// Gets the headers, and returns false if the response does not depend on the body, which may then be dropped. It and
+  /// `load` must not block or throw, and may be empty.
   std::function<bool(const HttpRequest&)> wants_body{};
   std::function<Load(const HttpRequest&, std::size_t body_bytes)> load{};
 };
@@ -80,12 +80,12 @@ struct HttpServerOptions {
 /// are busy at once.
 class HttpServer {
  public:
-  /// May wait. Called from many threads at once. What it throws is logged and answered 500.
+  /// A handler may block, and is called from many threads at once. An exception is logged and answered with 500.
   using Handler = std::function<HttpResponse(const HttpRequest&)>;
 
-  /// Throws ConfigError when it can't listen there.
+  /// Throws ConfigError if it can't listen on the address, or can't use the certificate and key.
   HttpServer(const HttpServerOptions& options, Handler handler, LogSink log);
-  /// Lets what was begun end, and be sent.
+  /// Waits for running handlers, and briefly for their responses to be sent.
   ~HttpServer();
 
   [[nodiscard]] std::uint16_t port() const noexcept;

@@ -22,8 +22,8 @@
 namespace waybill::server {
 namespace {
 
-constexpr int kBacklog = 4096;          // a client that finds the queue full tries again only after a second
-constexpr int kMostUnsent = 128 << 10;  // or the kernel keeps megabytes for each client that does not read
+constexpr int kBacklog = 4096;          // A client that finds the queue full retries only after a second.
+constexpr int kMostUnsent = 128 << 10;  // Otherwise the kernel keeps megabytes for a client that does not read.
 
 using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
 
@@ -61,7 +61,7 @@ std::uint16_t port_of(int fd) {
   return static_cast<std::uint16_t>(std::strtoul(port.data(), nullptr, 10));
 }
 
-/// All zero where the kernel does not tell.
+/// Returns zeros if the kernel does not answer.
 tcp_info tcp_info_of(int socket) {
   tcp_info info{};
   socklen_t length = sizeof info;
@@ -72,7 +72,7 @@ tcp_info tcp_info_of(int socket) {
 }  // namespace
 
 ListeningSocket::ListeningSocket(const ListenAddress& address) : descriptor_(listen_on(address)) {
-  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMostUnsent, sizeof kMostUnsent);  // is inherited
+  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMostUnsent, sizeof kMostUnsent);  // It is inherited.
 }
 
 ListeningSocket::~ListeningSocket() { ::close(descriptor_); }
@@ -82,7 +82,7 @@ std::uint16_t ListeningSocket::port() const noexcept { return port_of(descriptor
 std::size_t queue_length(int listener) {
   pollfd waiting{listener, POLLIN, 0};
   if (::poll(&waiting, 1, 0) != 1) return 0;
-  return std::max(1U, tcp_info_of(listener).tcpi_unacked);  // which is what that field holds for a listener
+  return std::max(1U, tcp_info_of(listener).tcpi_unacked);  // For a listener, this field is the queue's length.
 }
 
 // Nothing was sent yet, so this counts from the handshake.

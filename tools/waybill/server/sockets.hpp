@@ -1,5 +1,5 @@
 #pragma once
-// What a server asks the kernel about its TCP sockets.
+// A listening socket, and queries to the kernel about a server's TCP sockets.
 
 #include <cstddef>
 #include <cstdint>
@@ -9,10 +9,9 @@
 
 namespace waybill::server {
 
-/// Listens while it lives.
 class ListeningSocket {
  public:
-  /// Throws ConfigError.
+  /// Throws ConfigError if the address can't be resolved or bound.
   explicit ListeningSocket(const ListenAddress& address);
   ~ListeningSocket();
   ListeningSocket(const ListeningSocket&) = delete;
@@ -25,14 +24,14 @@ class ListeningSocket {
   int descriptor_;
 };
 
-/// Connections that wait to be accepted.
+/// Returns the number of connections that wait to be accepted.
 [[nodiscard]] std::size_t queue_length(int listener);
-/// Of a connection that was just accepted.
+/// Returns how long a connection that was just accepted had waited.
 [[nodiscard]] Duration time_in_queue(int socket);
-/// The client's address, without its port; empty when it has gone.
+/// Returns the client's address without its port, or nothing if the client has gone.
 [[nodiscard]] std::string peer_of(int socket);
 [[nodiscard]] bool has_unread_bytes(int socket);
-/// How many more files this process can open, `wanted` at most. Raises its soft limit as far as that takes.
+/// Returns how many more files this process can open, up to `wanted`. Raises the soft limit as far as needed.
 [[nodiscard]] unsigned reserve_descriptors(unsigned wanted);
 
 }  // namespace waybill::server

@@ -11,7 +11,7 @@
 
 namespace waybill::server {
 
-/// Tells each line once a minute, and 64 lines a minute at most. Thread-safe.
+/// Logs each distinct line once a minute, and at most 64 lines a minute. Thread-safe.
 class SparseLog {
  public:
   /// The sink may be empty.

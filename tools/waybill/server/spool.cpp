@@ -11,7 +11,7 @@
 namespace waybill::server {
 namespace {
 
-/// Not by O_TMPFILE, which the overlay file system of containers lacks on many kernels.
+/// Avoids O_TMPFILE, which the overlay file system of containers lacks on many kernels.
 int open_nameless_file() {
   const char* folder = std::getenv("TMPDIR");
   std::string name = std::string{folder != nullptr && *folder != '\0' ? folder : "/tmp"} + "/waybill-body.XXXXXX";
@@ -20,7 +20,7 @@ int open_nameless_file() {
   return file;
 }
 
-/// A regular file takes less only when its disk is full.
+/// A short write to a regular file means that its disk is full.
 bool write_whole(int file, std::string_view bytes) {
   return ::write(file, bytes.data(), bytes.size()) == std::ssize(bytes);
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Threads for what may wait.
+// A thread pool for jobs that may block.
 
 #include <condition_variable>
 #include <cstddef>
@@ -11,21 +11,21 @@
 
 namespace waybill::server {
 
-/// Does each job on a thread of its own, as long as there are fewer than 64 and those under way work on no more than
-/// kMostBytes together; two may always run. Jobs begin in order. Thread-safe.
+/// Runs up to 64 jobs at once, as long as their bytes add up to no more than kMostBytes. Two jobs may always run. Jobs
+/// begin in order. Thread-safe.
 class Workers {
  public:
   static constexpr std::size_t kMostBytes = 4 << 20;
 
   Workers() = default;
-  /// Does what was given first.
+  /// Finishes all jobs that were submitted.
   ~Workers();
   Workers(const Workers&) = delete;
   Workers& operator=(const Workers&) = delete;
 
   /// The job must not throw.
   void run(std::size_t bytes, std::function<void()> job);
-  /// Jobs that may not begin yet.
+  /// Returns the number of jobs that can't begin yet.
   [[nodiscard]] std::size_t waiting();
 
  private:
@@ -40,9 +40,9 @@ class Workers {
   std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Job> waiting_;
-  std::deque<Job> admitted_;  ///< for the next free thread
-  std::size_t under_way_{0};  ///< admitted or running
-  std::size_t bytes_{0};      ///< of those
+  std::deque<Job> admitted_;  ///< They wait for the next free thread.
+  std::size_t under_way_{0};  ///< The jobs that are admitted or running.
+  std::size_t bytes_{0};      ///< The bytes of those jobs.
   bool ending_{false};
   std::vector<std::thread> threads_;
 };

@@ -1,5 +1,5 @@
 #pragma once
-// A store as of one moment in a file, and back: see docs/backup.md. Errors: StorageError.
+// Backup and restore of a store. docs/backup.md describes the file formats and what a restore means for delivery.
 
 #include <cstdint>
 #include <string>
@@ -11,19 +11,23 @@ struct MysqlOptions;
 
 struct BackupFile {
   std::string path{};
-  bool replace{false};  ///< what is in the way: of a backup that file, of a restore a store that holds something
+  bool replace{false};  ///< Allows back_up() to replace an existing file, and restore() an existing store.
 };
 
 struct BackupFacts {
-  std::string taken{};      ///< as format_time(); empty: a copy that waybill did not make
-  std::uint64_t events{0};  ///< of waybill's tables and the chosen one, archived ones too
-  std::string set_aside{};  ///< where a restore has left the SQLite file that it replaced
+  std::string taken{};      ///< The time of the backup in RFC 3339, or empty for a copy made by another tool.
+  std::uint64_t events{0};  ///< The events in waybill's tables, their archives and the adopted table, if any.
+  std::string set_aside{};  ///< The new path of the SQLite file that restore() replaced, or empty.
 };
 
-/// While others write. The file gets its name when it is complete and on the disk.
+/// Writes a consistent snapshot of the store to `file.path`, while producers and relays keep running. The file appears
+/// under that name only once it is complete and synced. Throws StorageError: `invalid` if the file exists and
+/// `file.replace` is false, `schema` if the tables are missing, `full` if the disk is full.
 BackupFacts back_up(const SqliteOptions& store, const BackupFile& file);
 BackupFacts back_up(const MysqlOptions& store, const BackupFile& file);
-/// All or nothing. Nobody else may use the store; of a SQLite file that is checked.
+/// Replaces the store's contents with the backup, completely or not at all. Stop all users of the store first: for
+/// SQLite that is checked (StorageError `busy`), for MySQL it is not. Throws StorageError `corrupt` for a damaged
+/// backup, and `invalid` if `file.replace` is false and the SQLite file exists or the MySQL tables have rows.
 BackupFacts restore(const SqliteOptions& store, const BackupFile& file);
 BackupFacts restore(const MysqlOptions& store, const BackupFile& file);
 

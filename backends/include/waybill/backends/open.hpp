@@ -1,6 +1,6 @@
 #pragma once
-// From a URL to a store in one call: `sqlite:PATH`, `mysql://USER@HOST/DATABASE`, `memory:`. With `memory:` each call
-// makes a new database, whatever its name, which all connections of that Store share.
+// Opens a store from its URL in one call: `sqlite:PATH`, `mysql://USER@HOST/DATABASE` or `memory:`. With `memory:`,
+// each call creates a new database, whatever its name, and all connections of the returned Store share it.
 
 #include <string_view>
 
@@ -9,10 +9,12 @@
 
 namespace waybill {
 
-/// Creates the tables or brings them up to date, as `waybill init` does. Throws ConfigError and StorageError.
+/// Creates the tables or brings them up to date, as `waybill init` does, and returns the store. Throws ConfigError for
+/// an invalid URL, and StorageError if the database can't be reached or changed.
 [[nodiscard]] Store init_store(std::string_view url, const OpenContext& context = {});
 
-/// The tables must be there and current. Connects once to see that: throws ConfigError and StorageError.
+/// Returns an existing store, after connecting once to check it. Throws ConfigError for an invalid URL, and
+/// StorageError if the database can't be reached or its tables are missing or out of date.
 [[nodiscard]] Store open_store(std::string_view url, const OpenContext& context = {});
 
 }  // namespace waybill

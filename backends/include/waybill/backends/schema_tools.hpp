@@ -1,5 +1,5 @@
 #pragma once
-// For programs that change a database's schema in steps of their own.
+// Helpers for programs that manage their database's schema with a migration tool of their own.
 
 #include <string>
 #include <vector>
@@ -9,17 +9,17 @@ namespace waybill {
 struct MysqlOptions;
 struct SqliteOptions;
 
-/// What opening the store with OpenMode::create would change, one line each, such as `create table biz_event_stat`.
-/// It changes nothing, and makes no file. Throws as the opening would.
+/// Returns the changes that opening the store with OpenMode::create would make, one line each, such as `create table
+/// biz_event_stat`. It changes nothing and creates no file. Throws the errors that opening would throw.
 [[nodiscard]] std::vector<std::string> sqlite_init_plan(const SqliteOptions& options);
 [[nodiscard]] std::vector<std::string> mysql_init_plan(const MysqlOptions& options);
 
 enum class MysqlServerKind { mysql, mariadb };
 
-/// Asks the server; the database need not be there yet. Throws StorageError `unavailable`, `denied`.
+/// Asks the server which kind it is. The database need not exist yet. Throws StorageError `unavailable` or `denied`.
 [[nodiscard]] MysqlServerKind mysql_server_kind(const MysqlOptions& options);
-/// As mysql_schema_sql(options), which names the collations of both kinds of server in comments. This text has no
-/// comment, since migration tools strip them, and so it runs on the one kind only.
+/// Returns the schema for one kind of server, without comments. The overload without `kind` runs on both kinds, but
+/// names their collations in executable comments, which migration tools strip.
 [[nodiscard]] std::string mysql_schema_sql(const MysqlOptions& options, MysqlServerKind kind);
 
 }  // namespace waybill

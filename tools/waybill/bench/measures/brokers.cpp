@@ -1,4 +1,4 @@
-// The real command, from a store to a broker, beside the two things that bound it: the broker's client, and the store.
+// Measures `waybill relay` to a broker against its two limits: the broker's client alone, and the store alone.
 
 #include <algorithm>
 #include <array>
@@ -17,10 +17,10 @@ constexpr std::size_t kBrokerBatch = 1000;
 
 Url with_window(const Url& url, std::size_t window) { return with_option(url, "in_flight", std::to_string(window)); }
 
-/// Ready-made messages through the client alone, from connecting to the last confirmation: no store, encoding or order.
+/// Sends prepared messages through the client alone, and times it from connecting to the last confirmation.
 double bare_client_rate(const Url& url, std::size_t count) {
   const brokers::Broker& broker = brokers::broker_of(url);
-  // Numbers that no earlier run had, or NATS would drop them.
+  // The event numbers must differ from those of earlier runs, or NATS would drop the messages.
   Samples samples{static_cast<std::uint64_t>(SystemClock{}.now().time_since_epoch().count())};
   const std::vector<Event> events = samples.claimed(count);
   const std::vector<brokers::Message> messages = brokers::messages_of(broker, url, events);
@@ -56,7 +56,7 @@ double store_alone_rate(Context& context, std::size_t count) {
   return rate;
 }
 
-/// From the first claim to the last settlement: with connecting, but without the start of the program.
+/// Returns the time from the first claim to the last settlement. It includes connecting, but not the program's start.
 double seconds_of_delivery(IEventRepository& store, std::size_t count) {
   Timestamp first = Timestamp::max();
   Timestamp last = Timestamp::min();
@@ -88,7 +88,8 @@ double measure_window(Context& context, const Url& url, std::size_t window, doub
   const std::string title = std::string{brokers::broker_of(url).name} + ", " + std::to_string(window) + " in flight";
   context.progress(title);
   const Url bare_url = with_window(url, window);
-  const double guess = std::min(store_rate, bare_client_rate(bare_url, window == 1 ? 300 : 5000));  // warms it up, too
+  // This run also warms up the broker.
+  const double guess = std::min(store_rate, bare_client_rate(bare_url, window == 1 ? 300 : 5000));
   const auto count = static_cast<std::size_t>(std::clamp(guess * (context.options.quick ? 1 : 2), 200.0, 100'000.0));
   std::vector<double> bare;
   std::vector<double> bounds;

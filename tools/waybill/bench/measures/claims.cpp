@@ -1,4 +1,4 @@
-// How long one claim takes beside many rows that it must not touch.
+// Measures how long one claim takes beside many rows that it must not touch.
 
 #include <chrono>
 
@@ -15,8 +15,8 @@ constexpr std::size_t kHeadBatch = 1000;
 
 struct ClaimTimes {
   std::vector<double> milliseconds;
-  std::size_t empty_with_more{0};     ///< in a row, from the start on
-  std::optional<double> first_event;  ///< milliseconds of claims until the first event came
+  std::size_t empty_with_more{0};     ///< The empty claims with `more` set before the first event.
+  std::optional<double> first_event;  ///< The milliseconds of all claims up to the first event.
   std::size_t events{0};
 };
 
@@ -78,8 +78,6 @@ void add_claim_line(Context& context, const OurStore& store, bool full_sync, std
   line.details = {{"ours_max_ms", largest(ours.milliseconds)}, {"naive_max_ms", largest(naive.milliseconds)}};
 }
 
-// ---- ordered ----
-
 void append_all(IEventRepository& repository, std::vector<NewEvent>& batch) {
   if (batch.empty()) return;
   static_cast<void>(repository.append(batch));
@@ -87,7 +85,7 @@ void append_all(IEventRepository& repository, std::vector<NewEvent>& batch) {
   check_interrupt();
 }
 
-/// Heads that failed: one half is dead, the other tried again in an hour.
+/// Gives each blocked aggregate a first event that has failed. Half are dead, and half are retried in an hour.
 void make_blocked_heads(Context& context, IEventRepository& repository) {
   std::vector<NewEvent> batch;
   for (std::size_t i = 0; i < context.sizes.blocked; ++i) {
@@ -108,7 +106,7 @@ void make_blocked_heads(Context& context, IEventRepository& repository) {
   }
 }
 
-/// Through the port, as it happens in life: heads fail, their followers arrive, then others.
+/// Fills the store through its API, in a realistic order: first events fail, their followers arrive, then others.
 void build_ordered(Context& context, const std::filesystem::path& file) {
   // Durability does not matter while building: the file is closed, so checkpointed, before it is measured.
   const auto repository = without_sync(context.store).open(file);
@@ -180,7 +178,7 @@ void measure_ordered(Context& context) {
   sync_file(file);
   ClaimTimes ours;
   {
-    // The first ordered relay that this store sees.
+    // This is the first ordered relay on this store, so no saved cursor helps it.
     const auto repository = context.store.open(file);
     ClaimRequest request = claim_request(kBatch);
     request.ordering = Ordering::aggregate;

@@ -1,4 +1,4 @@
-// HTTP to an nginx of our own that takes everything: an event a request beside the bare library, batches beside that.
+// Measures HTTP delivery to a local nginx: single requests against bare libcurl, and batches against single requests.
 
 #include "waybill/transports/http.hpp"
 
@@ -21,7 +21,7 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr std::size_t kInFlight = 16;  // the transport's default
+constexpr std::size_t kInFlight = 16;  // This is the transport's default.
 
 double rate_since(steady_clock::time_point start, std::size_t events) {
   return static_cast<double>(events) / seconds_since(start);
@@ -50,7 +50,7 @@ void exec_nginx(const std::filesystem::path& program, const std::filesystem::pat
   throw std::runtime_error("can't run " + program.string());
 }
 
-/// What somebody would write by hand: handles that are used again, each with the same request as soon as it is free.
+/// The hand-written baseline. It reuses its handles, and each sends the same request again as soon as it is free.
 class BareCurl {
  public:
   BareCurl(const std::string& url, const std::string& body) {
@@ -111,7 +111,7 @@ std::unique_ptr<ITransport> transport_to(const LoopbackServer& nginx, HttpMode m
   return make_http_transport(std::move(options));
 }
 
-/// In batches as a relay claims them.
+/// Delivers in batches of a relay's size, and returns the events per second.
 double deliver(ITransport& transport, std::span<const Event> events) {
   const auto start = steady_clock::now();
   for (std::size_t at = 0; at < events.size(); at += kRelayBatch)
@@ -122,7 +122,7 @@ double deliver(ITransport& transport, std::span<const Event> events) {
   return rate_since(start, events.size());
 }
 
-/// Without an nginx: to nobody.
+/// Drains a new store to `nginx`, or to a NullTransport if that is nullptr.
 double drain_store(Context& context, const LoopbackServer* nginx, std::size_t events) {
   const std::filesystem::path file = context.new_store("http");
   const auto repository = context.store.open(file);
@@ -139,7 +139,7 @@ struct Rates {
   std::vector<double> each;
   std::vector<double> batch;
   std::vector<double> relay;
-  std::vector<double> slower;  ///< of the store and the transport, each alone
+  std::vector<double> slower;  ///< The slower of the store alone and the transport alone.
 };
 
 Measurement compare(const std::string& title, const std::vector<double>& ours, const std::vector<double>& other,

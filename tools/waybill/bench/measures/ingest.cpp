@@ -1,4 +1,4 @@
-// The real command: `waybill serve`, beside as many threads as it has connections that share an Appender.
+// Measures `waybill serve` against as many threads with one Appender as it has connections.
 
 #include <unistd.h>
 
@@ -24,7 +24,7 @@ void exec_serve(const std::string& program, const std::string& store, const std:
   throw std::runtime_error("can't run " + program);
 }
 
-/// Events per second, each in a request of its own.
+/// Sends each event in a request of its own, and returns the events per second.
 double singly(Context& context, const LoopbackServer& server, std::size_t count) {
   std::vector<std::string> requests;
   for (const Event& event : context.samples.claimed(count)) {
@@ -39,7 +39,7 @@ double singly(Context& context, const LoopbackServer& server, std::size_t count)
   return static_cast<double>(count) / seconds_since(start);
 }
 
-/// Events per second. Each sender is our own transport: keep-alive, and a new request as soon as one is answered.
+/// Sends batches through `senders` HTTP transports with keep-alive, and returns the events per second.
 double in_batches(Context& context, const LoopbackServer& server, std::size_t senders, std::size_t count) {
   HttpOptions options;
   options.target = Url::parse(server.url("/api/v1/events"));
@@ -51,7 +51,7 @@ double in_batches(Context& context, const LoopbackServer& server, std::size_t se
     for (std::size_t at = sender; at < count; at += senders) {
       Event& event = events[sender].emplace_back();
       static_cast<EventContent&>(event) = context.samples.one();
-      event.aggregate_id = std::to_string(at);  // those of one aggregate would wait for each other
+      event.aggregate_id = std::to_string(at);  // Events of one aggregate would wait for each other.
     }
   }
   const auto send = [&](std::size_t sender) {

@@ -1,4 +1,4 @@
-// What only a server shows: several relays at once, claims beside a long history, deadlocks.
+// Measures for a MySQL server: several relays at once, claims beside a long history, and deadlocks.
 
 #include <atomic>
 #include <chrono>
@@ -16,7 +16,7 @@ using std::chrono::steady_clock;
 
 constexpr std::uint64_t kRowsAtOnce = 50'000;
 
-/// A database of its own for as long as the object lives.
+/// A database that is dropped with this object.
 class ScratchDatabase {
  public:
   ScratchDatabase(Context& context, const std::string& stem) : context_(context), file_(context.new_store(stem)) {}
@@ -36,7 +36,8 @@ class ScratchDatabase {
     }
   }
 
-  /// Rows by SQL, numbered from `first` on: `aggregate` and `state` (publish_status, retry_count) in terms of n.
+  /// Inserts rows numbered from `first` on. `aggregate` and `state` (publish_status, retry_count) are SQL in terms of
+  /// n.
   void fill(std::uint64_t first, std::uint64_t count, const std::string& aggregate, const std::string& state) const {
     MysqlClient client = this->client();
     client.run(context_.store.mysql().is_mariadb() ? "SET max_recursive_iterations = 1000000"
@@ -62,7 +63,7 @@ class ScratchDatabase {
   std::filesystem::path file_;
 };
 
-/// Claims and settles as a relay does until nothing is left; how many events.
+/// Claims and settles as a relay does until nothing is left, and returns the number of events.
 std::size_t settle_all(IEventRepository& repository, const ClaimRequest& request) {
   std::vector<Settlement> outcomes;
   std::size_t events = 0;
@@ -92,7 +93,7 @@ double drain_rate(Context& context, std::size_t relays, std::uint64_t backlog) {
   return static_cast<double>(events) / seconds;
 }
 
-/// Takes its time for each event, one after the other, and notes when it had the last.
+/// A destination that spends `each` on every event, and records when it finished the last one.
 class SlowReceiver final : public ITransport {
  public:
   SlowReceiver(Duration each, std::atomic<std::int64_t>& last) : each_(each), last_(last) {}
@@ -107,7 +108,7 @@ class SlowReceiver final : public ITransport {
   std::atomic<std::int64_t>& last_;
 };
 
-/// From the start of the relays, so with the time that they take to share the partitions out.
+/// Times the relays from their start, so the result includes the time that they take to share out the partitions.
 double shared_rate(Context& context, std::size_t relays, Duration each, std::uint64_t backlog) {
   const ScratchDatabase database(context, "partitions");
   database.append(backlog);
@@ -142,8 +143,8 @@ void compare_partitions(Context& context, Duration each, std::uint64_t backlog, 
   context.add(compare_rates("partitions", title, four, one, "one relay", at_least(goal), "against one relay"));
 }
 
-/// Waits while the server writes out what loading left in memory, a minute at most: a table grows its history over
-/// weeks, and a claim does not compete with that. Returns the seconds.
+/// Waits up to a minute for the server to flush the loaded rows, and returns the seconds. A real table grows its
+/// history over weeks, so its claims do not compete with such a flush.
 double let_the_server_rest(MysqlClient client) {
   const auto dirty_pages = [&] {
     const auto rows = client.query("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'");
@@ -160,7 +161,7 @@ double let_the_server_rest(MysqlClient client) {
   return seconds_since(start);
 }
 
-/// Milliseconds of claims; settling is not timed.
+/// Returns the milliseconds of each claim. Settling is not timed.
 std::vector<double> time_claims(Context& context, IEventRepository& repository, std::size_t claims) {
   std::vector<double> times;
   for (std::size_t i = 0; i < claims; ++i) {
@@ -218,7 +219,7 @@ void measure_mysql_claim(Context& context) {
   database.fill(1, sizes.finished, "CONCAT('order-', n % 100000)", "2, 0");
   database.fill(1 + sizes.finished, pending, "CONCAT('order-', n % 100000)", "0, 0");
   const auto repository = database.open();
-  // So many that p99 is not one or two of them.
+  // With fewer claims, one or two of them would decide the p99.
   const std::size_t claims = context.options.quick ? 200 : 1000;
   context.progress("waiting for the server to write the rows out");
   const double rest = let_the_server_rest(database.client());

@@ -1,4 +1,4 @@
-// Two processes on one file: how soon one sees what the other has committed, and how long it may have to wait for it.
+// Measures two processes on one file: how soon one sees the other's commit, and how long it waits for the lock.
 
 #include <array>
 #include <atomic>
@@ -18,15 +18,15 @@ using std::chrono::steady_clock;
 
 constexpr std::size_t kMostWakeups = 2000;
 
-/// Between the process that appends and the one that waits. Times are monotonic_ns().
+/// Is shared by the process that appends and the one that waits. Times are monotonic_ns().
 struct WakeState {
   std::atomic<bool> ready{false};
   std::atomic<std::size_t> seen{0};
-  std::array<std::atomic<std::int64_t>, kMostWakeups> woken_at{};  ///< when the wait before that claim ended
-  std::array<std::atomic<std::int64_t>, kMostWakeups> seen_at{};   ///< when the claim had it, its commit included
+  std::array<std::atomic<std::int64_t>, kMostWakeups> woken_at{};  ///< The end of the wait before each event's claim.
+  std::array<std::atomic<std::int64_t>, kMostWakeups> seen_at{};   ///< The end of that claim, including its commit.
 };
 
-/// The waiting process: what RelayRunner does around Relay::step(), with a transport that takes everything.
+/// Runs the waiting process, which does what RelayRunner does, with a transport that accepts everything.
 void wait_and_claim(const OurStore& store, const std::filesystem::path& file, WakeState& shared) {
   const auto repository = store.open(file);
   std::vector<Settlement> outcomes;
@@ -72,7 +72,7 @@ WakeTimes time_wakeups(Context& context, const std::filesystem::path& file) {
     times.woken_milliseconds.push_back(since_commit(shared->woken_at[i], committed_at[i]));
   }
   context.progress("wake-up: idle");
-  pause_for(std::chrono::milliseconds(1500));  // past the last settling and whatever it triggers
+  pause_for(std::chrono::milliseconds(1500));  // Let the last settlement and its follow-up work finish.
   const double cpu = cpu_seconds(waiter.pid());
   const auto start = steady_clock::now();
   pause_for(std::chrono::seconds(context.sizes.idle_seconds));
@@ -80,8 +80,6 @@ WakeTimes time_wakeups(Context& context, const std::filesystem::path& file) {
   times.idle_cpu_percent = 100 * (cpu_seconds(waiter.pid()) - cpu) / seconds;
   return times;
 }
-
-// ---- longest claim ----
 
 struct WriterState {
   std::atomic<bool> stop{false};
@@ -94,8 +92,8 @@ struct Contention {
   double written_per_second{0};
 };
 
-/// `write` appends one event; `claim` does one round of a relay and returns how long the claim in it took, or nullopt
-/// when there was nothing to claim.
+/// Runs a relay beside a process that appends without pause. `open_relay` returns a function that does one step, stores
+/// the milliseconds of its claim in its argument, and returns the number of claimed events.
 Contention beside_writer(int seconds, const std::function<std::unique_ptr<Loop>()>& open_writer,
                          const std::function<std::function<std::size_t(double&)>()>& open_relay, std::uint64_t first) {
   Shared<WriterState> shared;

@@ -1,4 +1,4 @@
-// The real command: `waybill relay --drain` into a file, beside the store's own claim and settle rate.
+// Measures `waybill relay --drain` into a file against the store's own rate of claiming and settling.
 
 #include <algorithm>
 #include <array>
@@ -21,7 +21,7 @@ std::uint64_t lines_in(const std::filesystem::path& file) {
   return lines;
 }
 
-/// Events per second of the same loop without anybody to deliver to.
+/// Returns the events per second of claiming and settling without any delivery.
 double own_rate(Context& context, const std::filesystem::path& file, std::uint64_t events) {
   context.progress("relay: the store's own claim and settle rate");
   OurLoop loop(context.store.open(file));
@@ -60,7 +60,7 @@ void measure_relay(Context& context) {
   context.progress("relay: writing " + std::to_string(events) + " pending rows");
   fill(file, {RowKind::pending, 1, events});
   copy_database(file, own);
-  // Before and after, as the disk's speed drifts.
+  // The baseline is measured before and after, because the disk's speed drifts.
   const IoCounters unwritten = io_counters();
   const double before = own_rate(context, own, events / 4);
   const std::uint64_t written = io_counters().wchar - unwritten.wchar;

@@ -1,4 +1,4 @@
-// An ordered relay that starts again behind many blocked events.
+// Measures an ordered relay that restarts behind many blocked events.
 
 #include <chrono>
 #include <stdexcept>
@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t kClaimsAfterRestart = 100;
 
-/// Milliseconds of each batch, with the claims before it that brought nothing; settling is not timed.
+/// Returns the milliseconds of each batch, including the empty claims before it. Settling is not timed.
 std::vector<double> times_of_batches(IEventRepository& store, const ClaimRequest& request) {
   std::vector<double> times;
   for (double waited = 0; times.size() < kClaimsAfterRestart;) {
@@ -19,7 +19,7 @@ std::vector<double> times_of_batches(IEventRepository& store, const ClaimRequest
     const ClaimResult claimed = store.claim(request);
     waited += 1e3 * seconds_since(start);
     if (claimed.events.empty() && !claimed.more)
-      throw std::runtime_error("a claim came back empty although events wait");
+      throw std::runtime_error("a claim came back empty although events are waiting");
     if (!claimed.events.empty()) times.push_back(std::exchange(waited, 0));
     static_cast<void>(store.settle(delivered(claimed.events)));
   }

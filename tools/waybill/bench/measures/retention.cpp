@@ -1,4 +1,4 @@
-// A month of a store's life under a clock that is moved by hand, with the janitor of `relay` and `serve`.
+// Simulates a month of a store's life with the Janitor that `relay` and `serve` use, under a clock that jumps.
 
 #include <algorithm>
 #include <atomic>
@@ -19,7 +19,7 @@ constexpr std::size_t kDaysKept = 14;
 constexpr std::size_t kPassesADay = 4;
 constexpr Duration kBetweenPasses = std::chrono::hours{24 / kPassesADay};
 
-/// It runs between its leaps, for the janitor times its steps.
+/// The clock keeps running between its jumps, because the janitor times its steps.
 class MonthClock final : public IClock {
  public:
   [[nodiscard]] Timestamp now() const override { return SystemClock{}.now() + passes_.load() * kBetweenPasses; }
@@ -51,7 +51,7 @@ void pass_beside_a_writer(Janitor& janitor, IEventRepository& writer, std::vecto
   check_interrupt();
 }
 
-/// In words; throws unless it is what the retention says.
+/// Returns a description of what the store holds. Throws unless that matches the retention settings.
 std::string require_retained(IEventRepository& store, std::size_t a_day) {
   const Stats stats = store.stats({});
   const std::vector<DailyCount> days = store.daily_stats({});
@@ -77,10 +77,10 @@ void measure_retention(Context& context) {
   options.clock = clock;
   OurLoop loop(open_sqlite(options));
   const auto kept = open_sqlite(options);
-  // Half a pass more, so that the time which the run takes moves no event across.
+  // The extra half pass keeps the run's real duration from moving an event across a limit.
   const Retention retention{std::chrono::days{kDaysInOutbox} + kBetweenPasses / 2,
                             std::chrono::days{kDaysKept} + kBetweenPasses / 2};
-  // Its rests are cut short: that saves most of the time, and makes no wait shorter.
+  // The janitor's pauses are cut short. That saves most of the time, and shortens none of the measured waits.
   Janitor janitor(*kept, {retention, "bench", kBetweenPasses}, [](Duration) {
     std::this_thread::sleep_for(std::chrono::microseconds{200});
     return !interrupted();

@@ -1,4 +1,4 @@
-// Routes do not wait for each other: three destinations beside a fourth that hangs, and beside one that does not.
+// Measures that routes are independent: three destinations beside a fourth that hangs, and beside one that works.
 
 #include <array>
 #include <atomic>
@@ -15,7 +15,7 @@ namespace {
 constexpr std::array<const char*, 4> kTopics{"first", "second", "third", "fourth"};
 constexpr std::size_t kHealthy = 3;
 
-/// What the destinations got; the fourth keeps a batch until it is let go.
+/// Counts what each destination got. The fourth blocks while `hanging` is set.
 struct Deliveries {
   std::array<std::atomic<std::size_t>, kTopics.size()> delivered{};
   std::atomic<bool> hanging{false};
@@ -52,7 +52,7 @@ void append_backlog(Context& context, IEventRepository& repository, std::size_t 
     }
 }
 
-/// Events a second of the first three destinations together.
+/// Returns the events per second of the first three destinations together.
 double healthy_rate(Context& context, std::size_t each, bool hanging) {
   const std::filesystem::path file = context.new_store("routes");
   append_backlog(context, *context.store.open(file), each);

@@ -1,4 +1,4 @@
-// What further subscriptions cost: ten that want everything, and a thousand that want a topic each.
+// Measures the cost of more subscriptions: ten that want everything, and a thousand that want one topic each.
 
 #include "waybill/subscriptions.hpp"
 
@@ -17,7 +17,7 @@ constexpr std::size_t kSubscribedTopics = 1000;
 
 std::string numbered_topic(std::size_t number) { return "topic." + std::to_string(number % kSubscribedTopics); }
 
-/// A store with subscriptions, and events that came after them.
+/// Creates a store with subscriptions, and then appends the events.
 std::filesystem::path subscribed_store(Context& context, std::size_t subscriptions, bool by_topic,
                                        std::uint64_t events) {
   std::filesystem::path file = context.new_store("subscriptions");
@@ -45,11 +45,11 @@ SubscriptionOptions to_nobody() {
 }
 
 struct FanOut {
-  std::vector<double> deliveries;  ///< a second
-  std::vector<double> bytes;       ///< an event
+  std::vector<double> deliveries;  ///< Per second.
+  std::vector<double> bytes;       ///< Per event.
 };
 
-/// As the command runs them: beside a route that finishes the events.
+/// Runs the subscriptions as the command does, beside a route that finishes the events.
 void fan_out(Context& context, std::size_t subscriptions, std::uint64_t events, FanOut& figures) {
   const std::filesystem::path file = subscribed_store(context, subscriptions, false, events);
   const IoCounters before = io_counters();
@@ -81,12 +81,12 @@ class OneClaimAtATime {
   OneClaimAtATime(const OneClaimAtATime&) = delete;
   OneClaimAtATime& operator=(const OneClaimAtATime&) = delete;
 
-  /// Milliseconds of the step that also records the batch before.
+  /// Returns the milliseconds of one step, which also records the previous batch.
   double claim() {
     const auto start = std::chrono::steady_clock::now();
     const SubscriptionRelay::Step step = relay_.step(1);
     const double took = 1e3 * seconds_since(start);
-    if (step.deliveries.empty()) throw std::runtime_error("a claim came back empty although events wait");
+    if (step.deliveries.empty()) throw std::runtime_error("a claim came back empty although events are waiting");
     step.deliveries.front()();
     return took;
   }

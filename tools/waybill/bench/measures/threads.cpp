@@ -1,4 +1,4 @@
-// Group commit: many producers in one process.
+// Measures group commit, with many producers in one process.
 
 #include <chrono>
 #include <functional>
@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::size_t kProducers = 8;
 
-/// Events per second of `producers` threads that append one event at a time; `connect` gives each its way to do it.
 using AppendOne = std::function<void(NewEvent)>;
+/// Returns the events per second of threads that append one event at a time, each with the result of `connect`.
 double rate_of(std::size_t producers, const std::vector<NewEvent>& events,
                const std::function<AppendOne(std::size_t)>& connect) {
   std::vector<AppendOne> ways;

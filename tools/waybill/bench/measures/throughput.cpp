@@ -1,4 +1,4 @@
-// Events per second: append, claim and settle, the full cycle.
+// Measures the events per second of appending, of claiming and settling, and of the full cycle.
 
 #include "comparison.hpp"
 #ifdef WAYBILL_WITH_SQLITE

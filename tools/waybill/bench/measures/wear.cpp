@@ -1,4 +1,4 @@
-// What an event's whole life costs a flash disk.
+// Measures the writes and syncs that an event's whole life costs a flash disk.
 
 #include <sqlite3.h>
 
@@ -16,7 +16,7 @@
 namespace waybill::bench {
 namespace {
 
-/// SQLite's file layer, counting the syncs of files that are opened while this lives. One at a time, for one thread.
+/// A SQLite VFS that counts the syncs of files opened while it lives. Use one at a time, on one thread.
 class SyncCounter {
  public:
   SyncCounter() {
@@ -45,7 +45,7 @@ class SyncCounter {
     const int code = self.system_->xOpen(self.system_, name, file, flags, got);
     if (code != SQLITE_OK) return code;
     sqlite3_io_methods& methods = self.methods_.try_emplace(file->pMethods, *file->pMethods).first->second;
-    self.system_sync_ = file->pMethods->xSync;  // the same for every kind of file
+    self.system_sync_ = file->pMethods->xSync;  // It is the same for every kind of file.
     methods.xSync = [](sqlite3_file* synced, int how) {
       ++running()->syncs_;
       return running()->system_sync_(synced, how);
@@ -61,14 +61,14 @@ class SyncCounter {
   std::uint64_t syncs_{0};
 };
 
-/// Of one event.
+/// The cost of one event.
 struct Wear {
   double written{0};
   double to_disk{0};
   double syncs{0};
 };
 
-/// Each batch is appended, claimed and settled before the next one comes. From the opening to the last checkpoint.
+/// Appends, claims and settles each batch before the next, and counts from the opening to the last checkpoint.
 Wear wear_of(const std::function<std::unique_ptr<Loop>()>& open, std::size_t batches, std::size_t batch) {
   SyncCounter counter;
   const IoCounters before = io_counters();

@@ -1,4 +1,4 @@
-// ZeroMQ: what fan-out costs a relay, how soon a subscriber has what another process commits, how fast a replay is.
+// Measures ZeroMQ: the cost of fan-out, the latency from a commit to a subscriber, and the speed of a replay.
 
 #include "waybill/transports/zmq.hpp"
 
@@ -21,7 +21,7 @@ using std::chrono::steady_clock;
 constexpr std::size_t kMostSubscribers = 4;
 constexpr std::size_t kMostLatencies = 2000;
 
-/// Between the publisher and its subscribers, which are processes of their own. Times are monotonic_ns().
+/// Is shared by the publisher and its subscribers, which are separate processes. Times are monotonic_ns().
 struct FanOutState {
   std::array<std::atomic<bool>, kMostSubscribers> ready{};
   std::array<std::atomic<std::uint64_t>, kMostSubscribers> received{};
@@ -40,7 +40,7 @@ struct Place {
     options.open_store = [store = context.store, file] { return store.open(file); };
     return make_zmq_pub_transport(std::move(options));
   }
-  /// Counts until it is killed; with times for events numbered from kFirstSample.
+  /// Counts events until the process is killed, and records the arrival of those numbered from kFirstSample.
   void subscribe(FanOutState& shared, std::size_t number, bool from_start) const {
     SubscriberOptions options;
     options.from_start = from_start;
@@ -75,19 +75,19 @@ double rate_of_the_store(Context& context, const std::filesystem::path& full) {
   return rate;
 }
 
-/// Adds what had to be replayed because a subscriber was too slow for the live stream.
+/// Returns the events per second, and adds to `replayed` the events that subscribers missed in the live stream.
 double drain_to_subscribers(Context& context, const std::filesystem::path& full, std::size_t subscribers,
                             std::uint64_t events, std::uint64_t& replayed) {
   const std::filesystem::path file = copy_of(context, full);
   const Place place(context);
   Shared<FanOutState> shared;
-  std::vector<std::unique_ptr<Child>> children;  // before this process has a ZeroMQ context: they are forks of it
+  std::vector<std::unique_ptr<Child>> children;  // They must be forked before there is a ZeroMQ context.
   for (std::size_t number = 0; number < subscribers; ++number)
     children.push_back(std::make_unique<Child>([&, number] { place.subscribe(*shared, number, false); }));
   auto transport = place.publish(context, file);
   for (std::size_t number = 0; number < subscribers; ++number)
     children[number]->wait_until([&] { return shared->ready[number].load(); }, kChildTimeout, "a subscriber was there");
-  // The relay's destructor closes the transport, so the last subscriber must have got everything before.
+  // The relay destroys its transport, but this one must stay open until the subscribers have everything.
   struct Kept final : ITransport {
     ITransport& inner;
     explicit Kept(ITransport& transport) : inner(transport) {}
@@ -138,7 +138,7 @@ double replay_rate(Context& context, const std::filesystem::path& full, std::uin
   return static_cast<double>(events - first) / seconds;
 }
 
-/// The relay as the command runs it.
+/// Runs a relay as the command does, until the process is killed.
 void run_relay(const Context& context, const Place& place, const std::filesystem::path& file) {
   RunnerOptions options;
   options.relay.claim = claim_request(kRelayBatch);
