@@ -29,22 +29,22 @@ endif()
 if(WAYBILL_WITH_MYSQL)
   target_sources(waybill_bench PRIVATE
     measures/mysql.cpp
-    mysql_client.cpp
-    naive_mysql.cpp)
+    baselines/mysql_client.cpp
+    baselines/naive_mysql.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_MYSQL=1)
 endif()
 if(WAYBILL_WITH_SQLITE)
   # The hand-written loop is what it is compared with, so it uses the C API.
   find_package(SQLite3 REQUIRED)
   target_sources(waybill_bench PRIVATE
-    fixture.cpp
+    measures/fixture.cpp
     measures/brokers.cpp
     measures/claims.cpp
     measures/processes.cpp
     measures/relay.cpp
     measures/retention.cpp
     measures/wear.cpp
-    naive.cpp)
+    baselines/naive.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SQLITE=1)
   target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3 waybill::transports)
   if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_SERVE)

@@ -10,9 +10,9 @@
 
 #include "context.hpp"
 #include "interrupt.hpp"
-#include "measures.hpp"
+#include "measures/measures.hpp"
 #ifdef WAYBILL_WITH_MYSQL
-#include "mysql_client.hpp"
+#include "baselines/mysql_client.hpp"
 #include "waybill/backends/mysql.hpp"
 #endif
 #ifdef WAYBILL_WITH_SQLITE

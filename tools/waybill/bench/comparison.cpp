@@ -5,10 +5,10 @@
 #include "interrupt.hpp"
 #include "process.hpp"
 #ifdef WAYBILL_WITH_MYSQL
-#include "naive_mysql.hpp"
+#include "baselines/naive_mysql.hpp"
 #endif
 #ifdef WAYBILL_WITH_SQLITE
-#include "naive.hpp"
+#include "baselines/naive.hpp"
 #endif
 
 namespace waybill::bench {

@@ -3,7 +3,7 @@
 #include <stdexcept>
 
 #ifdef WAYBILL_WITH_MYSQL
-#include "mysql_client.hpp"
+#include "baselines/mysql_client.hpp"
 #endif
 #include <algorithm>
 

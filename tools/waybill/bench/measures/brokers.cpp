@@ -6,8 +6,8 @@
 #include <cmath>
 #include <stdexcept>
 
-#include "fixture.hpp"
-#include "measures.hpp"
+#include "measures/fixture.hpp"
+#include "measures/measures.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::bench {

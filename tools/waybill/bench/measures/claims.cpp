@@ -2,9 +2,9 @@
 
 #include <chrono>
 
-#include "fixture.hpp"
-#include "measures.hpp"
-#include "naive.hpp"
+#include "baselines/naive.hpp"
+#include "measures/fixture.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 namespace {

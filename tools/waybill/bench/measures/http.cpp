@@ -14,7 +14,7 @@
 
 #include "drain.hpp"
 #include "loopback.hpp"
-#include "measures.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 namespace {

@@ -8,7 +8,7 @@
 #include <thread>
 
 #include "loopback.hpp"
-#include "measures.hpp"
+#include "measures/measures.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/transports/http.hpp"
 

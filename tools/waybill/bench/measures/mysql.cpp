@@ -5,9 +5,9 @@
 #include <future>
 #include <thread>
 
+#include "baselines/mysql_client.hpp"
 #include "drain.hpp"
-#include "measures.hpp"
-#include "mysql_client.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 namespace {

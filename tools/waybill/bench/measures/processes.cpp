@@ -8,8 +8,8 @@
 #include <optional>
 #include <thread>
 
-#include "measures.hpp"
-#include "naive.hpp"
+#include "baselines/naive.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 namespace {

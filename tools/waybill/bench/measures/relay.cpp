@@ -6,8 +6,8 @@
 #include <fstream>
 #include <stdexcept>
 
-#include "fixture.hpp"
-#include "measures.hpp"
+#include "measures/fixture.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 namespace {

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <stdexcept>
 
-#include "measures.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 namespace {

@@ -6,7 +6,7 @@
 #include <stdexcept>
 #include <thread>
 
-#include "measures.hpp"
+#include "measures/measures.hpp"
 #include "waybill/backends/sqlite.hpp"
 #include "waybill/janitor.hpp"
 

@@ -6,7 +6,7 @@
 #include <stdexcept>
 #include <thread>
 
-#include "measures.hpp"
+#include "measures/measures.hpp"
 #include "waybill/relay_runner.hpp"
 
 namespace waybill::bench {

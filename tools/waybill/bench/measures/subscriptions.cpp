@@ -7,7 +7,7 @@
 #include <stdexcept>
 
 #include "drain.hpp"
-#include "measures.hpp"
+#include "measures/measures.hpp"
 #include "waybill/subscription_runner.hpp"
 
 namespace waybill::bench {

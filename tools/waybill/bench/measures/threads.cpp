@@ -4,7 +4,7 @@
 #include <functional>
 #include <thread>
 
-#include "measures.hpp"
+#include "measures/measures.hpp"
 #include "waybill/appender.hpp"
 
 namespace waybill::bench {

@@ -2,11 +2,11 @@
 
 #include "comparison.hpp"
 #ifdef WAYBILL_WITH_SQLITE
-#include "fixture.hpp"
+#include "measures/fixture.hpp"
 #endif
-#include "measures.hpp"
+#include "measures/measures.hpp"
 #ifdef WAYBILL_WITH_MYSQL
-#include "mysql_client.hpp"
+#include "baselines/mysql_client.hpp"
 #include "waybill/backends/mysql.hpp"
 #endif
 

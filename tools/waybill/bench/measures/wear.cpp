@@ -10,8 +10,8 @@
 #include <string>
 #include <utility>
 
-#include "measures.hpp"
-#include "naive.hpp"
+#include "baselines/naive.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 namespace {

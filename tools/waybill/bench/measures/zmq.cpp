@@ -8,8 +8,8 @@
 #include <memory>
 
 #include "drain.hpp"
-#include "fixture.hpp"
-#include "measures.hpp"
+#include "measures/fixture.hpp"
+#include "measures/measures.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/subscriber.hpp"
 

@@ -1,4 +1,4 @@
-#include "naive.hpp"
+#include "baselines/naive.hpp"
 
 #include <algorithm>
 #include <chrono>

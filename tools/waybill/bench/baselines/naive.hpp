@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "baselines/sqlite_handle.hpp"
 #include "loop.hpp"
-#include "sqlite_handle.hpp"
 
 namespace waybill::bench {
 

@@ -1,4 +1,4 @@
-#include "mysql_client.hpp"
+#include "baselines/mysql_client.hpp"
 
 #include <unistd.h>
 

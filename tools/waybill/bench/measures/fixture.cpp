@@ -1,11 +1,11 @@
-#include "fixture.hpp"
+#include "measures/fixture.hpp"
 
 #include <chrono>
 
+#include "baselines/naive.hpp"
+#include "baselines/sqlite_handle.hpp"
 #include "interrupt.hpp"
-#include "naive.hpp"
 #include "process.hpp"
-#include "sqlite_handle.hpp"
 
 namespace waybill::bench {
 namespace {

@@ -3,8 +3,8 @@
 // COMMITTED. It inserts a batch with one statement, claims with SELECT … FOR UPDATE SKIP LOCKED in index order and an
 // UPDATE by id, and settles row by row. Each of the three is one transaction.
 
+#include "baselines/mysql_client.hpp"
 #include "loop.hpp"
-#include "mysql_client.hpp"
 
 namespace waybill::bench {
 

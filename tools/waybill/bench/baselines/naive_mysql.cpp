@@ -1,4 +1,4 @@
-#include "naive_mysql.hpp"
+#include "baselines/naive_mysql.hpp"
 
 #include <optional>
 #include <stdexcept>
