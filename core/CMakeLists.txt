@@ -6,6 +6,7 @@ waybill_library(core SOURCES
   src/codec.cpp
   src/courier.cpp
   src/death_runs.cpp
+  src/delivery_policy.cpp
   src/endpoint.cpp
   src/endpoint_breakers.cpp
   src/envelope.cpp
@@ -45,7 +46,20 @@ waybill_library(core SOURCES
   src/time.cpp
   src/url.cpp
   src/wait.cpp
+  src/wording.cpp
   src/writer_findings.cpp)
+set(control_sources json_note relay_list route_commands route_history route_state source_notes)
+list(TRANSFORM control_sources REPLACE ".+" "src/control/\\0.cpp")
+set(service_sources background_maintenance periodic_task relay_service route_share shared_destination source_threads
+  status_writer store_plan store_service store_supervisor)
+if(WAYBILL_WITH_SUBSCRIPTIONS)
+  list(APPEND service_sources subscription_service)
+  target_compile_definitions(waybill_core PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
+endif()
+list(TRANSFORM service_sources REPLACE ".+" "src/service/\\0.cpp")
+target_sources(waybill_core PRIVATE ${control_sources} ${service_sources})
+target_include_directories(waybill_core PRIVATE src)
+target_compile_definitions(waybill_core PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
 set(subscription_sources deliveries expiry history intake lane ledger marks queue records scans subscription
   subscription_relay subscription_runner subscriptions)
 list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")

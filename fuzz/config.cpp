@@ -1,8 +1,8 @@
 // A configuration file: flags, [[route]]s and [table].
 
+#include "config/time_spellings.hpp"
 #include "config_text.hpp"
 #include "fuzz.hpp"
-#include "time_spellings.hpp"
 
 namespace waybill::fuzz {
 

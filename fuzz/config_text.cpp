@@ -6,8 +6,8 @@
 #include <CLI/CLI.hpp>
 #include <stdexcept>
 
-#include "arguments.hpp"
-#include "config_file.hpp"
+#include "config/arguments.hpp"
+#include "config/config_file.hpp"
 #include "daemon/reload.hpp"
 #include "waybill/text_file.hpp"
 

@@ -15,6 +15,7 @@ waybill_library(transports SOURCES
   src/confined/allowed_destinations.cpp
   src/confined/confined.cpp
   src/confined/ip_address.cpp
+  src/connectors.cpp
   src/exec/child_process.cpp
   src/exec/exec_transport.cpp
   src/handler/handler_relay.cpp
@@ -22,6 +23,10 @@ waybill_library(transports SOURCES
   src/stdout/line_transport.cpp)
 target_include_directories(waybill_transports PRIVATE src)
 target_link_libraries(waybill_transports PUBLIC waybill::core PRIVATE ${CMAKE_DL_LIBS})
+if(WAYBILL_WITH_SUBSCRIPTIONS)
+  target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
+endif()
+add_subdirectory(src/source)
 
 # The switch WAYBILL_WITH_<name> for src/<name>/; by default it is on where the client's header is found. The library
 # itself is not linked but loaded at first use (src/broker/shared_library.hpp).

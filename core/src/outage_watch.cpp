@@ -35,7 +35,7 @@ class OutageWatch::Impl {
   void decide(NotedOutages& outages, Timestamp now);
   static void count_failure(Watched& one, NotedOutages& outages, Timestamp now);
   [[nodiscard]] bool set_gates(Timestamp now);
-  void warn(const StorageError& error);
+  void warn(const std::exception& error);
 
   LogSink log_;
   std::vector<Watched> watched_;
@@ -120,7 +120,7 @@ bool OutageWatch::Impl::set_gates(Timestamp now) {
 }
 
 // A database user who may not read the notes can deliver all the same, and needs no warning without the option.
-void OutageWatch::Impl::warn(const StorageError& error) {
+void OutageWatch::Impl::warn(const std::exception& error) {
   const bool is_used =
       std::any_of(watched_.begin(), watched_.end(), [](const Watched& one) { return one.pause_after.has_value(); });
   if (is_used && log_ && std::exchange(warning_, error.what()) != error.what())
@@ -142,7 +142,7 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     has_told = std::any_of(outages_.begin(), outages_.end(), is_owing);
     tell_outages(store, outages_, log_);
     warning_.clear();
-  } catch (const StorageError& error) {
+  } catch (const std::exception& error) {
     warn(error);
     has_told = false;
     if (is_refused_ && now) decide(outages_, *now);

@@ -55,7 +55,7 @@ class RelayRunner::Worker {
   SideThread side;
   std::unique_ptr<IEventRepository> repository;
   Relay relay;
-  Duration backoff{kFirstBackoff};
+  Backoff backoff;
   std::optional<std::uint64_t> idle_at{};  ///< drain: nothing to do, as of this progress
   std::uint64_t full_scan_at{0};           ///< drain: the runner's, when this one last began a full scan
   std::atomic<bool> ended{false};
@@ -240,7 +240,7 @@ void RelayRunner::work(Worker& worker) {
   while (!stopping()) {
     try {
       if (!step(worker)) break;
-      worker.backoff = kFirstBackoff;
+      worker.backoff.reset();
     } catch (const std::exception& error) {
       log(LogLevel::error, std::string("relay: ") + error.what());
       telemetry_.count("store_errors_total", {}, 1);
@@ -251,8 +251,7 @@ void RelayRunner::work(Worker& worker) {
         summary_.store_error = error.what();
         break;
       }
-      pause(worker.backoff);
-      worker.backoff = std::min(worker.backoff * 2, kLongestBackoff);
+      pause(worker.backoff.next());
     }
   }
   finish(worker);
@@ -432,7 +431,7 @@ void RelayRunner::finish(Worker& worker) {
               (again ? "" : "; the leases will run out, and what was delivered will be delivered again"));
       if (!again) return;
     }
-    std::this_thread::sleep_for(kFirstBackoff);
+    std::this_thread::sleep_for(Backoff::kFirst);
   }
 }
 

@@ -5,13 +5,11 @@
 #include <functional>
 #include <random>
 
+#include "waybill/detail/periodic_task.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
 
-// After an error of the store:
-inline constexpr Duration kFirstBackoff = std::chrono::milliseconds{100};
-inline constexpr Duration kLongestBackoff = std::chrono::seconds{5};
 inline constexpr Duration kLastMoment = std::chrono::milliseconds{200};  ///< for those that don't hang to settle
 /// The longest time between two tries at a row that another transaction has locked. A store leaves the holder of a
 /// lease several times as long before it lets others recover the event.

@@ -7,7 +7,6 @@ waybill_test(server LIBS waybill::server waybill::backends SOURCES
   ../support/http_client.cpp
   http_server_test.cpp
   metrics_test.cpp
-  repeater_test.cpp
   seats_test.cpp
   spool_test.cpp
   store_figures_test.cpp

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <thread>
 
-#include "server/traffic.hpp"
+#include "metrics/traffic.hpp"
 #include "support/catch.hpp"
 #include "support/http_client.hpp"
 #include "support/process.hpp"

@@ -1,8 +1,8 @@
 #include <array>
 #include <thread>
 
-#include "server/prometheus.hpp"
-#include "server/traffic.hpp"
+#include "metrics/prometheus.hpp"
+#include "metrics/traffic.hpp"
 #include "support/catch.hpp"
 #include "waybill/backends/memory.hpp"
 

@@ -1,4 +1,4 @@
-#include "server/store_figures.hpp"
+#include "metrics/store_figures.hpp"
 
 #include <atomic>
 #include <latch>
@@ -20,6 +20,15 @@ std::string page_of(const StoreFigures& figures) {
   MetricsPage page;
   figures.write(page);
   return page.text();
+}
+
+TEST_CASE("counting rests a hundred times as long as it took, but not long after a count that was only delayed") {
+  using std::chrono::milliseconds;
+  using std::chrono::seconds;
+  CHECK(server::pause_after_count(milliseconds{1}) == seconds{1});
+  CHECK(server::pause_after_count(milliseconds{30}) == seconds{3});
+  CHECK(server::pause_after_count(milliseconds{900}) == seconds{10});
+  CHECK(server::pause_after_count(seconds{2}) == seconds{200});
 }
 
 TEST_CASE("figures come from the store, and the last ones stay while it is away") {

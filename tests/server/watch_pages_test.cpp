@@ -1,4 +1,4 @@
-#include "server/watch_pages.hpp"
+#include "metrics/watch_pages.hpp"
 
 #include "support/catch.hpp"
 #include "support/process.hpp"

@@ -47,6 +47,7 @@ TOO_NEW_HEADERS = ("format", "expected", "source_location")
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
 SUPPLIERS = ("time.cpp", "relay_runner.cpp", "relay_runner.hpp", "stop_on_signals.cpp", "appender.cpp", "appender.hpp",
              "owner.cpp", "running.hpp", "side_thread.hpp", "subscription_runner.cpp")
+SUPPLIER_FOLDERS = ("core/src/service/", "core/src/control/", "core/include/waybill/detail/periodic_task.hpp")
 AMBIENT = re.compile(
     r"\b(system_clock|steady_clock|high_resolution_clock)::now\b|\bsleep_(for|until)\b|\b(u|nano)?sleep\s*\("
     r"|\brandom_device\b|\b(secure_)?getenv\b|\bstd::j?thread\b|\bstd::async\b|\bgettimeofday\b|\bclock_gettime\b"
@@ -220,7 +221,8 @@ def check_language(sources):
 
 def check_ambient(sources):
     for source in sources:
-        if not source.is_cpp or source.module != "core" or source.path.endswith(SUPPLIERS):
+        if not source.is_cpp or source.module != "core" or source.path.endswith(SUPPLIERS) \
+                or source.path.startswith(SUPPLIER_FOLDERS):
             continue
         for number, line in enumerate(without_text(source.text).splitlines(), 1):
             match = AMBIENT.search(line)

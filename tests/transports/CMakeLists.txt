@@ -6,9 +6,14 @@ waybill_test(transports LIBS waybill::backends waybill::transports nlohmann_json
   line_transport_test.cpp
   message_mapping_test.cpp
   registry_test.cpp
+  relay_service_test.cpp
   transport_contract_test.cpp
   transport_trouble_test.cpp
   ../support/process.cpp)
+
+if(WAYBILL_WITH_SUBSCRIPTIONS)
+  target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
+endif()
 
 if(WAYBILL_WITH_HTTP)
   find_package(OpenSSL REQUIRED)

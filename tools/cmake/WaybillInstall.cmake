@@ -9,7 +9,12 @@ set(archives waybill_backends waybill_transports waybill_subscriber waybill_core
 if(NOT TARGET waybill_subscriber)
   list(REMOVE_ITEM archives waybill_subscriber)
 endif()
-install(TARGETS waybill_libraries ${archives} EXPORT waybill
+# It is no part of waybill::waybill, so that programs without sources need none of its libraries.
+set(sources_archive "")
+if(TARGET waybill_sources)
+  set(sources_archive waybill_sources)
+endif()
+install(TARGETS waybill_libraries ${archives} ${sources_archive} EXPORT waybill
   ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(DIRECTORY core/include/ backends/include/ transports/include/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(EXPORT waybill NAMESPACE waybill:: DESTINATION ${waybill_cmake_dir} FILE waybill-targets.cmake)

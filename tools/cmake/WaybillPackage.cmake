@@ -26,7 +26,8 @@ set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION "transactional outbox and event delivery: headers and libraries
  For C++ programs that put events in, deliver them, or subscribe.")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "nlohmann-json3-dev, libsimdjson-dev, libsqlitecpp-dev, libsqlite3-dev, \
-default-libmysqlclient-dev, libcurl4-openssl-dev, libssl-dev, libzmq3-dev, cppzmq-dev, zlib1g-dev, pkg-config")
+default-libmysqlclient-dev, libcurl4-openssl-dev, libssl-dev, libzmq3-dev, cppzmq-dev, zlib1g-dev, libcsv-dev, \
+pkg-config")
 
 # Debian wants each package's licence in /usr/share/doc/PACKAGE/copyright.
 foreach(component IN LISTS CPACK_COMPONENTS_ALL)

@@ -1,51 +1,39 @@
-add_subdirectory(input)
 add_subdirectory(server)
 
 add_executable(waybill_command
-  arguments.cpp
-  background_upkeep.cpp
   cause.cpp
-  chore.cpp
-  command_line.cpp
-  completion.cpp
-  config_file.cpp
+  config/arguments.cpp
+  config/command_line.cpp
+  config/completion.cpp
+  config/config_file.cpp
+  config/environment.cpp
+  config/filter.cpp
+  config/route_arguments.cpp
+  config/store_list.cpp
+  config/time_spellings.cpp
+  config/warnings.cpp
   daemon/daemon.cpp
   daemon/listen_check.cpp
   daemon/reload.cpp
-  daily.cpp
-  destination.cpp
-  environment.cpp
   failure_groups.cpp
-  filter.cpp
   main.cpp
   manual_change.cpp
-  many_stores.cpp
+  output/daily.cpp
+  output/route_findings.cpp
+  output/route_json.cpp
+  output/store_counts.cpp
+  output/text.cpp
   process_memory.cpp
-  relay_check.cpp
-  relay_job.cpp
-  relay_output.cpp
-  relay_report.cpp
-  relay_watch.cpp
-  roster.cpp
-  route_board.cpp
-  route_control.cpp
-  route_findings.cpp
-  route_history.cpp
-  route_share.cpp
-  routes.cpp
+  relay/drain_progress.cpp
+  relay/relay_check.cpp
+  relay/relay_job.cpp
+  relay/relay_report.cpp
+  relay/relay_watch.cpp
   search.cpp
   session.cpp
-  sources/message_sink.cpp
-  sources/unreadable.cpp
   stat_after_2038.cpp
-  store_counts.cpp
-  store_delivery.cpp
-  store_file.cpp
-  store_keeper.cpp
-  store_list.cpp
-  store_plan.cpp
-  store_setup.cpp
-  text.cpp
+  store/store_file.cpp
+  store/store_setup.cpp
   verbs/backup.cpp
   verbs/check.cpp
   verbs/consume.cpp
@@ -61,9 +49,7 @@ add_executable(waybill_command
   verbs/show.cpp
   verbs/stats.cpp
   verbs/upkeep.cpp
-  verbs/urls.cpp
-  time_spellings.cpp
-  warnings.cpp)
+  verbs/urls.cpp)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
 set_target_properties(waybill_command PROPERTIES OUTPUT_NAME waybill)
@@ -84,7 +70,7 @@ if(WAYBILL_WITH_SERVE)
     api/read.cpp
     api/service.cpp
     api/survey.cpp
-    relay_monitor.cpp
+    relay/relay_monitor.cpp
     verbs/serve.cpp)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SERVE=1)
   waybill_embed(waybill_command api_description.hpp api/openapi.json)
@@ -100,7 +86,6 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
     subscriptions/replay.cpp
     subscriptions/report.cpp
     subscriptions/sample.cpp
-    subscriptions/serving.cpp
     verbs/replay.cpp
     verbs/subscriptions.cpp)
   if(WAYBILL_WITH_SERVE)
@@ -154,5 +139,5 @@ if(CMAKE_BUILD_TYPE STREQUAL MinSizeRel AND NOT CMAKE_CROSSCOMPILING)
 endif()
 # Loaded as a library, spdlog takes half a MB of memory for the little that is used of it.
 target_link_libraries(waybill_command PRIVATE
-  waybill::core waybill::backends waybill::transports waybill::input waybill::server
+  waybill::core waybill::backends waybill::transports waybill::sources waybill::server
   CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog_header_only nlohmann_json::nlohmann_json)

@@ -9,9 +9,9 @@
 #include <unordered_map>
 
 #include "cause.hpp"
-#include "filter.hpp"
-#include "routes.hpp"
-#include "text.hpp"
+#include "config/filter.hpp"
+#include "output/text.hpp"
+#include "waybill/detail/route_state.hpp"
 
 namespace waybill::cli {
 namespace {

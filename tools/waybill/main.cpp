@@ -9,18 +9,18 @@
 #include <cstdio>
 #include <utility>
 
-#include "command_line.hpp"
-#include "config_file.hpp"
+#include "config/command_line.hpp"
+#include "config/config_file.hpp"
+#include "config/environment.hpp"
+#include "config/warnings.hpp"
 #include "daemon/reload.hpp"
-#include "environment.hpp"
+#include "output/text.hpp"
 #include "process_memory.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "verbs/backup.hpp"
 #include "verbs/control.hpp"
 #include "verbs/subscriptions.hpp"
-#include "warnings.hpp"
 #include "waybill/options.hpp"
 
 namespace waybill::cli {

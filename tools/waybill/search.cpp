@@ -4,12 +4,12 @@
 #include <array>
 #include <utility>
 
+#include "config/filter.hpp"
 #include "failure_groups.hpp"
-#include "filter.hpp"
-#include "routes.hpp"
+#include "output/text.hpp"
 #include "subscriptions/built_in.hpp"
-#include "text.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/route_state.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::cli {

@@ -7,9 +7,10 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "config/store_list.hpp"
 #include "otlp/tracing.hpp"
-#include "store_list.hpp"
-#include "text.hpp"
+#include "output/text.hpp"
+#include "waybill/origin.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/redaction.hpp"
 
@@ -132,6 +133,16 @@ std::unique_ptr<IEventRepository> Session::open(const Url& url, OpenMode mode) c
   return stores.open(url.to_string(), context);
 }
 
+std::unique_ptr<IEventRepository> Session::open_receiving() const {
+  if (store_url().scheme == "memory")
+    tell("warning: the store memory: ends with this process, and its events are gone; sqlite:FILE keeps them");
+  return receiving(open(OpenMode::read_write));
+}
+
+Store Session::connector(OpenMode mode) const {
+  return Store{[this, mode] { return open(mode); }};
+}
+
 Limits Session::store_limits() const {
   Limits limits;
   const Url url = store_url();
@@ -144,13 +155,6 @@ Limits Session::store_limits() const {
 }
 
 std::string Session::store_name() const { return redact_url(common.store); }
-
-OpenContext Session::transport_context(LogSink sink) const {
-  OpenContext context;
-  context.log = std::move(sink);
-  context.debug = debug_log();
-  return context;
-}
 
 LogSink Session::log() const {
   return [logger = open_logger(common), prefix = common.log_prefix](LogLevel level, std::string_view text) {

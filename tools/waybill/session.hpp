@@ -7,11 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "observer.hpp"
+#include "relay/observer.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/limits.hpp"
-#include "waybill/relay.hpp"
-#include "waybill/subscription.hpp"
+#include "waybill/relay_service.hpp"
 #include "waybill/transports/builtin.hpp"
 
 namespace CLI {
@@ -25,29 +24,14 @@ constexpr unsigned kMostWorkers = 256;                  ///< of a relay, over al
 constexpr unsigned kMostWorkersOfAllStores = 1024;
 constexpr std::size_t kMostStores = 256;
 
-/// One --to or [[route]]. What is not given is the relay's own.
-struct RouteArgument {
-  RoutePattern pattern;
-  std::string url;
-  std::optional<RetryPolicy> retry{};
-  BreakerOptions breaker{};
-  RateLimit rate{};
-  std::optional<Duration> deadline{};
-  std::optional<unsigned> workers{};
-  bool cancel_dead{false};
-  std::string rate_text{};  ///< as it was written, to tell whether two routes are the same
-  std::optional<Duration> pause_after{};
-};
-
 /// One [[store]]. What it has not is the file's.
 struct ListedStore {
   std::string name{};
   std::string url{};
   std::optional<TableModel> table{};
-  std::vector<RouteArgument> routes{};
+  std::vector<RouteOptions> routes{};
+  std::vector<std::string> sources{};
 };
-
-using ConfiguredSubscriptions = std::vector<std::pair<Subscription, SubscriptionStart>>;
 
 struct CommonOptions {
   std::string store;
@@ -57,12 +41,14 @@ struct CommonOptions {
   bool quiet{false};
   bool json{false};
   std::optional<TableModel> table{};        ///< the configuration file's [table]
-  std::vector<RouteArgument> routes{};      ///< and its [[route]]s
+  std::vector<RouteOptions> routes{};       ///< and its [[route]]s
   ConfiguredSubscriptions subscriptions{};  ///< and its [[subscription]]s
+  std::vector<std::string> sources{};       ///< and the URLs of its [[source]]s
   std::string store_in_file{};              ///< and its store, also where a flag or a variable wins
   std::vector<ListedStore> listed{};        ///< and its [[store]]s, while `store` is none of them
   std::string listed_as{};                  ///< the name of the one that `store` is
   bool has_own_routes{false};               ///< `routes` are that store's, and no `to` replaces them
+  std::string served_as{};                  ///< the name of `store` while it is served as one of the [[store]]s
   std::string log_prefix{};                 ///< names the store where several write to one log
   std::string store_variable{};             ///< the environment variable that gave `store`, if one did
   std::string otlp{};                       ///< of the verbs that have add_otlp_option()
@@ -84,6 +70,10 @@ class Session {
   [[nodiscard]] std::unique_ptr<IEventRepository> open(OpenMode mode) const;
   /// The same for a URL that was changed on the way.
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const Url& url, OpenMode mode) const;
+  /// Opens the store for a verb that takes events in, so that it tells senders apart where its table can.
+  [[nodiscard]] std::unique_ptr<IEventRepository> open_receiving() const;
+  /// Returns open() as a Store, which the session must outlive.
+  [[nodiscard]] Store connector(OpenMode mode) const;
   [[nodiscard]] Url store_url() const;
   /// As far as its URL says them: a bad event is then told apart before it costs a batch.
   [[nodiscard]] Limits store_limits() const;
@@ -93,8 +83,6 @@ class Session {
   [[nodiscard]] LogSink log() const;
   /// Takes the lines of --log-level debug; empty at any other level.
   [[nodiscard]] std::function<void(std::string_view)> debug_log() const;
-  /// For a transport that logs to `sink`, and to debug_log().
-  [[nodiscard]] OpenContext transport_context(LogSink sink) const;
   /// A line for people on standard error; not with --quiet.
   void tell(const std::string& line) const;
   /// Why the verb ends, on standard error, as a line of the log where that is JSON.

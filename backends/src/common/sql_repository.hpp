@@ -127,6 +127,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
     return exchange_note(store_, name, expected, value);
   }
+  [[nodiscard]] StoreTraits store_traits() const override { return store_.traits(); }
   void add_note(std::string_view name, std::string_view value) override {
     write_note(store_, name, value, NoteChange::add);
   }

@@ -60,6 +60,7 @@ class MemoryRepository final : public IEventRepository {
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override;
   std::vector<ExpiredLease> expired(std::size_t limit) override;
   Timestamp now() override { return db_->options.clock->now(); }
+  [[nodiscard]] StoreTraits store_traits() const override { return {.limits = db_->options.limits}; }
   bool wait_for_work(Duration timeout) override;
   void wake() noexcept override;
 

@@ -41,6 +41,9 @@ class Store final : public backends::OpenStore {
   explicit Store(MysqlOptions options);
 
   [[nodiscard]] const MysqlOptions& options() const noexcept { return options_; }
+  [[nodiscard]] StoreTraits traits() const {
+    return {.has_existing_table = options_.table.has_value(), .limits = options_.limits};
+  }
   [[nodiscard]] bool keeps_attempts() const noexcept { return options_.attempts != 0; }
   [[nodiscard]] Memory& memory() noexcept { return memory_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }

@@ -316,4 +316,14 @@ void create_subscription_tables(Store& store) {
   });
 }
 
+// The rows of an existing table are also looked for by time, and nobody is woken when a test's clock is moved.
+StoreTraits Store::traits() const {
+  const bool is_own_layout = !options_.table || *options_.table == *known_table("biz_message_event");
+  return {.file = options_.path,
+          .spares_flash = options_.profile == SqliteProfile::device,
+          .wakes_for_all_work = is_own_layout && dynamic_cast<const SystemClock*>(options_.clock.get()) != nullptr,
+          .has_existing_table = options_.table.has_value(),
+          .limits = options_.limits};
+}
+
 }  // namespace waybill::sqlite

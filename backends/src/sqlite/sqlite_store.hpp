@@ -40,6 +40,7 @@ class Store final : public backends::OpenStore {
   explicit Store(SqliteOptions options);
 
   [[nodiscard]] const SqliteOptions& options() const noexcept { return options_; }
+  [[nodiscard]] StoreTraits traits() const;
   [[nodiscard]] Session& session() { return *session_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
   [[nodiscard]] Reserve& reserve() { return session_->reserve; }

@@ -25,6 +25,8 @@
 #include "waybill/partitions.hpp"
 #include "waybill/published.hpp"
 #include "waybill/routing.hpp"
+#include "waybill/stats.hpp"
+#include "waybill/store_traits.hpp"
 
 namespace waybill {
 
@@ -154,42 +156,6 @@ class IDeliveryStore {
   virtual void wake() noexcept = 0;
 };
 
-struct StatsRequest {
-  std::optional<std::string> event_type;
-  std::optional<std::string> topic;
-  std::optional<Timestamp> created_from;   ///< inclusive
-  std::optional<Timestamp> created_until;  ///< exclusive
-};
-
-struct Stats {
-  std::array<std::uint64_t, 5> by_status{};  ///< index: the status number
-  std::uint64_t dead{0};                     ///< part of failed
-  std::optional<Timestamp> oldest_pending;   ///< as Backlog::oldest, of the pending events
-  // Of the whole store, whatever the request says:
-  std::uint64_t archived{0};  ///< rows in the archive table
-  std::uint64_t purged{0};    ///< removed for good by purge
-  std::uint64_t dropped{0};   ///< removed undelivered by a full buffer
-
-  [[nodiscard]] std::uint64_t of(Status status) const { return by_status[static_cast<std::size_t>(status)]; }
-};
-
-/// Pending + in progress + failed-and-retryable.
-struct Backlog {
-  std::uint64_t pending{0};
-  std::uint64_t in_progress{0};
-  std::uint64_t retryable{0};
-  /// create_time of the one with the smallest id; those from the future count only when there is no other.
-  std::optional<Timestamp> oldest;
-  [[nodiscard]] std::uint64_t depth() const { return pending + in_progress + retryable; }
-};
-
-/// The backlog by destination.
-struct ChannelBacklog {
-  std::string publish_channel;
-  std::optional<std::string> topic;
-  std::uint64_t depth{0};  ///< pending, in progress, failed and retryable: as Backlog::depth()
-};
-
 /// What a person asks. None of these writes, but those that set notes (and published(), an index).
 class IEventQueries {
  public:
@@ -217,6 +183,8 @@ class IEventQueries {
   virtual void set_note(std::string_view name, std::string_view value) = 0;
   /// Sets a note if it still says `expected`; one that was never set says "". Atomic in the built-in stores.
   [[nodiscard]] virtual bool replace_note(std::string_view name, std::string_view expected, std::string_view value);
+  /// It does not ask the database, and never changes.
+  [[nodiscard]] virtual StoreTraits store_traits() const { return {}; }
 };
 
 class IStoreCare;

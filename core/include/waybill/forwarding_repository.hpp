@@ -50,6 +50,7 @@ class ForwardingRepository : public IEventRepository {
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
     return inner_->replace_note(name, expected, value);
   }
+  [[nodiscard]] StoreTraits store_traits() const override { return inner_->store_traits(); }
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override { return inner_->requeue(filter, limit); }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     return inner_->cancel(filter, reason, limit);

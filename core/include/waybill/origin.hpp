@@ -49,5 +49,10 @@ void mark_received(NewEvent& event, std::string_view origin);
 [[nodiscard]] std::optional<std::string> renumbered_as(const AppendResult& result);
 /// For adopted tables, which may have no column for what tells senders apart: the number alone counts.
 [[nodiscard]] std::unique_ptr<IEventRepository> receive_by_number(std::unique_ptr<IEventRepository> store);
+/// Applies whichever of the two suits the store's table.
+[[nodiscard]] inline std::unique_ptr<IEventRepository> receiving(std::unique_ptr<IEventRepository> store) {
+  return store->store_traits().has_existing_table ? receive_by_number(std::move(store))
+                                                  : receive_by_sender(std::move(store));
+}
 
 }  // namespace waybill

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "waybill/delivery_policy.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/url.hpp"
 
@@ -76,8 +77,7 @@ void Lane::follow(const Subscription& stored, Timestamp now) {
   const bool was_served = std::exchange(served_, !stored.paused && (next.configured || !stored.configured));
   if (gate_ == nullptr || next != subscription_) {
     if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
-    gate_ = std::make_shared<Gate>(next.breaker.empty() ? BreakerOptions{} : BreakerOptions::parse(next.breaker),
-                                   next.rate.empty() ? RateLimit{} : RateLimit::parse(next.rate));
+    gate_ = policy_of(next).make_gate();
     courier_.reset();
     subscription_ = std::move(next);
     work_at = Timestamp{};

@@ -7,11 +7,9 @@
 #include "../ascii.hpp"
 #include "../json_object.hpp"
 #include "../utf8.hpp"
-#include "waybill/breaker.hpp"
+#include "waybill/delivery_policy.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
-#include "waybill/rate_limit.hpp"
-#include "waybill/retry_policy.hpp"
 
 namespace waybill {
 namespace {
@@ -139,12 +137,8 @@ void require_valid(const Subscription& subscription) {
     for (const std::string& glob : *globs) require_text(field, glob, kLongestCondition);
   }
   for (const std::string& member : members) require_parsed("where", member, MemberMatch::parse);
-  require_parsed("retry", subscription.retry, RetryPolicy::parse);
-  require_parsed("breaker", subscription.breaker, BreakerOptions::parse);
-  require_parsed("rate", subscription.rate, RateLimit::parse);
-  require_field(subscription.deadline.value_or(Duration{1}) > Duration{0}, "deadline", "must be longer than 0");
+  require_valid(policy_of(subscription));
   require_field(subscription.max_age.value_or(Duration{1}) > Duration{0}, "max_age", "must be longer than 0");
-  require_field(subscription.pause_after.value_or(Duration{1}) > Duration{0}, "pause_after", "must be longer than 0");
   require_field(subscription.attempts.value_or(1) > 0, "attempts", "must be at least 1");
 }
 

@@ -36,15 +36,14 @@ class SubscriptionRunner::Impl {
   Impl& operator=(const Impl&) = delete;
 
   RunSummary run() {
-    for (Duration backoff = kFirstBackoff; !is_stopping();) {
+    for (Backoff backoff; !is_stopping();) {
       try {
         if (!step()) break;
-        backoff = kFirstBackoff;
+        backoff.reset();
       } catch (const std::exception& error) {
         if (!survives(error)) break;
         std::unique_lock lock(mutex_);
-        changed_.wait_for(lock, backoff, [&] { return give_up_.has_value(); });
-        backoff = std::min(2 * backoff, kLongestBackoff);
+        changed_.wait_for(lock, backoff.next(), [&] { return give_up_.has_value(); });
       }
     }
     finish();
@@ -160,7 +159,7 @@ class SubscriptionRunner::Impl {
     stop_within(std::nullopt);
     for (bool last = false; relay_.under_way() > 0 && !last;) {
       std::unique_lock lock(mutex_);
-      changed_.wait_for(lock, kFirstBackoff, [&] { return ended_ > 0; });
+      changed_.wait_for(lock, Backoff::kFirst, [&] { return ended_ > 0; });
       last = Clock::now() >= give_up_;
       ended_ = 0;
       summary_.stuck = last && running_ > 0;

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "audit.hpp"
+#include "metrics/store_figures.hpp"
 #include "server/access.hpp"
 #include "server/http_server.hpp"
-#include "server/store_figures.hpp"
 #include "server/store_pool.hpp"
 #include "waybill/appender.hpp"
 #include "waybill/transports/confined.hpp"

@@ -7,8 +7,8 @@
 #include <sstream>
 #include <vector>
 
-#include "input/compression.hpp"
 #include "server/access.hpp"
+#include "waybill/transports/detail/compression.hpp"
 
 namespace waybill::cli::api {
 namespace {

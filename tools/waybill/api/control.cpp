@@ -4,10 +4,11 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "../roster.hpp"
+#include "../relay_list.hpp"
 #include "../route_control.hpp"
 #include "../route_history.hpp"
 #include "api.hpp"
+#include "output/route_json.hpp"
 #include "parameters.hpp"
 #include "waybill/error.hpp"
 
@@ -18,38 +19,38 @@ std::string control_text(const nlohmann::ordered_json& object) {
   return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
-HttpResponse order_route(const Context& context, const Call& call, RouteOrder::Kind kind,
+HttpResponse order_route(const Context& context, const Call& call, RouteCommand::Kind kind,
                          std::initializer_list<std::string_view> known) {
   const Fields body = read_body(call.request.body, known);
-  RouteOrder order{kind, {}, read_flag(body, "all"), call.caller.name, read_text(body, "reason").value_or("")};
+  RouteCommand order{kind, {}, read_flag(body, "all"), call.caller.name, read_text(body, "reason").value_or("")};
   if (const auto route = read_text(body, "route")) order.routes = {*route};
-  const std::vector<OrderedRoute> routes = context.stores.use([&](IEventRepository& store) {
-    return give_order(store, saved_routes(store).value_or(std::vector<RouteState>{}), order);
+  const std::vector<CommandedRoute> routes = context.stores.use([&](IEventRepository& store) {
+    return apply_command(store, saved_routes(store).value_or(std::vector<RouteState>{}), order);
   });
   nlohmann::ordered_json told;  // not as the request had it: a URL may hold a secret
-  for (const OrderedRoute& one : routes) told["routes"].push_back(one.route.name);
+  for (const CommandedRoute& one : routes) told["routes"].push_back(one.route.name);
   if (!order.reason.empty()) told["reason"] = order.reason;
-  const nlohmann::ordered_json answer = to_json(routes);
+  const nlohmann::ordered_json answer = commanded_json(routes);
   context.audit.tell({call.caller.name, verb_of(kind), control_text(told), answer["changed"].get<std::size_t>()});
   return json_response(control_text(answer));
 }
 
 HttpResponse pause_route(const Context& context, const Call& call) {
-  return order_route(context, call, RouteOrder::Kind::pause, {"route", "all", "reason"});
+  return order_route(context, call, RouteCommand::Kind::pause, {"route", "all", "reason"});
 }
 
 HttpResponse resume_route(const Context& context, const Call& call) {
-  return order_route(context, call, RouteOrder::Kind::resume, {"route", "all"});
+  return order_route(context, call, RouteCommand::Kind::resume, {"route", "all"});
 }
 
 HttpResponse try_route(const Context& context, const Call& call) {
-  return order_route(context, call, RouteOrder::Kind::try_now, {"route", "all"});
+  return order_route(context, call, RouteCommand::Kind::try_now, {"route", "all"});
 }
 
 HttpResponse list_relays(const Context& context, const Call& call) {
   check_names(call.request.query, {});
-  return json_response(control_text(to_json(
-      context.stores.use([&](IEventRepository& store) { return read_roster(store, context.figures.file().path); }))));
+  return json_response(
+      control_text(relays_json(context.stores.use([&](IEventRepository& store) { return read_relay_list(store); }))));
 }
 
 nlohmann::ordered_json series_of_route(const RouteState& route, std::vector<RouteSamples>& steps) {

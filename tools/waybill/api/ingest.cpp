@@ -8,12 +8,12 @@
 
 #include "api.hpp"
 #include "content_coding.hpp"
-#include "input/compression.hpp"
-#include "input/event_reader.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
+#include "waybill/transports/detail/compression.hpp"
+#include "waybill/transports/detail/event_reader.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli::api {

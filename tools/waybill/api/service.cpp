@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "content_coding.hpp"
-#include "input/compression.hpp"
 #include "subscriptions/built_in.hpp"
+#include "waybill/transports/detail/compression.hpp"
 
 namespace waybill::cli::api {
 namespace {

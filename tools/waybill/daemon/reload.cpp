@@ -15,7 +15,7 @@
 #include <system_error>
 #include <vector>
 
-#include "command_line.hpp"
+#include "config/command_line.hpp"
 #include "waybill/error.hpp"
 #include "waybill/text_file.hpp"
 

@@ -7,7 +7,7 @@
 #include <iterator>
 #include <utility>
 
-#include "server/store_figures.hpp"
+#include "metrics/store_figures.hpp"
 
 namespace waybill::otlp {
 

@@ -12,10 +12,10 @@
 #include <thread>
 #include <vector>
 
-#include "observer.hpp"
 #include "otlp/collector.hpp"
 #include "otlp/messages.hpp"
 #include "otlp/settings.hpp"
+#include "relay/observer.hpp"
 
 namespace waybill::otlp {
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "metrics/prometheus.hpp"
 #include "otlp/settings.hpp"
 #include "otlp/trace_context.hpp"
-#include "server/prometheus.hpp"
 
 namespace waybill::otlp {
 

@@ -3,8 +3,8 @@
 
 #include <memory>
 
-#include "observer.hpp"
 #include "otlp/settings.hpp"
+#include "relay/observer.hpp"
 #include "waybill/telemetry.hpp"
 
 namespace waybill::otlp {

@@ -1,13 +1,10 @@
 add_library(waybill_server STATIC
-  ../json_note.cpp
-  ../sources/source_notes.cpp
+  ../metrics/prometheus.cpp
+  ../metrics/store_figures.cpp
+  ../metrics/subscription_figures.cpp
+  ../metrics/timeline.cpp
   listen_address.cpp
-  prometheus.cpp
-  repeater.cpp
-  service_manager.cpp
-  store_figures.cpp
-  subscription_figures.cpp
-  timeline.cpp)
+  service_manager.cpp)
 add_library(waybill::server ALIAS waybill_server)
 waybill_target(waybill_server)
 # Included as "server/http_server.hpp".
@@ -19,14 +16,14 @@ if(WAYBILL_WITH_SERVE)
   pkg_check_modules(WAYBILL_MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.70)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_server PRIVATE
+    ../metrics/traffic.cpp
+    ../metrics/watch_pages.cpp
     access.cpp
     http_server.cpp
     seats.cpp
     sockets.cpp
     spool.cpp
-    traffic.cpp
     usher.cpp
-    watch_pages.cpp
     workers.cpp)
   target_link_libraries(waybill_server PRIVATE PkgConfig::WAYBILL_MICROHTTPD OpenSSL::Crypto)
 endif()

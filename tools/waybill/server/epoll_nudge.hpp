@@ -5,9 +5,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include <optional>
-
-#include "server/repeater.hpp"
+#include "waybill/detail/periodic_task.hpp"
 
 namespace waybill::server {
 
@@ -18,10 +16,13 @@ class EpollNudge {
     epoll_event event{};
     event.events = EPOLLIN | EPOLLET;
     if (::epoll_ctl(epoll, EPOLL_CTL_ADD, bell_, &event) == 0)
-      ringer_.emplace(std::chrono::milliseconds{250}, [this] { ::eventfd_write(bell_, 1); });
+      ringer_.start([this](bool /*woken*/) {
+        ::eventfd_write(bell_, 1);
+        return Duration{std::chrono::milliseconds{250}};
+      });
   }
   ~EpollNudge() {
-    ringer_.reset();
+    ringer_.end();
     if (bell_ >= 0) ::close(bell_);
   }
   EpollNudge(const EpollNudge&) = delete;
@@ -29,7 +30,7 @@ class EpollNudge {
 
  private:
   const int bell_;
-  std::optional<Repeater> ringer_;
+  PeriodicTask ringer_;
 };
 
 }  // namespace waybill::server

@@ -6,13 +6,11 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "arguments.hpp"
-#include "filter.hpp"
-#include "header_options.hpp"
-#include "time_spellings.hpp"
-#include "waybill/breaker.hpp"
-#include "waybill/rate_limit.hpp"
-#include "waybill/retry_policy.hpp"
+#include "config/arguments.hpp"
+#include "config/filter.hpp"
+#include "config/header_options.hpp"
+#include "config/time_spellings.hpp"
+#include "waybill/delivery_policy.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
@@ -183,28 +181,18 @@ constexpr SubscriptionField glob_field(const char* key) {
           [](const Subscription& one) { return ShownField(one.wants.*kList); }};
 }
 
-template <auto kText, class Policy>
-constexpr SubscriptionField policy_field(const char* key) {
-  return {key,
-          [](const GivenField& value, Subscription& one) {
-            one.*kText = field_text(value);
-            if (!(one.*kText).empty()) (void)Policy::parse(one.*kText);
-          },
-          [](const Subscription& one) { return text_or_null(one.*kText); }};
+/// A key of DeliveryPolicy, which knows how to read and write it.
+constexpr SubscriptionField policy_field(const char* key) { return {key, nullptr, nullptr}; }
+
+void set_field(const SubscriptionField& field, const GivenField& value, Subscription& subscription) {
+  if (field.set != nullptr) return field.set(value, subscription);
+  DeliveryPolicy policy = policy_of(subscription);
+  policy.set(field.key, field_text(value));
+  set_policy(subscription, policy);
 }
 
-template <auto kDuration>
-constexpr SubscriptionField duration_field(const char* key) {
-  return {
-      key,
-      [](const GivenField& value, Subscription& one) {
-        const std::string text = field_text(value);
-        const auto duration = parse_duration(text);
-        if (!text.empty() && (!duration || *duration <= Duration{0} || *duration > DurationRange{}.max))
-          throw ConfigError("'" + text + "' is no duration such as 10s, 12h or 30d");
-        one.*kDuration = duration;
-      },
-      [](const Subscription& one) { return text_or_null(one.*kDuration ? format_duration(*(one.*kDuration)) : ""); }};
+void set_max_age(const GivenField& value, Subscription& subscription) {
+  subscription.max_age = parse_policy_duration(field_text(value));
 }
 
 /// In the order in which they are set: `to` before its options.
@@ -223,10 +211,10 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
     {kHeaderKey, set_headers, hidden_headers},
     {kBearerTokenKey, set_bearer_token,
      [](const Subscription& one) { return text_or_null(url_option(one.to, kBearerTokenKey).empty() ? "" : "***"); }},
-    policy_field<&Subscription::retry, RetryPolicy>("retry"),
-    policy_field<&Subscription::rate, RateLimit>("rate"),
-    policy_field<&Subscription::breaker, BreakerOptions>("breaker"),
-    duration_field<&Subscription::deadline>("deadline"),
+    policy_field("retry"),
+    policy_field("rate"),
+    policy_field("breaker"),
+    policy_field("deadline"),
     {"attempts", set_attempts,
      [](const Subscription& one) { return one.attempts ? ShownField(*one.attempts) : ShownField(); }},
     {"order",
@@ -247,13 +235,10 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
      [](const Subscription& one) {
        return one.dead_head ? ShownField(*one.dead_head == DeadHead::skip ? "skip" : "block") : ShownField();
      }},
-    {"on_dead",
-     [](const GivenField& value, Subscription& one) {
-       one.cancel_dead = is_second_word(value, "keep", "cancel").value_or(false);
-     },
-     [](const Subscription& one) { return ShownField(one.cancel_dead ? "cancel" : "keep"); }},
-    duration_field<&Subscription::max_age>("max_age"),
-    duration_field<&Subscription::pause_after>("pause_after"),
+    policy_field("on_dead"),
+    {"max_age", set_max_age,
+     [](const Subscription& one) { return text_or_null(one.max_age ? format_duration(*one.max_age) : ""); }},
+    policy_field("pause_after"),
 });
 
 }  // namespace
@@ -273,7 +258,7 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
       throw ConfigError(given.key() + ": there is no such key; " + name_advice(given.key(), keys));
   for (const SubscriptionField& field : kSubscriptionFields) {
     try {
-      if (const auto given = fields.find(field.key); given != fields.end()) field.set(*given, subscription);
+      if (const auto given = fields.find(field.key); given != fields.end()) set_field(field, *given, subscription);
     } catch (const ConfigError& error) {
       throw ConfigError(std::string{field.key} + ": " + error.what());
     }
@@ -311,8 +296,10 @@ std::string shown_destination(const Subscription& subscription) {
 
 nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool with_template) {
   ShownField fields;
-  for (const SubscriptionField& field : kSubscriptionFields)
+  for (const SubscriptionField& field : kSubscriptionFields) {
+    if (field.set == nullptr) fields[field.key] = text_or_null(policy_of(subscription).get(field.key));
     if (field.get != nullptr) fields[field.key] = field.get(subscription);
+  }
   if (!with_template && !fields["template"].is_null()) fields["template"] = "***";
   return fields;
 }

@@ -7,9 +7,9 @@
 #include <nlohmann/json.hpp>
 #include <system_error>
 
-#include "filter.hpp"
+#include "config/filter.hpp"
+#include "output/text.hpp"
 #include "subscriptions/fields.hpp"
-#include "text.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill::cli {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "command_line.hpp"
-#include "route_control.hpp"
+#include "config/command_line.hpp"
+#include "output/route_json.hpp"
+#include "output/text.hpp"
 #include "subscriptions/fields.hpp"
-#include "text.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/subscriptions.hpp"
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "route_findings.hpp"
-#include "server/subscription_figures.hpp"
+#include "metrics/subscription_figures.hpp"
+#include "output/route_findings.hpp"
 #include "subscriptions/built_in.hpp"
 #include "waybill/subscription.hpp"
 

@@ -5,8 +5,8 @@
 #include <nlohmann/json.hpp>
 
 #include "subscriptions/manager.hpp"
-#include "subscriptions/serving.hpp"
 #include "waybill/redaction.hpp"
+#include "waybill/transports/connectors.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -64,7 +64,6 @@ SampleResult send_sample(const Subscription& subscription, const std::string& pa
   SampleResult result{event.event_no};
   std::mutex told;
   OpenContext context;
-  context.sign_secrets = subscription.secrets(now);
   context.debug = [&](std::string_view line) {
     const std::lock_guard lock(told);
     result.exchange.emplace_back(line);
@@ -73,7 +72,7 @@ SampleResult send_sample(const Subscription& subscription, const std::string& pa
   const auto begun = std::chrono::steady_clock::now();
   try {
     result.outcome =
-        open_confined(transports, url_to_open(subscription), allowed, context)->deliver({&event, 1}, budget).at(0);
+        open_subscription(transports, subscription, now, allowed, context)->deliver({&event, 1}, budget).at(0);
   } catch (const TransportError& error) {
     result.outcome = Outcome::unavailable(without_secrets(error.what()));
   }

@@ -4,8 +4,8 @@
 #include <csignal>
 #include <nlohmann/json.hpp>
 
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "waybill/backends/backup.hpp"
 
 #ifdef WAYBILL_WITH_MYSQL

@@ -7,7 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <iostream>
 
-#include "arguments.hpp"
+#include "config/arguments.hpp"
 #include "session.hpp"
 #include "verb.hpp"
 

@@ -4,14 +4,14 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "arguments.hpp"
-#include "route_findings.hpp"
+#include "config/arguments.hpp"
+#include "output/route_findings.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "sources/source_notes.hpp"
 #include "subscriptions/report.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/backlog_age.hpp"
+#include "waybill/detail/source_notes.hpp"
 #include "waybill/wait.hpp"
 #include "waybill/writer_findings.hpp"
 

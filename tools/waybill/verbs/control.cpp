@@ -8,12 +8,11 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
-#include "arguments.hpp"
-#include "roster.hpp"
-#include "route_control.hpp"
+#include "config/arguments.hpp"
+#include "config/route_arguments.hpp"
+#include "output/route_json.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "store_file.hpp"
-#include "text.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -44,21 +43,21 @@ Examples:
   waybill try --store sqlite:events.db 'order.*')";
 
 constexpr const char* kWhoExamples =
-    R"(A relay is lost when it has ended without signing off; it is listed until the next one starts. Programs that
-embed the relay, and relays with profile=device, are seen only by their leases.
+    R"(A relay is lost when it has ended without signing off; it is listed until the next one starts. Relays with
+profile=device are seen only by their leases. `waybill consume` is listed with its sources.
 
 Examples:
   waybill who --store sqlite:events.db
   waybill who --store sqlite:events.db --json | jq '.relays[].version')";
 
 struct OrderOptions {
-  RouteOrder order;
+  RouteCommand order;
   std::vector<std::string> to;
 };
 
-std::string order_result(RouteOrder::Kind kind, const OrderedRoute& one) {
+std::string order_result(RouteCommand::Kind kind, const CommandedRoute& one) {
   if (one.route.paused) return one.changed ? "is paused" : "stays " + pause_text(*one.route.paused);
-  if (kind == RouteOrder::Kind::resume) return one.changed ? "is resumed" : "was not paused";
+  if (kind == RouteCommand::Kind::resume) return one.changed ? "is resumed" : "was not paused";
   const DestinationState& state = one.route.destination;
   return state.down_since || state.next_try || state.endpoints_paused > 0 ? "is tried now by the relays that run"
                                                                           : "is not known to be down";
@@ -68,25 +67,25 @@ int run_order(OrderOptions options, const Session& session) {
   const auto store = session.open(OpenMode::read_write);
   std::vector<RouteState> known = saved_routes(*store).value_or(std::vector<RouteState>{});
   for (RouteState& route : states_of(chosen_routes(options.to, session))) add_route(std::move(route), known);
-  RouteOrder& order = options.order;
+  RouteCommand& order = options.order;
   order.by = operator_name();
-  const std::vector<OrderedRoute> routes = give_order(*store, std::move(known), order);
+  const std::vector<CommandedRoute> routes = apply_command(*store, std::move(known), order);
   if (session.common.json)
-    print_json_line(to_json(routes).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    print_json_line(commanded_json(routes).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
   int status = kDone;
-  for (const OrderedRoute& one : routes) {
+  for (const CommandedRoute& one : routes) {
     if (!session.common.json) print_line(safe_text(one.route.name + " " + order_result(order.kind, one)));
-    if (order.kind == RouteOrder::Kind::try_now && !order.all && !one.changed) status = kFailed;
+    if (order.kind == RouteCommand::Kind::try_now && !order.all && !one.changed) status = kFailed;
   }
   return status;
 }
 
-Action define_order(CLI::App& app, Session& session, RouteOrder::Kind kind, const char* examples) {
+Action define_order(CLI::App& app, Session& session, RouteCommand::Kind kind, const char* examples) {
   const auto options = std::make_shared<OrderOptions>();
   options->order.kind = kind;
   add_operands(app, "ROUTE", options->order.routes, "a route as `stats` shows it, or its pattern, or its URL");
   app.add_flag("--all", options->order.all, "every route");
-  if (kind == RouteOrder::Kind::pause)
+  if (kind == RouteCommand::Kind::pause)
     app.add_option("--reason", options->order.reason, "shown with the pause")->type_name("TEXT");
   add_list(app, "--to", options->to, "routes as `relay` takes them, where none has run yet")
       ->type_name("[PATTERN=]URL");
@@ -94,8 +93,15 @@ Action define_order(CLI::App& app, Session& session, RouteOrder::Kind kind, cons
   return [options, &session] { return run_order(*options, session); };
 }
 
-void print_relays(const Roster& roster) {
-  if (roster.relays.empty()) return print_line("no relay is listed");
+std::string source_state(const ListedSource& source) {
+  if (!source.trouble.empty()) return source.trouble;
+  if (!source.behind_since) return "keeps up";
+  return (source.lag ? counted(*source.lag, "message") + " " : "") + "behind since " +
+         format_short(*source.behind_since);
+}
+
+void print_relays(const RelayList& relay_list) {
+  if (relay_list.relays.empty()) return print_line("no relay is listed");
   Table table{{{"RELAY", 80},
                {"WORKERS", 0, true},
                {"LEASES", 0, true},
@@ -104,23 +110,24 @@ void print_relays(const Roster& roster) {
                {"HOST"},
                {"PID"},
                {"STARTED"}}};
-  for (const ListedRelay& relay : roster.relays) {
-    table.add({relay.owner, std::to_string(relay.workers()), std::to_string(roster.leases_of(relay)),
+  for (const ListedRelay& relay : relay_list.relays) {
+    table.add({relay.owner, std::to_string(relay.workers()), std::to_string(relay_list.leases_of(relay)),
                relay.running ? "running" : "lost", relay.version, relay.host, std::to_string(relay.pid),
                format_short(relay.started)});
     for (const ListedRoute& route : relay.routes) table.add({"  " + route.name, std::to_string(route.workers)});
+    for (const ListedSource& source : relay.sources) table.add({"  from " + source.name, "", "", source_state(source)});
   }
   table.print();
 }
 
-void print_leases(const Roster& roster) {
-  if (roster.leases.empty()) return;
+void print_leases(const RelayList& relay_list) {
+  if (relay_list.leases.empty()) return;
   print_line("");
   Table table{{{"HELD BY", 80}, {"EVENTS", 0, true}, {"EXPIRED", 0, true}, {"SINCE"}, {"UNTIL"}}};
-  for (const LeaseHolder& holder : roster.leases)
+  for (const LeaseHolder& holder : relay_list.leases)
     table.add({holder.owner.empty() ? "?" : holder.owner, std::to_string(holder.events), std::to_string(holder.expired),
                holder.since ? format_short(*holder.since) : "", holder.until ? format_short(*holder.until) : ""});
-  if (roster.more_leases) table.add({"and more"});
+  if (relay_list.more_leases) table.add({"and more"});
   table.print();
 }
 
@@ -133,26 +140,26 @@ std::string operator_name() {
 }
 
 Action define_pause(CLI::App& app, Session& session) {
-  return define_order(app, session, RouteOrder::Kind::pause, kPauseExamples);
+  return define_order(app, session, RouteCommand::Kind::pause, kPauseExamples);
 }
 
 Action define_resume(CLI::App& app, Session& session) {
-  return define_order(app, session, RouteOrder::Kind::resume, kResumeExamples);
+  return define_order(app, session, RouteCommand::Kind::resume, kResumeExamples);
 }
 
 Action define_try(CLI::App& app, Session& session) {
-  return define_order(app, session, RouteOrder::Kind::try_now, kTryExamples);
+  return define_order(app, session, RouteCommand::Kind::try_now, kTryExamples);
 }
 
 Action define_who(CLI::App& app, Session& session) {
   app.footer(kWhoExamples);
   return [&session] {
-    const Roster roster = read_roster(*session.open(OpenMode::read_only), store_file(session.store_url()).path);
+    const RelayList relay_list = read_relay_list(*session.open(OpenMode::read_only));
     if (session.common.json) {
-      print_json_line(to_json(roster).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+      print_json_line(relays_json(relay_list).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
     } else {
-      print_relays(roster);
-      print_leases(roster);
+      print_relays(relay_list);
+      print_leases(relay_list);
     }
     return static_cast<int>(kDone);
   };

@@ -4,16 +4,16 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "command_line.hpp"
-#include "roster.hpp"
-#include "route_findings.hpp"
-#include "routes.hpp"
+#include "config/command_line.hpp"
+#include "output/route_findings.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "store_file.hpp"
+#include "store/store_file.hpp"
 #include "subscriptions/report.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/backlog_age.hpp"
+#include "waybill/detail/relay_list.hpp"
+#include "waybill/detail/route_state.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -128,7 +128,7 @@ std::vector<Finding> examine(IEventRepository& store, const Session& session) {
 Finding relays_finding(IEventRepository& store, const Session& session) {
   std::size_t running = 0;
   std::string lost;
-  for (const ListedRelay& relay : listed_relays(store, store_file(session.store_url()).path)) {
+  for (const ListedRelay& relay : listed_relays(store)) {
     if (relay.running)
       ++running;
     else

@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "config/store_list.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "store_list.hpp"
-#include "store_setup.hpp"
-#include "text.hpp"
+#include "store/store_setup.hpp"
 #include "verb.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill/origin.hpp"

@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <system_error>
 
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/transports/curve_keys.hpp"
 

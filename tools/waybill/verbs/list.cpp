@@ -5,11 +5,11 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 
-#include "arguments.hpp"
+#include "config/arguments.hpp"
+#include "config/filter.hpp"
 #include "failure_groups.hpp"
-#include "filter.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/codec.hpp"
 

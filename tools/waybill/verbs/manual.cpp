@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <sstream>
 
-#include "completion.hpp"
+#include "config/completion.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 
 namespace waybill::cli {

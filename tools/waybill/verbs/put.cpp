@@ -12,15 +12,14 @@
 #include <system_error>
 #include <utility>
 
-#include "arguments.hpp"
-#include "input/encoding.hpp"
-#include "input/input_file.hpp"
-#include "receiving_store.hpp"
+#include "config/arguments.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/transports/detail/encoding.hpp"
+#include "waybill/transports/detail/input_file.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -119,7 +118,7 @@ class PutJob {
       : options_(options),
         session_(session),
         limits_(session.store_limits()),
-        repository_(observer.trace_store(open_receiving(session))),
+        repository_(observer.trace_store(session.open_receiving())),
         input_(options.file) {}
 
   int run();

@@ -2,10 +2,11 @@
 
 #include <CLI/CLI.hpp>
 
-#include "arguments.hpp"
-#include "relay_job.hpp"
+#include "config/arguments.hpp"
+#include "config/route_arguments.hpp"
+#include "relay/relay_job.hpp"
 #include "session.hpp"
-#include "store_setup.hpp"
+#include "store/store_setup.hpp"
 #include "subscriptions/built_in.hpp"
 #include "verb.hpp"
 
@@ -99,11 +100,11 @@ void turn_to_messages(Session& session) {
 }
 
 void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
-  add_count(app, "--batch", arguments.batch, "events claimed at a time", {1, 10000});
+  add_count(app, "--batch", arguments.service.batch, "events claimed at a time", {1, 10000});
   add_count(app, "--workers", arguments.workers, "threads that claim and deliver, for each route", {1, kMostWorkers});
-  app.add_flag("--overlap", arguments.overlap,
+  app.add_flag("--overlap", arguments.service.overlap,
                "settle and claim while delivering; a crash then repeats up to two batches");
-  app.add_flag("--partitions", arguments.partitions,
+  app.add_flag("--partitions", arguments.service.partitions,
                "share the aggregates with other relays that have this flag and the same routes");
   if constexpr (kWithSubscriptions)
     add_list(app, "--allow-destination", arguments.allowed,
@@ -123,27 +124,26 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
       ->check(CLI::IsMember({"block", "skip"}))
       ->capture_default_str();
   app.add_option("--retry", arguments.retry, "when to try again")->type_name("POLICY")->capture_default_str();
-  add_list(app, "--cancel-dead", arguments.cancel_dead, "dead events of these types are cancelled")->type_name("GLOB");
-  add_list(app, "--critical", arguments.critical, "never those of these types, whatever --cancel-dead says")
+  add_list(app, "--cancel-dead", arguments.service.cancel_dead, "dead events of these types are cancelled")
+      ->type_name("GLOB");
+  add_list(app, "--critical", arguments.service.critical, "never those of these types, whatever --cancel-dead says")
       ->type_name("GLOB");
 }
 
 void add_timing_options(CLI::App& app, RelayArguments& arguments) {
   constexpr std::chrono::milliseconds kMillisecond{1};
   constexpr std::chrono::hours kHour{1};
-  add_duration(app, "--lease", arguments.lease, "how long a claim holds; a crashed relay's events move again after it",
-               {10 * kMillisecond, 24 * kHour});
-  add_duration(app, "--poll", arguments.poll, "wait between two looks; five times as long on idle SQLite",
+  add_duration(app, "--lease", arguments.service.lease,
+               "how long a claim holds; a crashed relay's events move again after it", {10 * kMillisecond, 24 * kHour});
+  add_duration(app, "--poll", arguments.service.poll, "wait between two looks; five times as long on idle SQLite",
                {kMillisecond, kHour});
-  add_duration(app, "--recovery", arguments.recovery, "how often leases of crashed relays are looked for",
+  add_duration(app, "--recovery", arguments.service.recovery, "how often leases of crashed relays are looked for",
                {Duration{0}, kHour});
-  add_duration(app, "--shutdown-deadline", arguments.shutdown_deadline, "for deliveries under way when told to stop",
-               {Duration{0}, kHour});
-  add_upkeep_options(app, arguments.upkeep);
-  app.add_option("--listen", arguments.listen,
-                 "serve /metrics, /livez and /readyz there: a port of 127.0.0.1, or HOST:PORT")
-      ->type_name("ADDRESS");
-  app.add_option("--owner", arguments.owner, "this relay's name in the lease; default host:pid:random")
+  add_duration(app, "--shutdown-deadline", arguments.service.shutdown_deadline,
+               "for deliveries under way when told to stop", {Duration{0}, kHour});
+  add_maintenance_options(app, arguments.service.maintenance);
+  app.add_option("--listen", arguments.listen, kListenHelp)->type_name("ADDRESS");
+  app.add_option("--owner", arguments.service.owner, "this relay's name in the lease; default host:pid:random")
       ->type_name("NAME");
 }
 

@@ -5,10 +5,10 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "filter.hpp"
+#include "config/filter.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/manager.hpp"
-#include "text.hpp"
 #include "verbs/subscriptions.hpp"
 
 namespace waybill::cli {

@@ -6,11 +6,11 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "arguments.hpp"
-#include "filter.hpp"
+#include "config/arguments.hpp"
+#include "config/filter.hpp"
 #include "manual_change.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 
 namespace waybill::cli {

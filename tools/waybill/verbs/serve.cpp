@@ -3,21 +3,21 @@
 #include <CLI/CLI.hpp>
 
 #include "api/service.hpp"
-#include "arguments.hpp"
-#include "background_upkeep.hpp"
+#include "config/arguments.hpp"
+#include "config/route_arguments.hpp"
+#include "config/warnings.hpp"
 #include "daemon/daemon.hpp"
 #include "daemon/listen_check.hpp"
 #include "daemon/reload.hpp"
-#include "receiving_store.hpp"
-#include "route_history.hpp"
-#include "server/traffic.hpp"
-#include "server/watch_pages.hpp"
+#include "metrics/traffic.hpp"
+#include "metrics/watch_pages.hpp"
 #include "session.hpp"
-#include "store_file.hpp"
-#include "store_setup.hpp"
+#include "store/store_file.hpp"
+#include "store/store_setup.hpp"
 #include "subscriptions/built_in.hpp"
 #include "verb.hpp"
-#include "warnings.hpp"
+#include "waybill/detail/background_maintenance.hpp"
+#include "waybill/detail/route_history.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -47,7 +47,7 @@ struct ServeArguments {
   bool hide_payloads{false};
   bool check{false};
   bool create_tables{false};
-  UpkeepArguments upkeep{};
+  MaintenanceOptions maintenance{};
 };
 
 server::HttpServerOptions server_options(const ServeArguments& arguments) {
@@ -103,6 +103,13 @@ std::string problem_of(server::StorePool& stores, const server::Traffic& traffic
   }
 }
 
+/// A backlog grows most while no relay is there to write it into the history.
+void note_backlog(IEventRepository& store, const server::Figures& figures) {
+  if (const auto routes = saved_routes(store))
+    add_to_history(store, figures.time,
+                   backlog_samples(*routes, count_by_route(figures.by_channel, filter_of(*routes))));
+}
+
 int check(const ServeArguments& arguments, const Session& session) {
   (void)session.observer();
   (void)AllowedDestinations{arguments.destinations};
@@ -112,7 +119,7 @@ int check(const ServeArguments& arguments, const Session& session) {
   if (!arguments.audit.empty() && !could_write(arguments.audit))
     throw ConfigError("can't write the audit file " + arguments.audit);
   ListenCheck{"serve", session.log()}.address(options.address);
-  check_upkeep(arguments.upkeep, session);
+  check_retention(arguments.maintenance.retention, session.connector(OpenMode::read_only));
   check_store(session, arguments.create_tables);
   options.address = {};  // the right one is in use when a running server asks
   const server::HttpServer trial{options, [](const server::HttpRequest&) { return server::HttpResponse{}; }, {}};
@@ -124,13 +131,15 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   const std::unique_ptr<Observer> observer = session.observer();
   const AllowedDestinations destinations{arguments.destinations};
   server::Traffic traffic{session.log()};
-  const auto open = [&] { return server::count_events(open_receiving(session), traffic); };
+  const auto open = [&] { return server::count_events(session.open_receiving(), traffic); };
   server::HttpServerOptions options = server_options(arguments);
   options.answered = [&traffic](unsigned status) { traffic.answered(status); };
   server::Access access = access_of(arguments, options);
   warn_of_open_secrets(arguments, options.address, session.log());
   api::Audit audit{arguments.audit, session.log()};
-  Appender appender{observer->trace_store(open()), {.limits = session.store_limits()}};
+  std::unique_ptr<IEventRepository> appending = observer->trace_store(open());
+  const StoreTraits traits = appending->store_traits();
+  Appender appender{std::move(appending), {.limits = traits.limits}};
   server::StorePool stores{open};
   const Url url = session.store_url();
   server::StoreFigures figures{open, store_file(url), session.log(), server::StoreFigures::Memory::store, note_backlog};
@@ -155,7 +164,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   own.has_authority = true;
   own.host = options.address.host;
   own.port = server.port();
-  BackgroundUpkeep upkeep{arguments.upkeep, session};
+  const BackgroundMaintenance maintenance{arguments.maintenance, session.connector(OpenMode::read_write), traits, log};
   session.tell("listening on " + own.to_string());
   daemon.attend();
 }
@@ -196,7 +205,7 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_flag("--create-tables", arguments->create_tables, kCreateTablesHelp);
   app.add_flag("--hide-payloads", arguments->hide_payloads, "never show payloads and headers of events");
   session.add_otlp_option(app);
-  add_upkeep_options(app, arguments->upkeep);
+  add_maintenance_options(app, arguments->maintenance);
   app.footer(kServeExamples);
   return [arguments, &session] { return run(*arguments, session); };
 }

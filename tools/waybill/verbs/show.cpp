@@ -4,15 +4,15 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "command_line.hpp"
-#include "route_control.hpp"
-#include "routes.hpp"
+#include "config/command_line.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/report.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/route_state.hpp"
 #include "waybill/json.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/quoting.hpp"

@@ -4,15 +4,16 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "arguments.hpp"
-#include "daily.hpp"
-#include "route_control.hpp"
-#include "routes.hpp"
+#include "config/arguments.hpp"
+#include "config/route_arguments.hpp"
+#include "output/daily.hpp"
+#include "output/store_counts.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "store_counts.hpp"
 #include "subscriptions/report.hpp"
-#include "text.hpp"
 #include "verb.hpp"
+#include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/route_state.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::cli {

@@ -5,11 +5,11 @@
 #include <filesystem>
 #include <fstream>
 
-#include "arguments.hpp"
+#include "config/arguments.hpp"
+#include "config/warnings.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
-#include "warnings.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/subscriber.hpp"
 

@@ -8,13 +8,13 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "arguments.hpp"
+#include "config/arguments.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/fields.hpp"
 #include "subscriptions/manager.hpp"
 #include "subscriptions/report.hpp"
 #include "subscriptions/sample.hpp"
-#include "text.hpp"
 #include "verbs/control.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/text_file.hpp"

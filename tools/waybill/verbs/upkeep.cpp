@@ -8,10 +8,10 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "arguments.hpp"
+#include "config/arguments.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/report.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/store_care.hpp"
 

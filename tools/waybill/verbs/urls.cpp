@@ -3,8 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "output/text.hpp"
 #include "session.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/transports/broker.hpp"
 

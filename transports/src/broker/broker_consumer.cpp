@@ -47,6 +47,10 @@ class ReconnectingConsumer final : public IConsumer {
     return reason.empty() ? reason : connector_.told(reason);
   }
 
+  [[nodiscard]] std::optional<std::uint64_t> lag() const override {
+    return connector_.client() == nullptr ? std::nullopt : connector_.client()->lag();
+  }
+
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
   [[nodiscard]] std::string checkpoint() const override { return connector_.settings().checkpoint; }
 

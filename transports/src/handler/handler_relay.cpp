@@ -3,21 +3,33 @@
 #include <cstdio>
 #include <stop_token>
 #include <utility>
-#include <vector>
 
-#include "waybill/owner.hpp"
+#include "waybill/relay_service.hpp"
 
 namespace waybill {
 namespace {
 
-RelayRunner::OpenRoutes route_to_handlers(const std::shared_ptr<const HandlerMap>& handlers,
-                                          const HandlerRelayOptions& options) {
-  return [handlers, pattern = RoutePattern::parse(options.pattern), retry = options.retry,
-          gate = std::make_shared<Gate>()](std::size_t) {
-    std::vector<Route> routes;
-    routes.push_back({pattern, pattern.to_string() + "=handler:", make_handler_transport(handlers), retry, gate});
-    return routes;
+/// The service has one route, and neither subscriptions nor maintenance.
+std::unique_ptr<RelayService> handler_service(const Store& store, const HandlerRelayOptions& given,
+                                              const std::shared_ptr<const HandlerMap>& handlers) {
+  if (handlers->empty()) throw ConfigError("a relay without handlers would make every event dead; call on() first");
+  ServiceOptions options;
+  options.stores.push_back(
+      {.store = store, .routes = {{RoutePattern::parse(given.pattern), "handler:"}}, .telemetry = given.telemetry});
+  options.maintenance.every = Duration{0};
+  options.workers = given.workers;
+  options.batch = given.batch;
+  options.lease = given.lease;
+  options.ordering = given.ordering;
+  options.dead_head = given.dead_head;
+  options.retry = given.retry;
+  options.warn_of_unroutable = false;
+  options.log = given.log;
+  Connectors connectors;
+  connectors.open_route = [handlers](const std::string&, const OpenContext&) {
+    return make_handler_transport(handlers);
   };
+  return std::make_unique<RelayService>(std::move(options), std::move(connectors));
 }
 
 }  // namespace
@@ -27,9 +39,7 @@ void warn_on_stderr(LogLevel level, std::string_view line) {
 }
 
 HandlerRelay::HandlerRelay(Store store, HandlerRelayOptions options)
-    : store_(std::move(store)), options_(std::move(options)) {
-  if (!options_.telemetry) options_.telemetry = std::make_shared<NoTelemetry>();
-}
+    : store_(std::move(store)), options_(std::move(options)) {}
 
 HandlerRelay& HandlerRelay::on(const std::string& event_type, HandlerMap::Handler handler) {
   if (handlers_.use_count() > 1)
@@ -38,30 +48,16 @@ HandlerRelay& HandlerRelay::on(const std::string& event_type, HandlerMap::Handle
   return *this;
 }
 
-RunSummary HandlerRelay::drain() const { return open({.relay = {}, .drain = true})->run(); }
+RunSummary HandlerRelay::drain() const { return handler_service(store_, options_, handlers_)->drain().summary; }
 
 std::jthread HandlerRelay::start() const {
-  return std::jthread([telemetry = options_.telemetry, opened = open({})](const std::stop_token& token) mutable {
-    const std::unique_ptr<RelayRunner> runner = std::move(opened);  // ends before the telemetry that it borrows
-    const std::stop_callback on_stop(token, [&] { runner->stop(); });
-    (void)runner->run();
+  std::unique_ptr<RelayService> opened = handler_service(store_, options_, handlers_);
+  opened->open();
+  return std::jthread([opened = std::move(opened)](const std::stop_token& token) mutable {
+    const std::unique_ptr<RelayService> service = std::move(opened);  // It lets go of the handlers before a join ends.
+    const std::stop_callback on_stop(token, [&] { service->stop(); });
+    service->run();
   });
-}
-
-std::unique_ptr<RelayRunner> HandlerRelay::open(RunnerOptions options) const {
-  if (handlers_->empty()) throw ConfigError("a relay without handlers would make every event dead; call on() first");
-  options.workers = {options_.workers};
-  options.relay.claim.owner = unique_owner();
-  options.relay.claim.limit = options_.batch;
-  options.relay.claim.lease = options_.lease;
-  options.relay.claim.ordering = options_.ordering;
-  options.relay.claim.dead_head = options_.dead_head;
-  options.relay.delivery_budget = options_.lease * 2 / 3;
-  auto runner = std::make_unique<RelayRunner>([store = store_] { return store.connect(); },
-                                              route_to_handlers(handlers_, options_), std::move(options),
-                                              *options_.telemetry, options_.log);
-  runner->open();
-  return runner;
 }
 
 }  // namespace waybill

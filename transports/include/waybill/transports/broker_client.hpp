@@ -95,6 +95,9 @@ class IConsumer {
   /// Why it gets nothing from the source or from a part of it, such as one missing topic. Empty: nothing is wrong.
   /// A part that is in trouble does not keep it from being ready().
   [[nodiscard]] virtual std::string trouble() const { return {}; }
+  /// Returns how many messages still wait for it behind those that it has returned, or nullopt when that is not known.
+  /// It must not wait for the broker.
+  [[nodiscard]] virtual std::optional<std::uint64_t> lag() const { return std::nullopt; }
   /// Those that were found since the last call.
   [[nodiscard]] virtual std::vector<Loss> take_losses() { return {}; }
   /// What the broker does not remember of how far it has acknowledged, as UTF-8 text. The caller stores it whenever it

@@ -5,7 +5,7 @@
 //   relay.on("ORDER_PLACED", [](const waybill::Event& event) { ... });
 //   const std::jthread delivering = relay.start();
 //
-// For several routes or other transports there is RelayRunner, which this stands on.
+// For several routes, other transports, subscriptions or retention there is RelayService, which this stands on.
 
 #include <chrono>
 #include <cstddef>
@@ -39,7 +39,8 @@ struct HandlerRelayOptions {
 /// Delivers a store's events to C++ functions, at least once. Thread-compatible.
 ///
 /// Handlers run on the relay's threads. One that returns has delivered its event; after an exception the event is tried
-/// again later; after RejectEvent it is dead, and so is one whose type has no handler.
+/// again later; after RejectEvent it is dead, and so is one whose type has no handler. Like any relay it obeys
+/// `waybill pause`, and shows itself in `waybill who` and on the dashboard.
 class HandlerRelay {
  public:
   explicit HandlerRelay(Store store, HandlerRelayOptions options = {});
@@ -59,8 +60,6 @@ class HandlerRelay {
   [[nodiscard]] std::jthread start() const;
 
  private:
-  [[nodiscard]] std::unique_ptr<RelayRunner> open(RunnerOptions options) const;
-
   Store store_;
   HandlerRelayOptions options_;
   std::shared_ptr<HandlerMap> handlers_{std::make_shared<HandlerMap>()};  ///< shared with the runs under way

@@ -1,0 +1,50 @@
+#pragma once
+// Retention and the daily counts in the background, for a RelayService and for `waybill serve`.
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "waybill/detail/periodic_task.hpp"
+#include "waybill/relay_service.hpp"
+
+namespace waybill {
+
+/// Throws ConfigError when the ages contradict each other, or when the store's table does not allow them. It connects
+/// only when an age is set, and ignores a store that is away.
+void check_retention(const Retention& retention, const Store& store);
+
+/// Runs a Janitor with a thread and a connection of its own, because its searches may take longer than a lease.
+class BackgroundMaintenance {
+ public:
+  /// With `draining`, nothing is done before drained(). Throws as check_retention().
+  BackgroundMaintenance(const MaintenanceOptions& options, Store store, const StoreTraits& traits, LogSink log,
+                        bool draining = false);
+  ~BackgroundMaintenance() { end(); }
+  BackgroundMaintenance(const BackgroundMaintenance&) = delete;
+  BackgroundMaintenance& operator=(const BackgroundMaintenance&) = delete;
+
+  /// At the end of a drain, makes one pass if the options have asked for any.
+  void drained();
+  /// Makes a running pass end after its current step. Thread-safe.
+  void stop() noexcept { stop_.stop(); }
+  /// Stops, waits, and lets another process take over at once.
+  void end() noexcept;
+
+ private:
+  void pass() noexcept;
+  void complain(const std::string& complaint);
+
+  const Store store_;
+  const LogSink log_;
+  const JanitorOptions options_;
+  const bool asked_;
+  const bool draining_;
+  std::unique_ptr<IEventRepository> connection_;
+  std::optional<Janitor> janitor_;
+  std::string complaint_;  ///< What went wrong in the last pass.
+  StopFlag stop_;
+  PeriodicTask passes_;
+};
+
+}  // namespace waybill

@@ -1,0 +1,97 @@
+#pragma once
+// Waiting and repeating, for the work that goes on beside deliveries.
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "waybill/time.hpp"
+
+namespace waybill {
+
+/// Returns the shorter of two waits, where nullopt means for ever.
+[[nodiscard]] inline std::optional<Duration> sooner(std::optional<Duration> a, std::optional<Duration> b) {
+  return a && (!b || *a < *b) ? a : b;
+}
+
+/// The waits between the tries at a store or a broker that is away. Each is twice as long as the last, up to 5 seconds.
+class Backoff {
+ public:
+  static constexpr Duration kFirst = std::chrono::milliseconds{100};
+  static constexpr Duration kLongest = std::chrono::seconds{5};
+
+  [[nodiscard]] Duration next() noexcept { return std::exchange(wait_, std::min(2 * wait_, kLongest)); }
+  void reset() noexcept { wait_ = kFirst; }
+
+ private:
+  Duration wait_{kFirst};
+};
+
+/// Lets one thread end the sleep of others, for good.
+class StopFlag {
+ public:
+  void stop() noexcept;
+  /// Returns false, without sleeping on, once stop() has been called.
+  [[nodiscard]] bool sleep(Duration time) const;
+  [[nodiscard]] bool is_stopped() const { return !sleep(Duration{0}); }
+
+ private:
+  mutable std::mutex mutex_;
+  mutable std::condition_variable changed_;
+  bool stopped_{false};
+};
+
+/// Calls a function again and again on a thread of its own.
+class PeriodicTask {
+ public:
+  /// Returns the time until its next call, or nullopt to wait for wake(). It must not throw.
+  using Task = std::function<std::optional<Duration>(bool woken)>;
+
+  PeriodicTask() = default;
+  ~PeriodicTask() { end(); }
+  PeriodicTask(const PeriodicTask&) = delete;
+  PeriodicTask& operator=(const PeriodicTask&) = delete;
+
+  void start(Task task, Duration first_wait = Duration{0});
+  /// Has the task called within a second. It is thread-safe, and harmless while the task does not run.
+  void wake();
+  /// Waits for the call under way, after which no other begins.
+  void end();
+
+ private:
+  void run(const Task& task, Duration wait);
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool woken_{false};
+  bool ended_{false};
+  std::thread thread_;
+};
+
+/// Work that runs only when it is wanted, and then rests. So it needs no timer while nothing happens. It is wanted at
+/// first. Thread-compatible.
+class ThrottledTask {
+ public:
+  /// It rests for `least`, or for `factor` times as long as it took, so that it takes a small share of a store's time.
+  explicit ThrottledTask(Duration least, int factor = 0) : least_(least), factor_(factor) {}
+
+  void want() noexcept { wanted_ = true; }
+  void want_in(Duration time);
+  /// Returns the time until it is due, or nullopt when it is not wanted.
+  [[nodiscard]] std::optional<Duration> wait() const;
+  /// Work that throws stays wanted.
+  void run_if_due(const std::function<void()>& work);
+
+ private:
+  Duration least_;
+  int factor_;
+  bool wanted_{true};
+  std::chrono::steady_clock::time_point rested_{};
+};
+
+}  // namespace waybill

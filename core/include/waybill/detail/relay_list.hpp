@@ -1,0 +1,65 @@
+#pragma once
+// Who is at work on a store: its relays, and the holders of leases.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "waybill/event_repository.hpp"
+
+namespace waybill {
+
+struct ListedRoute {
+  std::string name;
+  std::string pattern;
+  std::uint64_t workers{0};
+};
+
+/// A source as its service wrote it down, a few seconds ago at most. See SourceStatus.
+struct ListedSource {
+  std::string name{};
+  std::string trouble{};
+  std::optional<std::uint64_t> lag{};
+  std::optional<Timestamp> behind_since{};  ///< It is not set while the source keeps up.
+};
+
+/// One RelayService. One without routes only takes events in.
+struct ListedRelay {
+  std::string owner{};
+  Duration lease{0};
+  std::vector<ListedRoute> routes{};
+  std::vector<ListedSource> sources{};
+  std::uint64_t id{0};
+  std::string host{};
+  std::uint64_t pid{0};
+  std::string version{};
+  Timestamp started{};
+  Timestamp seen{};
+  bool running{false};  ///< False when it has ended without signing off. It is then listed until another one starts.
+
+  [[nodiscard]] std::uint64_t workers() const;
+};
+
+/// The events in progress that have the same `locked_by`.
+struct LeaseHolder {
+  std::string owner{};
+  std::uint64_t events{0};
+  std::uint64_t expired{0};
+  std::optional<Timestamp> since{};  ///< The earliest claim.
+  std::optional<Timestamp> until{};  ///< The first end of a lease.
+};
+
+struct RelayList {
+  Timestamp now{};
+  std::vector<ListedRelay> relays{};
+  std::vector<LeaseHolder> leases{};
+  bool more_leases{false};  ///< There were too many leases to count them all.
+
+  [[nodiscard]] std::uint64_t leases_of(const ListedRelay& relay) const;
+};
+
+[[nodiscard]] std::vector<ListedRelay> listed_relays(IEventRepository& store);
+[[nodiscard]] RelayList read_relay_list(IEventRepository& store);
+
+}  // namespace waybill

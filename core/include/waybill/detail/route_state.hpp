@@ -1,0 +1,69 @@
+#pragma once
+// What relays write into the store about their routes, for `stats`, `check` and the dashboard.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/relay_service.hpp"
+
+namespace waybill {
+
+/// A pause by an operator, or one that Waybill has made because of `pause_after`.
+struct RoutePause {
+  Timestamp since{};
+  std::string by;
+  std::string reason;
+  std::optional<Timestamp> down_since{};  ///< It is set when the pause is Waybill's own.
+  bool operator==(const RoutePause&) const = default;
+};
+
+/// A route as a relay has written it down.
+struct RouteState {
+  RoutePattern pattern;
+  std::string name;
+  DestinationState destination{};
+  Duration longest_pause{0};  ///< The longest wait of its breaker; 0 when the relay has ended.
+  std::optional<RoutePause> paused{};
+  bool operator==(const RouteState&) const = default;
+};
+
+/// Moves a route without a pattern to the end. Throws ConfigError for a route that would never get an event; before
+/// that, `check_url` gets the URLs that the message will name, unless it is empty.
+void arrange_routes(std::vector<RouteOptions>& routes, const std::function<void(const std::string&)>& check_url);
+[[nodiscard]] std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes);
+
+template <class AnyRoute>
+[[nodiscard]] RouteFilter filter_of(const std::vector<AnyRoute>& routes) {
+  RouteFilter filter;
+  for (const AnyRoute& route : routes) filter.push_back({route.pattern, true});
+  return filter;
+}
+
+/// Relays don't write down probes that change nothing. This moves the times of next tries that have passed on, as a
+/// breaker would have done.
+void estimate_next_tries(RouteState& route, Timestamp now);
+/// Adds the route, unless one with its pattern is there.
+void add_route(RouteState route, std::vector<RouteState>& routes);
+
+/// The relay that calls save_routes().
+struct RoutesWriter {
+  std::uint64_t id{0};                                 ///< Its ListedRelay::id, or 0 when it is not listed.
+  std::function<std::vector<std::uint64_t>()> others;  ///< Returns the relays whose routes are to stay.
+  bool leaves{false};                                  ///< It is ending, so what the others know goes first.
+};
+void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer);
+/// Returns the routes of the relay that wrote last and of all that ran beside it, with the latest news of each pattern.
+/// Returns nullopt when no relay has run on this store.
+[[nodiscard]] std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store);
+
+/// Counts the backlog of each route, in the routes' order. One more number at the end counts what no route takes.
+[[nodiscard]] std::vector<std::uint64_t> count_by_route(const std::vector<ChannelBacklog>& backlog,
+                                                        const RouteFilter& routes);
+/// Counts the events of the backlog that no route takes.
+[[nodiscard]] std::uint64_t count_unroutable(IEventQueries& store, const RouteFilter& routes);
+
+}  // namespace waybill

@@ -1,0 +1,45 @@
+#pragma once
+// What a store remembers of the sources that feed it.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "waybill/event_repository.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill {
+
+/// Returns the URL without its login and without the options that do not choose what is read.
+[[nodiscard]] std::string source_name(const Url& url);
+
+/// Where a source goes on at its next start.
+struct SourcePlace {
+  std::string checkpoint{};     ///< The last IConsumer::checkpoint().
+  std::size_t wanted_bytes{0};  ///< The size of the payload that last found no room in the store, or 0.
+
+  bool operator==(const SourcePlace&) const = default;
+};
+
+[[nodiscard]] SourcePlace read_source_place(IEventQueries& store, const std::string& source);
+void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place);
+
+/// What one source could not get from its broker, in all.
+struct SourceLosses {
+  std::string source;
+  std::uint64_t messages{0};
+  std::uint64_t uncounted{0};  ///< The losses for which the broker gave no number of messages.
+  Timestamp last_time{};
+  std::string last_reason;
+};
+
+/// `messages` is nullopt when the broker did not tell how many.
+void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,
+                 const std::string& reason);
+/// Returns none for an account that has been granted the events alone.
+[[nodiscard]] std::vector<SourceLosses> read_losses(IEventQueries& store);
+/// Returns a text like `10 messages lost`, or `messages may be lost`.
+[[nodiscard]] std::string loss_in_words(std::uint64_t messages, std::uint64_t uncounted);
+
+}  // namespace waybill

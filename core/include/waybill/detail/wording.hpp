@@ -1,0 +1,23 @@
+#pragma once
+// Numbers and times as the messages of the library and of the command write them.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "waybill/time.hpp"
+
+namespace waybill {
+
+/// Returns an event's number as it is, or quoted for the shell where a terminal would not show all of it.
+[[nodiscard]] std::string shown_number(std::string_view number);
+/// Returns the two largest units, as in `3d4h`, `12m5s` or `0s`.
+[[nodiscard]] std::string format_age(Duration age);
+/// The result is never negative, because a producer's clock may run ahead of the store's.
+[[nodiscard]] Duration age_of(Timestamp time, Timestamp now);
+/// Returns the time in UTC, as in `2026-11-30 17:38:00`.
+[[nodiscard]] std::string format_short(Timestamp time);
+/// Returns "1 event" or "3 events".
+[[nodiscard]] std::string counted(std::uint64_t count, std::string_view noun);
+
+}  // namespace waybill

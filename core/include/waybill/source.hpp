@@ -1,0 +1,53 @@
+#pragma once
+// A source brings events into a store while a RelayService runs. waybill/transports/sources.hpp has those of brokers.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "waybill/store.hpp"
+#include "waybill/telemetry.hpp"
+
+namespace waybill {
+
+/// How a source is doing. The counts begin when it is opened.
+struct SourceStatus {
+  std::string name{};     ///< Its name in logs, metrics and `waybill who`.
+  std::string trouble{};  ///< Why it takes nothing, or nothing from a part of its messages. Empty while all is well.
+  std::optional<std::uint64_t> lag{};  ///< The messages that wait for it, where the broker tells that.
+  Duration behind_for{0};              ///< The time since it last had taken all that there was; 0 while it keeps up.
+  std::uint64_t taken{0};              ///< New events.
+  std::uint64_t repeated{0};           ///< Events that were dropped because they had come before.
+  std::uint64_t dead{0};               ///< Messages that gave no event, and are kept as dead events.
+  std::uint64_t lost{0};               ///< Messages that the broker discarded before they were taken.
+  std::uint64_t uncounted_losses{0};   ///< Losses for which the broker gave no number of messages.
+};
+
+/// One run of a source. run() is called once; the other methods may be called from any thread at any time.
+class IEventSource {
+ public:
+  virtual ~IEventSource() = default;
+  /// Takes events in until stop() is called or the source has no more. It waits out what waiting can mend; an
+  /// exception ends the whole service, whose run() then throws it.
+  virtual void run() = 0;
+  virtual void stop() noexcept = 0;
+  [[nodiscard]] virtual SourceStatus status() const = 0;
+};
+
+/// Adds something to a connection, such as tracing. It may be empty.
+using WrapStore = std::function<std::unique_ptr<IEventRepository>(std::unique_ptr<IEventRepository>)>;
+
+/// What a source gets from its service.
+struct SourceContext {
+  Store store;
+  LogSink log;             ///< It is never empty.
+  WrapStore wrap_store{};  ///< To be applied to the connection that appends.
+  bool drain{false};       ///< The source is to end when nothing more comes, and at the first error.
+};
+
+/// Opens a source. Throws ConfigError and StorageError.
+using Source = std::function<std::unique_ptr<IEventSource>(const SourceContext&)>;
+
+}  // namespace waybill

@@ -1,0 +1,50 @@
+#pragma once
+// The counts that IEventQueries gives.
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "waybill/event.hpp"
+
+namespace waybill {
+
+struct StatsRequest {
+  std::optional<std::string> event_type;
+  std::optional<std::string> topic;
+  std::optional<Timestamp> created_from;   ///< inclusive
+  std::optional<Timestamp> created_until;  ///< exclusive
+};
+
+struct Stats {
+  std::array<std::uint64_t, 5> by_status{};  ///< index: the status number
+  std::uint64_t dead{0};                     ///< part of failed
+  std::optional<Timestamp> oldest_pending;   ///< as Backlog::oldest, of the pending events
+  // Of the whole store, whatever the request says:
+  std::uint64_t archived{0};  ///< rows in the archive table
+  std::uint64_t purged{0};    ///< removed for good by purge
+  std::uint64_t dropped{0};   ///< removed undelivered by a full buffer
+
+  [[nodiscard]] std::uint64_t of(Status status) const { return by_status[static_cast<std::size_t>(status)]; }
+};
+
+/// Pending + in progress + failed-and-retryable.
+struct Backlog {
+  std::uint64_t pending{0};
+  std::uint64_t in_progress{0};
+  std::uint64_t retryable{0};
+  /// create_time of the one with the smallest id; those from the future count only when there is no other.
+  std::optional<Timestamp> oldest;
+  [[nodiscard]] std::uint64_t depth() const { return pending + in_progress + retryable; }
+};
+
+/// The backlog by destination.
+struct ChannelBacklog {
+  std::string publish_channel;
+  std::optional<std::string> topic;
+  std::uint64_t depth{0};  ///< pending, in progress, failed and retryable: as Backlog::depth()
+};
+
+}  // namespace waybill

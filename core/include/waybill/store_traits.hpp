@@ -1,0 +1,25 @@
+#pragma once
+// What a store says about itself, so that nobody has to look into its URL.
+
+#include <string>
+
+#include "waybill/limits.hpp"
+
+namespace waybill {
+
+/// The answer of IEventQueries::store_traits(). The defaults are safe for any store.
+struct StoreTraits {
+  /// The file that holds the store; empty for a server and in memory. Relays show that they are alive by a lock on its
+  /// directory, where they would otherwise write a heartbeat.
+  std::string file{};
+  /// The store is on flash that wears, so a relay must write nothing while it is idle.
+  bool spares_flash{false};
+  /// wait_for_work() misses no commit, so idle workers need not poll. See RunnerOptions::trust_wakeups.
+  bool wakes_for_all_work{false};
+  /// The events are in a table that Waybill did not create, which may lack some of its columns.
+  bool has_existing_table{false};
+  /// What append() accepts.
+  Limits limits{};
+};
+
+}  // namespace waybill

@@ -1,0 +1,38 @@
+#pragma once
+// How a relay obeys the commands of waybill/detail/route_commands.hpp.
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <nlohmann/json_fwd.hpp>
+#include <vector>
+
+#include "waybill/detail/route_state.hpp"
+
+namespace waybill {
+
+/// Sets a relay's gates as the commands in the store say. Thread-safe.
+class CommandFollower {
+ public:
+  /// `gates` are those of the routes, in their order.
+  CommandFollower(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log);
+
+  /// Serves as RunnerOptions::steer. It asks the store five times a second at most.
+  [[nodiscard]] bool follow(IEventRepository& store);
+  /// Returns when a destination was last tried on command.
+  [[nodiscard]] Timestamp last_try() const;
+
+ private:
+  [[nodiscard]] bool apply(std::size_t at, const nlohmann::json& entry, Timestamp now);
+
+  const std::vector<RouteState> routes_;
+  const std::vector<std::shared_ptr<Gate>> gates_;
+  const LogSink log_;
+  mutable std::mutex mutex_;
+  std::chrono::steady_clock::time_point fresh_until_{};
+  std::vector<std::uint64_t> tries_;  ///< For each route, how many tries were ever asked for.
+  Timestamp last_try_{};
+};
+
+}  // namespace waybill

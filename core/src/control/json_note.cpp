@@ -1,0 +1,64 @@
+#include "control/json_note.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace waybill {
+namespace {
+
+nlohmann::json parse_note(const std::string& text) {
+  nlohmann::json value = nlohmann::json::parse(text, nullptr, false);
+  if (!value.is_structured()) value = nullptr;
+  return value;
+}
+
+}  // namespace
+
+nlohmann::json read_json_note(IEventQueries& store, std::string_view name) {
+  return parse_note(store.note(name).value_or(""));
+}
+
+void edit_json_note(IEventQueries& store, std::string_view name, const std::function<void(nlohmann::json&)>& edit) {
+  constexpr int kMostRounds = 200;  // Some writer succeeds in each round.
+  for (int round = 0; round < kMostRounds; ++round) {
+    const std::string before = store.note(name).value_or("");
+    nlohmann::json value = parse_note(before);
+    edit(value);
+    if (value.is_null()) return;
+    const std::string after = value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    if (after == before || store.replace_note(name, before, after)) return;
+  }
+  throw StorageError(ErrorCode::busy, "others keep changing the note '" + std::string{name} + "'");
+}
+
+const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key) {
+  static const nlohmann::json none;
+  const auto found = object.find(std::string{key});
+  return found == object.end() ? none : *found;
+}
+
+nlohmann::json& object_at(nlohmann::json& object, const std::string& key) {
+  if (!object.is_object()) object = nlohmann::json::object();
+  nlohmann::json& member = object[key];
+  if (!member.is_object()) member = nlohmann::json::object();
+  return member;
+}
+
+std::string text_at(const nlohmann::json& object, const std::string& key) {
+  const nlohmann::json& member = member_at(object, key);
+  return member.is_string() ? member.get<std::string>() : std::string{};
+}
+
+std::uint64_t count_at(const nlohmann::json& object, const std::string& key) {
+  const nlohmann::json& member = member_at(object, key);
+  return member.is_number_unsigned() ? member.get<std::uint64_t>() : 0;
+}
+
+std::optional<Timestamp> time_at(const nlohmann::json& object, const std::string& key) {
+  return parse_time(text_at(object, key));
+}
+
+Duration duration_at(const nlohmann::json& object, const std::string& key) {
+  return parse_duration(text_at(object, key)).value_or(Duration{0});
+}
+
+}  // namespace waybill

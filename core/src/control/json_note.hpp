@@ -1,0 +1,30 @@
+#pragma once
+// Notes of the store that hold JSON, and that several processes change. Another version may have written them, so a
+// member that is missing or has another type reads as empty.
+
+#include <cstdint>
+#include <functional>
+#include <nlohmann/json_fwd.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "waybill/event_repository.hpp"
+
+namespace waybill {
+
+/// Returns null when the note does not exist.
+[[nodiscard]] nlohmann::json read_json_note(IEventQueries& store, std::string_view name);
+/// Changes a note atomically: `edit` runs again when somebody else was faster. Writes nothing when nothing changes.
+void edit_json_note(IEventQueries& store, std::string_view name, const std::function<void(nlohmann::json&)>& edit);
+
+/// Returns null when the member does not exist.
+[[nodiscard]] const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key);
+/// Returns a member to write to, after making both it and `object` objects.
+nlohmann::json& object_at(nlohmann::json& object, const std::string& key);
+[[nodiscard]] std::string text_at(const nlohmann::json& object, const std::string& key);
+[[nodiscard]] std::uint64_t count_at(const nlohmann::json& object, const std::string& key);
+[[nodiscard]] std::optional<Timestamp> time_at(const nlohmann::json& object, const std::string& key);
+[[nodiscard]] Duration duration_at(const nlohmann::json& object, const std::string& key);
+
+}  // namespace waybill

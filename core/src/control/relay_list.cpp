@@ -1,0 +1,198 @@
+#include "waybill/detail/relay_list.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <random>
+#include <utility>
+
+#include "control/json_note.hpp"
+#include "control/relay_registration.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kRelaysNote = "relays";
+constexpr Duration kLostAfter = 4 * RelayRegistration::kRenewEvery;
+constexpr std::size_t kMostLeasesCounted = 10000;
+
+/// The file itself is not opened, because closing it would drop SQLite's locks. Returns -1 without a file.
+int open_directory_of(const std::string& file) {
+  std::error_code error;
+  const std::filesystem::path target = std::filesystem::canonical(file, error);
+  return error ? -1 : ::open(target.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+struct flock byte_lock(short type, std::uint64_t id) {
+  struct flock lock {};
+  lock.l_type = type;
+  lock.l_whence = SEEK_SET;
+  lock.l_start = static_cast<off_t>(id);
+  lock.l_len = 1;
+  return lock;
+}
+
+/// Returns true also when that can't be found out.
+bool holds_its_lock(std::uint64_t id, const std::string& file) {
+  const int directory = open_directory_of(file);
+  if (directory < 0) return true;
+  struct flock lock = byte_lock(F_WRLCK, id);
+  const bool is_free = ::fcntl(directory, F_OFD_GETLK, &lock) == 0 && lock.l_type == F_UNLCK;
+  ::close(directory);
+  return !is_free;
+}
+
+ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Timestamp now) {
+  ListedRelay relay{.owner = text_at(entry, "owner"),
+                    .lease = duration_at(entry, "lease"),
+                    .id = count_at(entry, "id"),
+                    .host = text_at(entry, "host"),
+                    .pid = count_at(entry, "pid"),
+                    .version = text_at(entry, "version"),
+                    .started = time_at(entry, "started").value_or(Timestamp{})};
+  for (const nlohmann::json& route : member_at(entry, "routes"))
+    relay.routes.push_back({text_at(route, "route"), text_at(route, "pattern"), count_at(route, "workers")});
+  for (const nlohmann::json& source : member_at(entry, "sources"))
+    relay.sources.push_back({text_at(source, "source"), text_at(source, "trouble"),
+                             source.contains("lag") ? std::optional{count_at(source, "lag")} : std::nullopt,
+                             time_at(source, "behind_since")});
+  const std::optional<Timestamp> renewed = time_at(entry, "renewed");
+  relay.running = renewed ? std::chrono::abs(now - *renewed) < kLostAfter : holds_its_lock(relay.id, file);
+  relay.seen = renewed.value_or(relay.running ? now : relay.started);
+  return relay;
+}
+
+nlohmann::json relay_entry(const ListedRelay& relay) {
+  nlohmann::json entry{{"id", relay.id},
+                       {"owner", relay.owner},
+                       {"host", relay.host},
+                       {"pid", relay.pid},
+                       {"version", relay.version},
+                       {"started", format_time(relay.started)},
+                       {"lease", format_duration(relay.lease)},
+                       {"routes", nlohmann::json::array()}};
+  for (const ListedRoute& route : relay.routes)
+    entry["routes"].push_back({{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
+  for (const ListedSource& source : relay.sources) {
+    nlohmann::json one{{"source", source.name}, {"trouble", source.trouble}};
+    if (source.lag) one["lag"] = *source.lag;
+    if (source.behind_since) one["behind_since"] = format_time(*source.behind_since);
+    entry["sources"].push_back(std::move(one));
+  }
+  return entry;
+}
+
+void count_lease(const Event& event, Timestamp now, LeaseHolder& holder) {
+  const auto keep_earlier = [](std::optional<Timestamp>& kept, std::optional<Timestamp> time) {
+    if (time && (!kept || *time < *kept)) kept = time;
+  };
+  holder.owner = event.locked_by.value_or("");
+  ++holder.events;
+  if (event.lock_until && *event.lock_until <= now) ++holder.expired;
+  keep_earlier(holder.since, event.last_publish_time);
+  keep_earlier(holder.until, event.lock_until);
+}
+
+}  // namespace
+
+std::uint64_t ListedRelay::workers() const {
+  std::uint64_t sum = 0;
+  for (const ListedRoute& route : routes) sum += route.workers;
+  return sum;
+}
+
+std::uint64_t RelayList::leases_of(const ListedRelay& relay) const {
+  std::uint64_t sum = 0;
+  for (const LeaseHolder& holder : leases)  // Each of several workers adds its number to the name.
+    if (holder.owner.substr(0, relay.workers() > 1 ? holder.owner.rfind('/') : std::string::npos) == relay.owner)
+      sum += holder.events;
+  return sum;
+}
+
+std::vector<ListedRelay> listed_relays(IEventRepository& store) {
+  const std::string file = store.store_traits().file;
+  std::vector<ListedRelay> relays;
+  const Timestamp now = store.now();
+  for (const nlohmann::json& entry : read_json_note(store, kRelaysNote)) relays.push_back(relay_in(entry, file, now));
+  return relays;
+}
+
+RelayList read_relay_list(IEventRepository& store) {
+  RelayList list{store.now(), listed_relays(store)};
+  EventFilter filter;
+  filter.statuses = {Status::in_progress};
+  Page page{.limit = 500, .after_id = {}, .payloads = false};
+  std::map<std::string, LeaseHolder> holders;
+  for (std::size_t seen = 0; !list.more_leases;) {
+    const std::vector<Event> events = store.query(filter, page);
+    for (const Event& event : events) count_lease(event, list.now, holders[event.locked_by.value_or("")]);
+    if (events.size() < page.limit) break;
+    page.after_id = events.back().id;
+    seen += events.size();
+    list.more_leases = seen > kMostLeasesCounted;
+  }
+  for (auto& [owner, holder] : holders) list.leases.push_back(std::move(holder));
+  return list;
+}
+
+RelayRegistration::RelayRegistration(ListedRelay relay, std::string file)
+    : relay_(std::move(relay)), file_(std::move(file)), directory_(open_directory_of(file_)) {
+  std::array<char, 256> host{};
+  if (::gethostname(host.data(), host.size() - 1) == 0) relay_.host = host.data();
+  relay_.id = 1 + (std::random_device{}() >> 2);  // It must fit a 32-bit file offset.
+  relay_.pid = static_cast<std::uint64_t>(::getpid());
+  relay_.version = WAYBILL_VERSION;
+  struct flock lock = byte_lock(F_RDLCK, relay_.id);
+  if (directory_ >= 0 && ::fcntl(directory_, F_OFD_SETLK, &lock) != 0) ::close(std::exchange(directory_, -1));
+}
+
+RelayRegistration::~RelayRegistration() {
+  if (directory_ >= 0) ::close(directory_);
+}
+
+bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> sources) {
+  relay_.sources = std::move(sources);
+  const Timestamp now = store.now();
+  const bool joins = !relay_.running;
+  if (joins) relay_.started = now;
+  nlohmann::json own = relay_entry(relay_);
+  if (must_renew()) own["renewed"] = format_time(now);
+  bool was_listed = false;
+  edit_json_note(store, kRelaysNote, [&](nlohmann::json& entries) {
+    nlohmann::json kept = nlohmann::json::array();
+    was_listed = false;
+    for (const nlohmann::json& entry : entries) {
+      const bool is_own = count_at(entry, "id") == relay_.id;
+      was_listed = was_listed || is_own;
+      if (is_own || !joins || relay_in(entry, file_, now).running) kept.push_back(is_own ? own : entry);
+    }
+    if (!was_listed) kept.push_back(own);
+    entries = std::move(kept);
+  });
+  relay_.running = true;
+  return !was_listed;
+}
+
+void RelayRegistration::leave(IEventRepository& store) const {
+  if (!relay_.running) return;
+  edit_json_note(store, kRelaysNote, [this](nlohmann::json& entries) {
+    nlohmann::json kept = nlohmann::json::array();
+    for (const nlohmann::json& entry : entries)
+      if (count_at(entry, "id") != relay_.id) kept.push_back(entry);
+    entries = std::move(kept);
+  });
+}
+
+std::vector<std::uint64_t> RelayRegistration::others(IEventRepository& store) const {
+  std::vector<std::uint64_t> ids;
+  for (const ListedRelay& relay : listed_relays(store))
+    if (relay.running && relay.id != relay_.id) ids.push_back(relay.id);
+  return ids;
+}
+
+}  // namespace waybill

@@ -1,0 +1,172 @@
+#include "waybill/detail/route_history.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <cstdlib>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "control/json_note.hpp"
+
+namespace waybill {
+namespace {
+
+// A note is {"sheet": N, "0": {PATTERN: SAMPLE}, … "9": …}: ten steps, so that a write stays small. The notes of a
+// scale are used in a ring.
+constexpr std::uint64_t kStepsOnSheet = 10;
+
+std::uint64_t sheets_of(const HistoryScale& scale) { return (scale.steps + kStepsOnSheet - 1) / kStepsOnSheet + 1; }
+
+std::string sheet_name(const HistoryScale& scale, std::uint64_t sheet) {
+  return std::string{scale.name} + "s " + std::to_string(sheet % sheets_of(scale));
+}
+
+std::uint64_t step_at(Timestamp time, const HistoryScale& scale) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(0, time.time_since_epoch() / scale.step));
+}
+
+/// A latency's bucket is made of the place of its highest bit and the two bits below that.
+std::uint64_t latency_class(std::uint64_t micros) {
+  const auto shift = static_cast<unsigned>(std::bit_width(micros | 4U)) - 3;
+  return std::uint64_t{shift} * 4 + ((micros >> shift) & 3U);
+}
+
+double middle_of_class(std::uint64_t number) {
+  return std::ldexp(4.5 + static_cast<double>(number % 4), static_cast<int>(number / 4));
+}
+
+RouteSample sample_in(const nlohmann::json& object) {
+  RouteSample sample{{}, count_at(object, "peak"), count_at(object, "failed"), count_at(object, "slowest")};
+  if (object.contains("backlog")) sample.backlog = count_at(object, "backlog");
+  const nlohmann::json& classes = member_at(object, "latencies");
+  for (const auto& one : classes.items())
+    sample.latencies[std::strtoull(one.key().c_str(), nullptr, 10)] = count_at(classes, one.key());
+  return sample;
+}
+
+void write_sample(const RouteSample& sample, nlohmann::json& object) {
+  if (sample.backlog) object["backlog"] = *sample.backlog;
+  if (sample.peak > 0) object["peak"] = sample.peak;
+  if (sample.failed > 0) object["failed"] = sample.failed;
+  if (sample.slowest_us > 0) object["slowest"] = sample.slowest_us;
+  for (const auto& [number, events] : sample.latencies) object_at(object, "latencies")[std::to_string(number)] = events;
+}
+
+void add_to_sheet(std::uint64_t step, const RouteSamples& samples, nlohmann::json& sheet) {
+  if (member_at(sheet, "sheet") != step / kStepsOnSheet) sheet = {{"sheet", step / kStepsOnSheet}};
+  for (const auto& [pattern, sample] : samples) {
+    nlohmann::json& object = object_at(object_at(sheet, std::to_string(step % kStepsOnSheet)), pattern);
+    RouteSample sum = sample_in(object);
+    sum.add(sample);
+    write_sample(sum, object);
+  }
+}
+
+/// Reads all steps, because an idle relay's last count may be older than those that are asked for.
+std::map<std::uint64_t, RouteSamples> kept_steps(IEventQueries& store, const HistoryScale& scale) {
+  std::map<std::uint64_t, RouteSamples> steps;
+  for (std::uint64_t number = 0; number < sheets_of(scale); ++number) {
+    const nlohmann::json sheet = read_json_note(store, sheet_name(scale, number));
+    for (std::uint64_t place = 0; place < kStepsOnSheet; ++place)
+      for (const auto& route : member_at(sheet, std::to_string(place)).items())
+        steps[count_at(sheet, "sheet") * kStepsOnSheet + place][route.key()] = sample_in(route.value());
+  }
+  return steps;
+}
+
+}  // namespace
+
+void RouteSample::add(const RouteSample& later) {
+  if (later.backlog) backlog = later.backlog;
+  peak = std::max(peak, later.peak);
+  failed += later.failed;
+  slowest_us = std::max(slowest_us, later.slowest_us);
+  for (const auto& [number, events] : later.latencies) latencies[number] += events;
+}
+
+std::uint64_t RouteSample::delivered() const {
+  std::uint64_t sum = 0;
+  for (const auto& [number, events] : latencies) sum += events;
+  return sum;
+}
+
+std::optional<double> RouteSample::latency(unsigned percentile) const {
+  const std::uint64_t all = delivered();
+  const std::uint64_t rank = (all * percentile + 99) / 100;
+  const auto slowest = static_cast<double>(slowest_us);
+  std::uint64_t seen = 0;
+  for (const auto& [number, events] : latencies) {
+    seen += events;
+    if (seen >= rank) return (rank == all ? slowest : std::min(slowest, middle_of_class(number))) / 1e6;
+  }
+  return std::nullopt;
+}
+
+void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& samples) {
+  if (samples.empty()) return;
+  for (const HistoryScale& scale : {kByMinute, kByHour}) {
+    const std::uint64_t step = step_at(now, scale);
+    edit_json_note(store, sheet_name(scale, step / kStepsOnSheet),
+                   [&](nlohmann::json& sheet) { add_to_sheet(step, samples, sheet); });
+  }
+}
+
+std::vector<RouteSamples> read_history(IEventQueries& store, Timestamp now, const HistoryScale& scale,
+                                       std::size_t count) {
+  const std::map<std::uint64_t, RouteSamples> kept = kept_steps(store, scale);
+  const std::uint64_t last = step_at(now, scale);
+  std::vector<RouteSamples> history(count);
+  std::map<std::string, std::uint64_t> backlogs;
+  auto next = kept.begin();
+  for (std::size_t at = 0; at < count; ++at) {
+    const std::uint64_t ago = count - 1 - at;
+    for (; next != kept.end() && next->first + ago <= last; ++next) {
+      if (next->first + ago == last) history[at] = next->second;
+      for (const auto& [pattern, sample] : next->second)
+        if (sample.backlog) backlogs[pattern] = *sample.backlog;
+    }
+    for (const auto& [pattern, backlog] : backlogs) history[at][pattern].add({backlog, backlog});
+  }
+  return history;
+}
+
+RouteSamples backlog_samples(const std::vector<RouteState>& routes, const std::vector<std::uint64_t>& counts) {
+  RouteSamples samples;
+  for (std::size_t at = 0; at < routes.size(); ++at) samples[routes[at].pattern.to_string()] = {counts[at], counts[at]};
+  return samples;
+}
+
+RouteSampler::RouteSampler(const std::vector<RouteState>& routes, ITelemetry& next) : next_(next) {
+  for (const RouteState& route : routes) patterns_[route.name] = route.pattern.to_string();
+}
+
+void RouteSampler::count(std::string_view name, const Labels& labels, std::uint64_t by) noexcept {
+  next_.count(name, labels, by);
+  if (name != "events_failed_total" && name != "events_rejected_total") return;
+  const auto route = patterns_.find(labels.route);
+  if (route == patterns_.end()) return;
+  const std::lock_guard lock(mutex_);
+  samples_[route->second].failed += by;
+}
+
+void RouteSampler::observe(std::string_view name, const Labels& labels, std::span<const Duration> values) noexcept {
+  next_.observe(name, labels, values);
+  if (name != "event_age_at_delivery_seconds") return;
+  const auto route = patterns_.find(labels.route);
+  if (route == patterns_.end()) return;
+  const std::lock_guard lock(mutex_);
+  RouteSample& sample = samples_[route->second];
+  for (const Duration age : values) {
+    const auto micros = static_cast<std::uint64_t>(std::max(age, Duration{0}).count());
+    ++sample.latencies[latency_class(micros)];
+    sample.slowest_us = std::max(sample.slowest_us, micros);
+  }
+}
+
+RouteSamples RouteSampler::take() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(samples_, {});
+}
+
+}  // namespace waybill

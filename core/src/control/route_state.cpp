@@ -1,0 +1,131 @@
+#include "waybill/detail/route_state.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "control/json_note.hpp"
+#include "waybill/detail/route_commands.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kRoutesNote = "routes";
+
+RouteState route_in(const nlohmann::json& entry) {
+  DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
+                         time_at(entry, "error_time"), static_cast<std::size_t>(count_at(entry, "endpoints_paused"))};
+  for (const nlohmann::json& one : member_at(entry, "endpoints"))
+    state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
+                               time_at(one, "next_try").value_or(Timestamp{}), text_at(one, "last_error")});
+  return {RoutePattern::parse(text_at(entry, "pattern")), text_at(entry, "name"), std::move(state),
+          duration_at(entry, "longest_pause")};
+}
+
+nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const nlohmann::json& before) {
+  DestinationState state = route.destination;
+  for (const nlohmann::json& old : before) {
+    if (state.last_error_time || text_at(old, "name") != route.name) continue;
+    state.last_error = text_at(old, "error");  // The last error outlasts a restart.
+    state.last_error_time = time_at(old, "error_time");
+  }
+  nlohmann::json entry{{"pattern", route.pattern.to_string()}, {"name", route.name}, {"error", state.last_error}};
+  if (relay != 0) entry["relay"] = relay;
+  if (state.last_error_time) entry["error_time"] = format_time(*state.last_error_time);
+  if (state.down_since) entry["down_since"] = format_time(*state.down_since);
+  if (state.next_try) entry["next_try"] = format_time(*state.next_try);
+  if (state.down_since || state.endpoints_paused > 0) entry["longest_pause"] = format_duration(route.longest_pause);
+  entry["endpoints_paused"] = state.endpoints_paused;
+  entry["endpoints"] = nlohmann::json::array();
+  for (const PausedEndpoint& one : state.endpoints)
+    entry["endpoints"].push_back({{"endpoint", one.name},
+                                  {"since", format_time(one.since)},
+                                  {"next_try", format_time(one.next_try)},
+                                  {"last_error", one.error}});
+  return entry;
+}
+
+}  // namespace
+
+std::string RouteOptions::name() const { return pattern.to_string() + "=" + redact_url(url); }
+
+void arrange_routes(std::vector<RouteOptions>& routes, const std::function<void(const std::string&)>& check_url) {
+  std::stable_partition(routes.begin(), routes.end(),
+                        [](const RouteOptions& route) { return route.pattern != RoutePattern{}; });
+  for (auto late = routes.begin(); late != routes.end(); ++late) {
+    const auto early = std::find_if(routes.begin(), late,
+                                    [&](const RouteOptions& route) { return route.pattern.covers(late->pattern); });
+    if (early == late) continue;
+    // The name of a route would show the value of an unknown option, which may be a secret.
+    for (const auto& route : {early, late})
+      if (check_url) check_url(route->url);
+    throw ConfigError("route '" + late->name() + "' would never get an event: '" + early->name() +
+                      "' takes them all. An event goes to one route, the first that matches");
+  }
+}
+
+std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes) {
+  std::vector<RouteState> states;
+  for (const RouteOptions& route : routes)
+    states.push_back({route.pattern, route.name(), {}, route.policy.breaker_options().max_pause});
+  return states;
+}
+
+void estimate_next_tries(RouteState& route, Timestamp now) {
+  const Duration longest = route.longest_pause;
+  if (longest <= Duration{0}) return;
+  const auto move_on = [&](Timestamp failed, Timestamp& next) {
+    for (Duration pause = 2 * (next - failed); next < now && pause > Duration{0} && pause < longest; pause *= 2)
+      next += pause;
+    if (next < now) next += ((now - next) / longest + 1) * longest;
+  };
+  DestinationState& state = route.destination;
+  if (state.next_try && state.last_error_time) move_on(*state.last_error_time, *state.next_try);
+  for (PausedEndpoint& one : state.endpoints) move_on(one.since, one.next_try);
+}
+
+void add_route(RouteState route, std::vector<RouteState>& routes) {
+  // It goes before a route that would take all its events, as it would in a relay that had both.
+  const auto wider = std::find_if(routes.begin(), routes.end(), [&](const RouteState& one) {
+    return one.pattern == route.pattern || one.pattern.covers(route.pattern);
+  });
+  if (wider == routes.end() || wider->pattern != route.pattern) routes.insert(wider, std::move(route));
+}
+
+void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer) {
+  edit_json_note(store, kRoutesNote, [&](nlohmann::json& entries) {
+    // The list is read after the note, so it has every relay that has written into the note.
+    const std::vector<std::uint64_t> others = writer.others();
+    nlohmann::json list = nlohmann::json::array();
+    const auto add_own = [&] {
+      for (const RouteState& route : routes) list.push_back(route_entry(route, writer.id, entries));
+    };
+    if (!writer.leaves) add_own();
+    for (const nlohmann::json& entry : entries)
+      if (std::find(others.begin(), others.end(), count_at(entry, "relay")) != others.end()) list.push_back(entry);
+    if (writer.leaves) add_own();
+    entries = std::move(list);
+  });
+}
+
+std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
+  const nlohmann::json entries = read_json_note(store, kRoutesNote);
+  if (!entries.is_array()) return std::nullopt;
+  std::vector<RouteState> routes;
+  for (const nlohmann::json& entry : entries)
+    if (!text_at(entry, "pattern").empty()) add_route(route_in(entry), routes);
+  add_pauses(store, routes);
+  return routes;
+}
+
+std::vector<std::uint64_t> count_by_route(const std::vector<ChannelBacklog>& backlog, const RouteFilter& routes) {
+  std::vector<std::uint64_t> counts(routes.size() + 1);
+  for (const ChannelBacklog& channel : backlog)
+    counts[first_match(routes, channel.publish_channel, channel.topic)] += channel.depth;
+  return counts;
+}
+
+std::uint64_t count_unroutable(IEventQueries& store, const RouteFilter& routes) {
+  return count_by_route(store.backlog_by_channel(), routes).back();
+}
+
+}  // namespace waybill

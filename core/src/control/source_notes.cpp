@@ -1,0 +1,71 @@
+#include "waybill/detail/source_notes.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include "control/json_note.hpp"
+#include "waybill/fitted.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kLossesNote = "waybill.source_losses";
+
+std::string place_note(const std::string& source) { return fitted("waybill.source " + source); }
+
+}  // namespace
+
+std::string source_name(const Url& url) {
+  Url name = url;
+  name.user.clear();
+  name.password.reset();
+  name.query.clear();
+  for (const char* option : {"queue", "group", "client_id"})
+    if (const std::string* value = url.option(option)) name.query.emplace_back(option, *value);
+  return name.to_string();
+}
+
+SourcePlace read_source_place(IEventQueries& store, const std::string& source) {
+  const nlohmann::json note = read_json_note(store, place_note(source));
+  return {text_at(note, "checkpoint"), static_cast<std::size_t>(count_at(note, "wanted_bytes"))};
+}
+
+void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place) {
+  const nlohmann::json note{{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}};
+  store.set_note(place_note(source), note.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+}
+
+void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,
+                 const std::string& reason) {
+  const std::string now = format_time(store.now());
+  const std::string counter = messages ? "messages" : "uncounted";
+  edit_json_note(store, kLossesNote, [&](nlohmann::json& note) {
+    nlohmann::json& entry = object_at(note, source);
+    const std::uint64_t sum = count_at(entry, counter) + messages.value_or(1);
+    entry[counter] = sum;
+    entry["last_time"] = now;
+    entry["last_reason"] = reason;
+  });
+}
+
+std::vector<SourceLosses> read_losses(IEventQueries& store) {
+  std::vector<SourceLosses> all;
+  nlohmann::json note;
+  try {
+    note = read_json_note(store, kLossesNote);
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied) throw;
+  }
+  if (!note.is_object()) return all;
+  for (const auto& [source, entry] : note.items())
+    all.push_back({source, count_at(entry, "messages"), count_at(entry, "uncounted"),
+                   time_at(entry, "last_time").value_or(Timestamp{}), text_at(entry, "last_reason")});
+  return all;
+}
+
+std::string loss_in_words(std::uint64_t messages, std::uint64_t uncounted) {
+  if (messages == 0) return "messages may be lost";
+  return (uncounted > 0 ? "at least " : "") + std::to_string(messages) +
+         (messages == 1 ? " message lost" : " messages lost");
+}
+
+}  // namespace waybill

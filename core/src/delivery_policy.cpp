@@ -1,0 +1,98 @@
+#include "waybill/delivery_policy.hpp"
+
+#include <tuple>
+
+#include "ascii.hpp"
+
+namespace waybill {
+namespace {
+
+/// Sums of such a duration and a point in time can't overflow.
+constexpr Duration kLongestPolicyDuration = std::chrono::days{36500};
+
+template <class Setting>
+std::string checked_setting(std::string_view text) {
+  if (!text.empty()) (void)Setting::parse(text);
+  return std::string{text};
+}
+
+bool cancels_dead(std::string_view text) {
+  const std::string word = in_lower_case(text);
+  if (!word.empty() && word != "keep" && word != "cancel")
+    throw ConfigError("must be keep or cancel, not '" + std::string{text} + "'");
+  return word == "cancel";
+}
+
+/// DeliveryPolicy and Subscription have these members under the same names.
+template <class Owner>
+auto policy_members(Owner& owner) {
+  return std::tie(owner.retry, owner.rate, owner.breaker, owner.deadline, owner.cancel_dead, owner.pause_after);
+}
+
+}  // namespace
+
+std::optional<Duration> parse_policy_duration(std::string_view text) {
+  const std::optional<Duration> duration = parse_duration(text);
+  if (!text.empty() && (!duration || *duration <= Duration{0} || *duration > kLongestPolicyDuration))
+    throw ConfigError("'" + std::string{text} + "' is not a duration above 0, such as 10s, 12h or 30d");
+  return duration;
+}
+
+void DeliveryPolicy::set(std::string_view key, std::string_view text) {
+  if (key == "retry")
+    retry = checked_setting<RetryPolicy>(text);
+  else if (key == "rate")
+    rate = checked_setting<RateLimit>(text);
+  else if (key == "breaker")
+    breaker = checked_setting<BreakerOptions>(text);
+  else if (key == "on_dead")
+    cancel_dead = cancels_dead(text);
+  else if (key == "deadline" || key == "pause_after")
+    (key == "deadline" ? deadline : pause_after) = parse_policy_duration(text);
+  else
+    throw ConfigError("a delivery policy has no setting '" + std::string{key} + "'");
+}
+
+std::string DeliveryPolicy::get(std::string_view key) const {
+  if (key == "retry") return retry;
+  if (key == "rate") return rate;
+  if (key == "breaker") return breaker;
+  if (key == "on_dead") return cancel_dead ? "cancel" : "keep";
+  if (key == "deadline" && deadline) return format_duration(*deadline);
+  return key == "pause_after" && pause_after ? format_duration(*pause_after) : "";
+}
+
+std::shared_ptr<Gate> DeliveryPolicy::make_gate() const {
+  return std::make_shared<Gate>(breaker_options(), rate.empty() ? RateLimit{} : RateLimit::parse(rate));
+}
+
+BreakerOptions DeliveryPolicy::breaker_options() const {
+  return breaker.empty() ? BreakerOptions{} : BreakerOptions::parse(breaker);
+}
+
+RetryPolicy DeliveryPolicy::retry_or(const RetryPolicy& by_default) const {
+  return retry.empty() ? by_default : RetryPolicy::parse(retry);
+}
+
+void require_valid(const DeliveryPolicy& policy) {
+  DeliveryPolicy copy;
+  for (const std::string_view key : DeliveryPolicy::kKeys) {
+    try {
+      copy.set(key, policy.get(key));
+    } catch (const ConfigError& error) {
+      throw ConfigError(std::string{key} + ": " + error.what());
+    }
+  }
+}
+
+DeliveryPolicy policy_of(const Subscription& subscription) {
+  DeliveryPolicy policy;
+  policy_members(policy) = policy_members(subscription);
+  return policy;
+}
+
+void set_policy(Subscription& subscription, const DeliveryPolicy& policy) {
+  policy_members(subscription) = policy_members(policy);
+}
+
+}  // namespace waybill

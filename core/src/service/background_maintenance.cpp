@@ -1,0 +1,110 @@
+#include "waybill/detail/background_maintenance.hpp"
+
+#include <algorithm>
+
+#include "waybill/detail/wording.hpp"
+#include "waybill/owner.hpp"
+
+namespace waybill {
+namespace {
+
+bool removes_events(const Retention& retention) { return retention.archive_after || retention.purge_after; }
+
+/// No event stays more than a tenth longer than it should. Passes are rare on flash, which each of them wears.
+Duration maintenance_interval(const MaintenanceOptions& options, const StoreTraits& traits) {
+  Duration every = traits.spares_flash ? Duration{std::chrono::hours{6}} : JanitorOptions{}.every;
+  for (const auto& age : {options.retention.archive_after, options.retention.purge_after})
+    if (age) every = std::clamp<Duration>(*age / 10, std::chrono::seconds{1}, every);
+  return options.every.value_or(every);
+}
+
+}  // namespace
+
+void check_retention(const Retention& retention, const Store& store) {
+  if (!removes_events(retention)) return;
+  const auto [archive_after, purge_after] = retention;
+  // Elsewhere an age of 0 often means "off", and here it would delete everything.
+  if (std::min(archive_after.value_or(Duration{1}), purge_after.value_or(Duration{1})) <= Duration{0})
+    throw ConfigError("archive-after and purge-after must be above 0; leave them unset to keep events for ever");
+  if (archive_after && purge_after && *purge_after < *archive_after)
+    throw ConfigError(
+        "purge-after is shorter than archive-after, so events would be deleted and never archived; both count from "
+        "when an event has finished");
+  const char* setting = "archive-after";
+  try {
+    const auto connection = store.connect();
+    IStoreCare* care = connection->care();
+    if (care != nullptr && archive_after) (void)care->count_due(Removal::archive, connection->now(), 0);
+    setting = "purge-after";
+    if (care != nullptr && purge_after) (void)care->count_due(Removal::purge, connection->now(), 0);
+  } catch (const StorageError& error) {
+    // Whatever else is wrong with the store is told by those who need it sooner.
+    if (error.code() == ErrorCode::invalid) throw ConfigError(std::string{setting} + ": " + error.what());
+  }
+}
+
+BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, Store store, const StoreTraits& traits,
+                                             LogSink log, bool draining)
+    : store_(std::move(store)),
+      log_(std::move(log)),
+      options_{options.retention, unique_owner(), maintenance_interval(options, traits)},
+      asked_(removes_events(options.retention) || options.every),
+      draining_(draining) {
+  check_retention(options.retention, store_);
+  if (options_.every == Duration{0}) stop();
+  if (draining || stop_.is_stopped()) return;
+  // A pass that nobody asked for leaves the first moments to the backlog.
+  passes_.start(
+      [this](bool /*woken*/) {
+        pass();
+        return options_.every;
+      },
+      asked_ ? Duration{0} : options_.every / 10);
+}
+
+void BackgroundMaintenance::drained() {
+  if (draining_ && asked_) pass();
+}
+
+void BackgroundMaintenance::end() noexcept {
+  stop();
+  passes_.end();
+  try {
+    if (janitor_ && complaint_.empty()) janitor_->resign();
+  } catch (const std::exception&) {
+    complaint_.clear();  // Its turn then ends by itself.
+  }
+  janitor_.reset();
+  connection_.reset();
+}
+
+void BackgroundMaintenance::pass() noexcept {
+  if (stop_.is_stopped()) return;
+  try {
+    if (!janitor_) {
+      connection_ = store_.connect();
+      janitor_.emplace(*connection_, options_, [this](Duration time) { return stop_.sleep(time); });
+    }
+    const JanitorReport report = janitor_->pass();
+    if (report.archived + report.purged != 0)
+      log_(LogLevel::info, "upkeep: " + counted(report.archived, "event") + " archived, " +
+                               std::to_string(report.purged) + " purged, " + counted(report.days, "day") +
+                               " counted, " + counted(report.pages, "page") + " given back");
+    std::string complaint;
+    for (const StorageError& error : report.errors)
+      complaint += (complaint.empty() ? "" : "; ") + std::string{error.what()};
+    complain(complaint);
+  } catch (const std::exception& error) {
+    complain(error.what());
+  }
+}
+
+// It is no warning unless maintenance was asked for, because a database user may have the right to deliver only.
+void BackgroundMaintenance::complain(const std::string& complaint) {
+  if (!complaint.empty() && complaint != complaint_)
+    log_(asked_ ? LogLevel::warning : LogLevel::info,
+         "upkeep: " + complaint + "; it is tried again every " + format_duration(options_.every));
+  complaint_ = complaint;
+}
+
+}  // namespace waybill

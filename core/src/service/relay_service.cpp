@@ -1,0 +1,222 @@
+#include "waybill/relay_service.hpp"
+
+#include <algorithm>
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+
+#include "running.hpp"
+#include "service/store_supervisor.hpp"
+
+namespace waybill {
+
+class RelayService::Impl {
+ public:
+  Impl(ServiceOptions options, Connectors connectors)
+      : options_(std::move(options)), connectors_(std::move(connectors)), plans_(plan_stores(options_, connectors_)) {
+    for (const StorePlan& plan : plans_)
+      supervisors_.push_back(std::make_unique<StoreSupervisor>(plan, [this] { wake(); }));
+  }
+  ~Impl() {
+    stop(false);
+    if (background_.joinable()) background_.join();
+    for (std::thread& thread : threads_) thread.join();
+  }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
+  void open(Until until) {
+    if (until_ == until) return;
+    if (until_) throw ConfigError("the service is open already, and open() has chosen whether it drains");
+    fill_pools(plans_);
+    if (has_one_unnamed_store()) supervisors_.front()->open(until == Until::drained);
+    until_ = until;
+  }
+
+  /// Opens the service if nobody did, and refuses a second run.
+  void begin() {
+    if (!until_) open(Until::stopped);
+    if (std::exchange(begun_, true)) throw ConfigError("a RelayService runs once; make a new one for the next run");
+  }
+
+  ServiceReport run() {
+    const bool drain = until_ == Until::drained;
+    has_one_unnamed_store() ? supervisors_.front()->run(drain) : run_on_threads(drain);
+    for (const StorePlan& plan : plans_)
+      for (const auto& destination : plan.destinations) destination->close_pool();
+    return report();
+  }
+
+  void run_in_background() {
+    background_ = std::thread([this] {
+      try {
+        const RunSummary summary = run().summary;
+        const std::string& why = summary.finished.empty() ? summary.store_error : summary.finished;
+        if (!why.empty()) throw TransportError(why);
+      } catch (const std::exception& error) {
+        if (options_.log) options_.log(LogLevel::error, std::string{"the service has ended: "} + error.what());
+      }
+    });
+  }
+
+  void stop(bool now) {
+    const std::lock_guard lock(mutex_);
+    stop_all(now);
+  }
+
+  [[nodiscard]] StoreStatus status(std::size_t store) const { return supervisors_.at(store)->status(); }
+
+  [[nodiscard]] bool hangs() const {
+    return begun_ &&
+           any_state([](const State& state) { return state.phase != Phase::ended || state.report.summary.stuck; });
+  }
+
+  void check(const Store& stand_in) const {
+    for_each_plan([this](const StorePlan& plan) {
+      for (const RouteOptions& route : plan.served.routes)
+        if (connectors_.check_url) connectors_.check_url(route.url);
+      for (const auto& [subscription, start] : plan.served.subscriptions) check_configured(subscription);
+    });
+    fill_pools(plans_);
+    for_each_plan([&](const StorePlan& plan) {
+      if (plan.served.routes.empty()) return;
+      const auto open_routes = [&](std::size_t only) { return plan.open_routes(only); };
+      RelayRunner{[&] { return stand_in.connect(); }, open_routes, plan.runner_options(), *plan.served.telemetry}
+          .open();
+    });
+  }
+
+ private:
+  using Phase = StoreSupervisor::Phase;
+  using State = StoreSupervisor::State;
+  using Moment = std::chrono::steady_clock::time_point;
+  static constexpr std::chrono::seconds kToSettleAndClose{5};
+
+  [[nodiscard]] bool has_one_unnamed_store() const { return plans_.front().served.name.empty(); }
+
+  [[nodiscard]] bool any_state(const std::function<bool(const State&)>& is_it) const {
+    return std::any_of(supervisors_.begin(), supervisors_.end(), [&](const auto& one) { return is_it(one->state()); });
+  }
+
+  /// After a stop it waits neither for a store that is being opened, nor for long for one that hangs.
+  void run_on_threads(bool drain) {
+    for (const auto& supervisor : supervisors_) threads_.emplace_back([&one = *supervisor, drain] { one.run(drain); });
+    const auto is_awaited = [this](const State& state) {
+      return state.phase != Phase::ended && !(give_up_ && state.phase == Phase::opening);
+    };
+    const auto ends_all = [](const State& state) { return state.error || !state.report.summary.finished.empty(); };
+    std::unique_lock lock(mutex_);
+    while (any_state(is_awaited)) {
+      if (!give_up_ && any_state(ends_all))
+        stop_all(false);
+      else if (!give_up_)
+        changed_.wait(lock);
+      else if (changed_.wait_until(lock, *give_up_) == std::cv_status::timeout)
+        return;
+    }
+  }
+
+  /// The caller holds the mutex.
+  void stop_all(bool now) {
+    if (!give_up_) give_up_ = std::chrono::steady_clock::now() + options_.shutdown_deadline + kToSettleAndClose;
+    for (const auto& supervisor : supervisors_) supervisor->stop(now);
+    for (const StorePlan& plan : plans_)
+      for (const auto& destination : plan.destinations) destination->end_turns();
+    changed_.notify_all();
+  }
+
+  void wake() {
+    const std::lock_guard lock(mutex_);
+    changed_.notify_all();
+  }
+
+  [[nodiscard]] ServiceReport report() const {
+    ServiceReport all;
+    all.left = 0;
+    RunSummary& sum = all.summary;
+    for (std::size_t at = 0; at < plans_.size(); ++at) {
+      const State state = supervisors_[at]->state();
+      if (state.error) std::rethrow_exception(state.error);
+      const StoreReport& one = all.stores.emplace_back(state.report);
+      add(sum.total, one.summary.total);
+      sum.breaker_open = sum.breaker_open || one.summary.breaker_open;
+      sum.stuck = sum.stuck || one.summary.stuck;
+      if (sum.finished.empty()) sum.finished = one.summary.finished;
+      if (!one.summary.store_error.empty())
+        sum.store_error += (sum.store_error.empty() ? "" : "; ") + plans_[at].prefix() + one.summary.store_error;
+      all.left = all.left && one.left ? std::optional{*all.left + *one.left} : std::nullopt;
+      all.dead_deliveries += one.dead_deliveries;
+      all.sources.insert(all.sources.end(), one.sources.begin(), one.sources.end());
+    }
+    return all;
+  }
+
+  /// Adds the name of the store to what `call` finds wrong.
+  void for_each_plan(const std::function<void(const StorePlan&)>& call) const {
+    for (const StorePlan& plan : plans_) {
+      try {
+        call(plan);
+      } catch (const ConfigError& error) {
+        throw ConfigError(plan.prefix() + error.what());
+      }
+    }
+  }
+
+  void check_configured(const Subscription& subscription) const {
+    if constexpr (kServesSubscriptions) {
+      try {
+        Subscription own = subscription;
+        own.configured = true;
+        (void)connectors_.open_subscription(own, Timestamp{}, {});
+      } catch (const ConfigError& error) {
+        throw ConfigError("subscription '" + subscription.name + "': " + error.what());
+      }
+    }
+  }
+
+  const ServiceOptions options_;
+  const Connectors connectors_;
+  const std::vector<StorePlan> plans_;
+  std::optional<Until> until_;
+  bool begun_{false};
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::optional<Moment> give_up_;  ///< It is set by the first stop.
+  std::vector<std::unique_ptr<StoreSupervisor>> supervisors_;
+  std::vector<std::thread> threads_;
+  std::thread background_;
+};
+
+RelayService::RelayService(ServiceOptions options, Connectors connectors)
+    : impl_(std::make_unique<Impl>(std::move(options), std::move(connectors))) {}
+
+RelayService::~RelayService() = default;
+
+void RelayService::open(Until until) { impl_->open(until); }
+
+ServiceReport RelayService::run() {
+  impl_->begin();
+  return impl_->run();
+}
+
+ServiceReport RelayService::drain() {
+  open(Until::drained);
+  return run();
+}
+
+void RelayService::start() {
+  impl_->begin();
+  impl_->run_in_background();
+}
+
+void RelayService::stop() { impl_->stop(false); }
+
+void RelayService::stop_now() { impl_->stop(true); }
+
+StoreStatus RelayService::status(std::size_t store) const { return impl_->status(store); }
+
+bool RelayService::hangs() const { return impl_->hangs(); }
+
+void RelayService::check(const Store& stand_in) { impl_->check(stand_in); }
+
+}  // namespace waybill

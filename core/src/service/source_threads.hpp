@@ -1,0 +1,38 @@
+#pragma once
+// The sources of one store, each on a thread of its own.
+
+#include <exception>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "service/store_plan.hpp"
+
+namespace waybill {
+
+/// start() and wait() are for one thread; the other methods are thread-safe.
+class SourceThreads {
+ public:
+  /// Opens the sources, and throws what that throws.
+  SourceThreads(const StorePlan& plan, bool drain);
+  ~SourceThreads();
+  SourceThreads(const SourceThreads&) = delete;
+  SourceThreads& operator=(const SourceThreads&) = delete;
+
+  /// `on_error` is called when an exception has ended a source.
+  void start(const std::function<void()>& on_error);
+  void stop() noexcept;
+  /// Waits until all have ended. Returns the first exception that ended one, if any did.
+  std::exception_ptr wait();
+  [[nodiscard]] std::vector<SourceStatus> status() const;
+
+ private:
+  std::vector<std::unique_ptr<IEventSource>> sources_;
+  std::vector<std::thread> threads_;
+  std::mutex mutex_;
+  std::exception_ptr error_;
+};
+
+}  // namespace waybill

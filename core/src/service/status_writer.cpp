@@ -1,0 +1,162 @@
+#include "service/status_writer.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "waybill/detail/wording.hpp"
+
+namespace waybill {
+namespace {
+
+/// Returns `HTTP 503` or `refused`, without the details that differ from one probe to the next.
+std::string_view kind_of_error(std::string_view error) { return error.substr(0, error.find_first_of(":(")); }
+
+std::vector<ListedSource> listed_sources(const std::vector<SourceStatus>& sources, IEventRepository& store) {
+  std::vector<ListedSource> listed;
+  for (const SourceStatus& source : sources) {
+    listed.push_back({source.name, source.trouble, source.lag});
+    if (source.behind_for > Duration{0}) listed.back().behind_since = store.now() - source.behind_for;
+  }
+  return listed;
+}
+
+}  // namespace
+
+StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
+  if (!parts_.drains) return;
+  // Most drains are over before anybody could ask.
+  for (ThrottledTask* task : {&signing_, &counting_, &history_}) task->want_in(std::chrono::seconds{2});
+}
+
+void StatusWriter::open(IEventRepository& store) noexcept {
+  sign(store);
+  note_states(store);
+}
+
+std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) noexcept {
+  if (woken)
+    for (ThrottledTask* task : {&states_, &counting_, &unroutable_}) task->want();
+  watch_sources();
+  sign(store);
+  note_states(store);
+  warn_unroutable(store);
+  note_history(store);
+  const std::optional<Duration> wait = sooner(states_.wait(), unroutable_.wait());
+  if (parts_.spares_flash) return wait;
+  const std::optional<Duration> listing = sooner(signing_.wait(), sources_.wait());
+  return parts_.routes.empty() ? listing : sooner(sooner(wait, listing), sooner(counting_.wait(), history_.wait()));
+}
+
+void StatusWriter::close(IEventRepository& store) noexcept {
+  closing_ = true;
+  for (ThrottledTask* task : {&signing_, &states_, &counting_, &history_, &unroutable_}) task->want_in(Duration{0});
+  last_warning_.clear();
+  note_states(store);
+  warn_unroutable(store);
+  note_history(store);
+  attempt(signing_, [&] { parts_.registration.leave(store); });
+}
+
+void StatusWriter::attempt(ThrottledTask& task, const std::function<void()>& work) noexcept {
+  if (closing_ && !last_warning_.empty()) return;  // A store that is away must not delay the end once for each task.
+  try {
+    task.run_if_due(work);
+  } catch (const std::exception& error) {
+    if (std::exchange(last_warning_, error.what()) != error.what())
+      parts_.plan.log(LogLevel::warning, (parts_.routes.empty() ? "showing this process in `waybill who`: "
+                                                                : "looking after the routes: ") +
+                                             last_warning_);
+  }
+}
+
+void StatusWriter::sign(IEventRepository& store) noexcept {
+  if (parts_.spares_flash) return;
+  attempt(signing_, [&] {
+    signed_ = parts_.sources.status();
+    if (!parts_.registration.sign(store, listed_sources(signed_, store))) return;
+    noted_.clear();  // Other relays keep only the routes of those that are listed.
+    states_.want();
+  });
+  if (parts_.registration.must_renew()) signing_.want();
+}
+
+// Trouble is written down at once. A lag that only changes its size waits for the next renewal.
+void StatusWriter::watch_sources() noexcept {
+  attempt(sources_, [&] {
+    const std::vector<SourceStatus> sources = parts_.sources.status();
+    for (std::size_t at = 0; at < signed_.size(); ++at) {
+      const bool is_behind = sources[at].behind_for > Duration{0};
+      if (sources[at].trouble != signed_[at].trouble) signing_.want_in(Duration{0});
+      if (is_behind || signed_[at].behind_for > Duration{0}) signing_.want();
+    }
+  });
+  if (!parts_.plan.served.sources.empty()) sources_.want();
+}
+
+void StatusWriter::note_states(IEventRepository& store) noexcept {
+  attempt(states_, [&] {
+    std::vector<RouteState> routes = parts_.routes;
+    bool changed = noted_.empty() || closing_;
+    for (std::size_t at = 0; at < routes.size(); ++at) {
+      routes[at].destination = parts_.plan.gates[at]->state();
+      if (closing_) routes[at].longest_pause = Duration{0};
+      changed = changed || is_news(routes[at], noted_[at].destination);
+    }
+    if (!changed || routes.empty()) return;
+    save_routes(store, routes, {parts_.registration.id(), [&] { return parts_.registration.others(store); }, closing_});
+    noted_ = std::move(routes);
+  });
+}
+
+// One more probe that fails in the same way is no news, unless somebody has asked for it.
+bool StatusWriter::is_news(const RouteState& route, const DestinationState& noted) const {
+  const DestinationState& state = route.destination;
+  if (state == noted) return false;
+  if (!state.down_since && state.endpoints_paused == 0 && !parts_.spares_flash) return true;
+  const Timestamp asked = parts_.commands.last_try();
+  const bool is_answer = noted.last_error_time < asked && state.last_error_time >= asked;
+  const bool has_wished = state.next_try != noted.next_try &&
+                          state.next_try > state.last_error_time.value_or(Timestamp{}) + route.longest_pause;
+  const auto is_same = [](const PausedEndpoint& a, const PausedEndpoint& b) {
+    return a.name == b.name && a.since == b.since && kind_of_error(a.error) == kind_of_error(b.error);
+  };
+  return is_answer || has_wished || state.down_since != noted.down_since ||
+         state.endpoints_paused != noted.endpoints_paused ||
+         !std::equal(state.endpoints.begin(), state.endpoints.end(), noted.endpoints.begin(), noted.endpoints.end(),
+                     is_same) ||
+         kind_of_error(state.last_error) != kind_of_error(noted.last_error);
+}
+
+void StatusWriter::note_history(IEventRepository& store) noexcept {
+  if (parts_.spares_flash || parts_.routes.empty()) return;
+  const auto keep = [this](const RouteSamples& samples) {
+    for (const auto& [pattern, sample] : samples) unwritten_[pattern].add(sample);
+    if (!samples.empty()) history_.want();
+  };
+  keep(parts_.sampler.take());
+  attempt(counting_, [&] {
+    const RouteFilter filter = filter_of(parts_.routes);
+    const std::vector<std::uint64_t> counts = filter.size() == 1 && accepts_all(filter)
+                                                  ? std::vector<std::uint64_t>{store.backlog().depth()}
+                                                  : count_by_route(store.backlog_by_channel(), filter);
+    if (std::exchange(backlog_, counts) != counts || !unwritten_.empty()) keep(backlog_samples(parts_.routes, counts));
+  });
+  // Samples that fail are dropped: a part of them may have been written.
+  attempt(history_, [&] { add_to_history(store, store.now(), std::exchange(unwritten_, {})); });
+  // Workers that claim nothing hear nothing of new events.
+  const auto is_shut = [](const auto& gate) { return gate->is_paused() || gate->is_down(); };
+  if (std::all_of(parts_.plan.gates.begin(), parts_.plan.gates.end(), is_shut) && !counting_.wait())
+    counting_.want_in(kByMinute.step);
+}
+
+void StatusWriter::warn_unroutable(IEventRepository& store) noexcept {
+  attempt(unroutable_, [&] {
+    const RouteFilter routes = filter_of(parts_.routes);
+    if (!parts_.plan.options.warn_of_unroutable || routes.empty() || accepts_all(routes)) return;
+    if (const std::uint64_t count = count_unroutable(store, routes); count > 0)
+      parts_.plan.log(LogLevel::warning,
+                      counted(count, "event") + " unroutable: no route takes their channel and topic");
+  });
+}
+
+}  // namespace waybill

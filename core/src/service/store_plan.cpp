@@ -1,0 +1,191 @@
+#include "service/store_plan.hpp"
+
+#include <algorithm>
+
+#include "service/subscription_service.hpp"
+#include "waybill/detail/route_state.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/owner.hpp"
+
+namespace waybill {
+namespace {
+
+const char* outcome_word(Outcome::Kind kind) {
+  switch (kind) {
+    case Outcome::Kind::delivered:
+      return "delivered";
+    case Outcome::Kind::retry:
+      return "failed";
+    case Outcome::Kind::rejected:
+      return "rejected";
+    case Outcome::Kind::unavailable:
+      return "destination unavailable";
+    case Outcome::Kind::not_attempted:
+      break;
+  }
+  return "not attempted";
+}
+
+class LoggedTransport final : public ITransport {
+ public:
+  LoggedTransport(std::unique_ptr<ITransport> inner, std::string route, std::function<void(std::string_view)> debug)
+      : inner_(std::move(inner)), route_(std::move(route)), debug_(std::move(debug)) {}
+
+  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
+    debug_(route_ + " is given " + counted(events.size(), "event"));
+    std::vector<Outcome> outcomes = inner_->deliver(events, budget);
+    for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) {
+      const Event& event = events[at];
+      const Outcome& outcome = outcomes[at];
+      debug_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
+             counted(event.event_payload.size(), "byte") + ", attempt " +
+             std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_word(outcome.kind) +
+             (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
+    }
+    return outcomes;
+  }
+  [[nodiscard]] std::string finished() const override { return inner_->finished(); }
+
+ private:
+  std::unique_ptr<ITransport> inner_;
+  std::string route_;
+  std::function<void(std::string_view)> debug_;
+};
+
+std::string advice_for(const RouteOptions& route, const std::string& general) {
+  if (!route.url.starts_with("http") || route.url.find("retry_on=4xx") != std::string::npos) return general;
+  return "with retry_on=4xx in the URL refused events are tried again" + (general.empty() ? "" : "; " + general);
+}
+
+void choose_routes(StorePlan& plan) {
+  std::vector<RouteOptions>& routes = plan.served.routes;
+  for (const RouteOptions& route : routes) require_valid(route.policy);
+  arrange_routes(routes, plan.connectors.check_url);
+  if constexpr (kServesSubscriptions)
+    if (routes.empty() && plan.connectors.open_subscription) routes = route_for_subscriptions(plan);
+  if (routes.empty() && plan.served.sources.empty())
+    throw ConfigError("there is no route, so events have nowhere to go; add one, as `--to stdout:` does");
+  if (!routes.empty() && !plan.connectors.open_route) throw ConfigError("Connectors::open_route is empty");
+  if (!plan.served.subscriptions.empty() && !(kServesSubscriptions && plan.connectors.open_subscription))
+    throw ConfigError("subscriptions need Connectors::open_subscription, and a build with WAYBILL_WITH_SUBSCRIPTIONS");
+  for (const RouteOptions& route : routes) plan.workers.push_back(route.workers.value_or(plan.options.workers));
+}
+
+void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestination>>& known) {
+  for (std::size_t at = 0; at < plan.served.routes.size(); ++at) {
+    const RouteOptions& route = plan.served.routes[at];
+    std::size_t same = 0;
+    while (same < known.size() && !known[same]->serves(route)) ++same;
+    if (same == known.size())
+      known.push_back(std::make_shared<SharedDestination>(route, plan.workers[at], plan.options.lease / 3));
+    known[same]->add_store();
+    plan.destinations.push_back(known[same]);
+    plan.gates.push_back(known[same]->gate()->with_own_pause());
+  }
+}
+
+void require_distinct_names(const std::vector<ServedStore>& stores) {
+  if (stores.empty()) throw ConfigError("a service needs a store");
+  for (auto one = stores.begin(); one != stores.end(); ++one)
+    if ((stores.size() > 1 && one->name.empty()) ||
+        std::any_of(stores.begin(), one, [&](const ServedStore& other) { return other.name == one->name; }))
+      throw ConfigError("each of several stores needs a name of its own");
+}
+
+}  // namespace
+
+bool StorePlan::shares_a_route() const {
+  return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
+}
+
+RunnerOptions StorePlan::runner_options() const {
+  RunnerOptions runner;
+  runner.workers = workers;
+  runner.poll = options.poll;
+  runner.shutdown_deadline = options.shutdown_deadline;
+  runner.overlap = options.overlap;
+  runner.on_stuck = options.on_stuck;
+  if (options.partitions) {
+    std::string patterns;
+    for (const RouteOptions& route : served.routes) patterns += route.pattern.to_string() + '\n';
+    runner.partition_group = std::to_string(Partitions::hash_of(patterns));
+  }
+  RelayOptions& relay = runner.relay;
+  relay.claim.owner = options.owner.empty() ? unique_owner() : options.owner;
+  relay.claim.limit = options.batch;
+  relay.claim.lease = options.lease;
+  relay.claim.ordering = options.ordering;
+  relay.claim.dead_head = options.dead_head;
+  relay.recovery_interval = options.recovery;
+  relay.delivery_budget = options.lease * 2 / 3;
+  relay.cancel_dead = options.cancel_dead;
+  relay.critical = options.critical;
+  return runner;
+}
+
+OpenContext StorePlan::transport_context() const {
+  OpenContext context;
+  context.log = log;
+  if (options.debug) context.debug = [this](std::string_view line) { options.debug(prefix().append(line)); };
+  context.open_store = [store = served.store] { return store.connect(); };
+  return context;
+}
+
+std::unique_ptr<ITransport> StorePlan::wrapped(const std::string& name, std::unique_ptr<ITransport> inner) const {
+  if (options.debug) inner = std::make_unique<LoggedTransport>(std::move(inner), name, transport_context().debug);
+  return options.wrap_transport ? options.wrap_transport(name, std::move(inner)) : std::move(inner);
+}
+
+std::vector<Route> StorePlan::open_routes(std::size_t only) const {
+  OpenContext context = transport_context();
+  std::vector<Route> routes;
+  for (const RouteOptions& given : served.routes) {
+    if (!context.routes.empty()) context.routes.back().take = false;  // An earlier route takes those events.
+    context.routes.push_back({given.pattern, true});
+    Route route;
+    route.pattern = given.pattern;
+    route.name = given.name();
+    const auto open = [&] { return connectors.open_route(given.url, context); };
+    if (routes.size() == only) route.transport = wrapped(route.name, destinations[only]->connect(open));
+    route.retry = given.policy.retry_or(options.retry);
+    route.gate = gates[routes.size()];
+    route.budget = given.policy.deadline;
+    if (connectors.timeout_of) route.timeout = connectors.timeout_of(given.url);
+    route.cancel_dead = given.policy.cancel_dead;
+    route.advice = advice_for(given, served.advice);
+    routes.push_back(std::move(route));
+  }
+  return routes;
+}
+
+std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connectors& connectors) {
+  require_distinct_names(options.stores);
+  std::vector<StorePlan> plans;
+  std::vector<std::shared_ptr<SharedDestination>> known;
+  for (const ServedStore& served : options.stores) {
+    StorePlan plan{options, connectors, served, {}};
+    if (!plan.served.telemetry) plan.served.telemetry = std::make_shared<NoTelemetry>();
+    plan.log = [sink = options.log, prefix = plan.prefix()](LogLevel level, std::string_view line) {
+      if (sink) sink(level, prefix + std::string{line});
+    };
+    try {
+      choose_routes(plan);
+    } catch (const ConfigError& error) {
+      throw ConfigError(plan.prefix() + error.what());
+    }
+    find_destinations(plan, known);
+    plans.push_back(std::move(plan));
+  }
+  return plans;
+}
+
+void fill_pools(const std::vector<StorePlan>& plans) {
+  OpenContext context;
+  context.log = plans.front().options.log;
+  context.debug = plans.front().options.debug;
+  for (const StorePlan& plan : plans)
+    for (std::size_t at = 0; at < plan.destinations.size(); ++at)
+      plan.destinations[at]->fill_pool([&] { return plan.connectors.open_route(plan.served.routes[at].url, context); });
+}
+
+}  // namespace waybill

@@ -1,0 +1,42 @@
+#pragma once
+// What the options of a service mean for each of its stores, before anything is opened.
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "service/shared_destination.hpp"
+#include "waybill/relay_service.hpp"
+
+namespace waybill {
+
+/// One store with its routes. It is thread-safe, because nothing changes it after plan_stores().
+struct StorePlan {
+  const ServiceOptions& options;
+  const Connectors& connectors;
+  ServedStore served;  ///< Its routes are in the order in which they are tried, and its telemetry is never empty.
+  LogSink log;         ///< It names the store if that has a name, and is never empty.
+  // For each route:
+  std::vector<unsigned> workers{};
+  std::vector<std::shared_ptr<SharedDestination>> destinations{};
+  std::vector<std::shared_ptr<Gate>> gates{};  ///< Those of the destinations, but with a pause for this store alone.
+
+  /// Returns `store NAME: `, or nothing for a store without a name.
+  [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
+  /// Whether another store has one of its destinations too.
+  [[nodiscard]] bool shares_a_route() const;
+  [[nodiscard]] RunnerOptions runner_options() const;
+  /// Returns what the transports of this store are opened with.
+  [[nodiscard]] OpenContext transport_context() const;
+  /// Adds the debug log and ServiceOptions::wrap_transport.
+  [[nodiscard]] std::unique_ptr<ITransport> wrapped(const std::string& name, std::unique_ptr<ITransport> inner) const;
+  /// Serves as RelayRunner::OpenRoutes.
+  [[nodiscard]] std::vector<Route> open_routes(std::size_t only) const;
+};
+
+/// Both arguments must outlive the plans. Throws ConfigError.
+[[nodiscard]] std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connectors& connectors);
+/// Opens the transports that stores share. Throws what opening them throws.
+void fill_pools(const std::vector<StorePlan>& plans);
+
+}  // namespace waybill

@@ -1,0 +1,137 @@
+#include "service/store_service.hpp"
+
+#include <algorithm>
+
+#include "running.hpp"
+#include "waybill/detail/wording.hpp"
+
+namespace waybill {
+namespace {
+
+std::unique_ptr<SubscriptionService> subscriptions_of(const StorePlan& plan, ITelemetry& telemetry) {
+  if constexpr (kServesSubscriptions)
+    if (plan.connectors.open_subscription) return serve_subscriptions(plan, telemetry);
+  return std::make_unique<SubscriptionService>();
+}
+
+std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
+  std::vector<OutageWatch::Destination> watched;
+  for (const RouteOptions& route : plan.served.routes)
+    watched.push_back(
+        {Outage::key_of_route(route.pattern), route.name(), plan.gates[watched.size()], route.policy.pause_after});
+  return watched;
+}
+
+ListedRelay listed_relay(const StorePlan& plan, const std::string& owner) {
+  ListedRelay relay{owner, plan.options.lease};
+  for (const RouteOptions& route : plan.served.routes)
+    relay.routes.push_back({route.name(), route.pattern.to_string(), plan.workers[relay.routes.size()]});
+  return relay;
+}
+
+}  // namespace
+
+StoreService::StoreService(const StorePlan& plan, bool drain)
+    : plan_(plan),
+      drain_(drain),
+      store_(plan.served.store.connect()),
+      traits_(store_->store_traits()),
+      options_(plan.runner_options()),
+      routes_(states_of(plan.served.routes)),
+      sampler_(routes_, *plan.served.telemetry),
+      commands_(routes_, plan.gates, plan.log),
+      outages_(watched_routes(plan), plan.log),
+      share_(plan),
+      registration_(listed_relay(plan, options_.relay.claim.owner), traits_.file),
+      sources_(plan, drain),
+      writer_({plan, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
+      runner_(open_runner()) {
+  subscriptions_ = subscriptions_of(plan, sampler_);
+  warn_of_clock();
+  maintenance_.emplace(plan.options.maintenance, plan.served.store, traits_, plan.log, drain);
+  writer_.open(*store_);  // It comes last, so that a service that can't begin writes nothing.
+  writing_.start([this](bool woken) { return writer_.look(*store_, woken); });
+}
+
+std::unique_ptr<RelayRunner> StoreService::open_runner() {
+  if (routes_.empty()) return nullptr;
+  RunnerOptions options = options_;
+  options.drain = drain_;
+  options.trust_wakeups = traits_.wakes_for_all_work;
+  options.steer = [this](IEventRepository& own) {
+    subscriptions_->notice(own);
+    const bool has_news = share_.has_news();
+    const bool has_work = outages_.look(own, steady_time());
+    return commands_.follow(own) || has_news || has_work;
+  };
+  options.on_activity = [this] { writing_.wake(); };
+  const auto connect = [this] {
+    std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
+    return share_.watch(plan_.options.wrap_store ? plan_.options.wrap_store(std::move(store)) : std::move(store));
+  };
+  auto runner = std::make_unique<RelayRunner>(
+      connect, [this](std::size_t only) { return plan_.open_routes(only); }, std::move(options), sampler_, plan_.log);
+  runner->open();
+  return runner;
+}
+
+// A gate goes by the clock of whichever store asks it, and takes a step of more than a second for time that has passed.
+void StoreService::warn_of_clock() {
+  if (!plan_.shares_a_route()) return;
+  const Timestamp time = store_->now();
+  const Duration difference = std::chrono::abs(time - SystemClock{}.now());
+  if (difference > std::chrono::seconds{1})
+    plan_.log(LogLevel::warning,
+              "its clock differs from this machine's by " + format_age(difference) +
+                  "; the rates and breakers that it shares with other stores need clocks that agree");
+}
+
+StoreReport StoreService::run() {
+  StoreReport report;
+  sources_.start([this] { stop(false); });
+  if (drain_ || !runner_) sources_.wait();
+  if (runner_) {
+    subscriptions_->begin();
+    report.summary = runner_->run();
+    report.dead_deliveries = subscriptions_->end(report.summary, drain_);
+  }
+  sources_.stop();
+  error_ = sources_.wait();
+  report.sources = sources_.status();
+  maintenance_->drained();
+  return report;
+}
+
+std::optional<std::uint64_t> StoreService::close() {
+  writing_.end();
+  maintenance_->end();
+  if (runner_) outages_.last_look(*store_);
+  writer_.close(*store_);
+  if (!runner_) return std::nullopt;
+  try {
+    return store_->backlog().depth();
+  } catch (const std::exception&) {
+    return std::nullopt;
+  }
+}
+
+void StoreService::stop(bool now) {
+  maintenance_->stop();  // It comes first, or a drain that is stopped might still begin its pass.
+  sources_.stop();
+  subscriptions_->stop(now);
+  if (runner_) now ? runner_->stop_now() : runner_->stop();
+}
+
+void StoreService::describe(StoreStatus& status) const {
+  status.sources = sources_.status();
+  if (runner_) {
+    status.problem = runner_->problem();
+    status.since_last_step = runner_->since_last_step();
+    status.total = runner_->total();
+    return;
+  }
+  const auto is_well = [](const SourceStatus& source) { return source.trouble.empty(); };
+  if (std::none_of(status.sources.begin(), status.sources.end(), is_well)) status.problem = status.sources[0].trouble;
+}
+
+}  // namespace waybill

@@ -1,0 +1,61 @@
+#pragma once
+// The work on one store: the runner of its routes, and all that goes on beside it.
+
+#include <exception>
+#include <memory>
+#include <optional>
+
+#include "service/route_share.hpp"
+#include "service/source_threads.hpp"
+#include "service/status_writer.hpp"
+#include "service/subscription_service.hpp"
+#include "waybill/detail/background_maintenance.hpp"
+
+namespace waybill {
+
+/// One run on one store: call run() and then close(), once each. The other methods are thread-safe, and never wait for
+/// the store.
+class StoreService {
+ public:
+  /// Opens connections, destinations and sources, and starts the work on the side. The plan must outlive it. Throws as
+  /// RelayRunner::open().
+  StoreService(const StorePlan& plan, bool drain);
+
+  /// Returns a report without `left`.
+  [[nodiscard]] StoreReport run();
+  /// Ends the work on the side, takes a last look at the store, and returns StoreReport::left.
+  [[nodiscard]] std::optional<std::uint64_t> close();
+  /// After run(): the exception that has ended a source, if one did.
+  [[nodiscard]] std::exception_ptr error() const { return error_; }
+  /// After a drain: see RouteShare::may_have_more().
+  [[nodiscard]] bool may_have_more() const { return share_.may_have_more(); }
+
+  void stop(bool now);
+  /// Fills in all but the routes.
+  void describe(StoreStatus& status) const;
+
+ private:
+  [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
+  void warn_of_clock();
+
+  const StorePlan& plan_;
+  const bool drain_;
+  const std::unique_ptr<IEventRepository> store_;  ///< The connection of the status writer.
+  const StoreTraits traits_;
+  const RunnerOptions options_;
+  const std::vector<RouteState> routes_;
+  RouteSampler sampler_;
+  CommandFollower commands_;
+  OutageWatch outages_;
+  RouteShare share_;
+  RelayRegistration registration_;
+  SourceThreads sources_;
+  StatusWriter writer_;
+  PeriodicTask writing_;
+  std::unique_ptr<SubscriptionService> subscriptions_;
+  std::unique_ptr<RelayRunner> runner_;  ///< It is empty when the store has only sources.
+  std::optional<BackgroundMaintenance> maintenance_;
+  std::exception_ptr error_;
+};
+
+}  // namespace waybill

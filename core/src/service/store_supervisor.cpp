@@ -1,0 +1,114 @@
+#include "service/store_supervisor.hpp"
+
+#include <utility>
+
+#include "running.hpp"
+
+namespace waybill {
+
+void StoreSupervisor::open(bool drain) {
+  auto opened = std::make_unique<StoreService>(plan_, drain);
+  std::unique_lock lock(mutex_);
+  service_ = std::move(opened);
+  state_.phase = Phase::running;
+  if (stop_.is_stopped()) service_->stop(false);
+  const bool was_away = !std::exchange(failure_, {}).empty();
+  lock.unlock();
+  backoff_.reset();
+  if (was_away) plan_.log(LogLevel::info, "it is open now");
+}
+
+void StoreSupervisor::run(bool drain) {
+  for (bool is_first = true; !try_once(drain, is_first); is_first = false) {
+    enter(Phase::waiting);
+    if (!stop_.sleep(backoff_.next())) break;
+    enter(Phase::opening);
+  }
+  enter(Phase::ended);
+}
+
+void StoreSupervisor::stop(bool now) {
+  const std::lock_guard lock(mutex_);
+  stop_.stop();
+  if (service_) service_->stop(now);
+}
+
+StoreSupervisor::State StoreSupervisor::state() const {
+  const std::lock_guard lock(mutex_);
+  return state_;
+}
+
+StoreStatus StoreSupervisor::status() const {
+  StoreStatus status;
+  for (const RouteOptions& route : plan_.served.routes) {
+    const Gate& gate = *plan_.gates[status.routes.size()];
+    const DestinationState state = gate.state();
+    status.routes.push_back({route.name(), route.pattern, !state.down_since && !gate.is_down(), gate.is_paused(),
+                             gate.probe_interval() > Duration{0}, state.endpoints_paused});
+  }
+  const std::lock_guard lock(mutex_);
+  if (service_) {
+    service_->describe(status);
+  } else {
+    status.problem = failure_.empty() ? "not running" : failure_;
+    status.total = state_.report.summary.total;
+    status.sources = state_.report.sources;
+  }
+  return status;
+}
+
+void StoreSupervisor::enter(Phase phase) {
+  std::unique_lock lock(mutex_);
+  state_.phase = phase;
+  lock.unlock();
+  on_change_();
+}
+
+bool StoreSupervisor::try_once(bool drain, bool is_first) {
+  try {
+    if (state().phase != Phase::running) open(drain);
+    return serve(drain);
+  } catch (const ConfigError& error) {
+    // Later on the other stores are at work, and a port that is taken now must not end that.
+    return note_failure(error.what(), drain, is_first);
+  } catch (const std::exception& error) {
+    return note_failure(error.what(), drain, false);
+  }
+}
+
+bool StoreSupervisor::note_failure(const std::string& why, bool drain, bool is_refusal) {
+  std::unique_lock lock(mutex_);
+  const std::unique_ptr<StoreService> broken = std::move(service_);
+  const bool is_news = std::exchange(failure_, why) != why;
+  if (is_refusal) state_.error = std::make_exception_ptr(ConfigError(plan_.prefix() + why));
+  if (drain) state_.report.summary.store_error = why;
+  lock.unlock();
+  plan_.served.telemetry->count("store_errors_total", {}, 1);
+  if (is_refusal || drain) return true;
+  if (is_news) plan_.log(LogLevel::error, why + "; it is tried again, the other stores go on");
+  return false;
+}
+
+// Only this thread replaces service_, so it may use it without the mutex.
+bool StoreSupervisor::serve(bool drain) {
+  StoreReport report = service_->run();
+  const RunSummary last = report.summary;
+  std::unique_lock lock(mutex_);
+  add(report.summary.total, state_.report.summary.total);
+  report.dead_deliveries += state_.report.dead_deliveries;
+  state_.report = std::move(report);  // It is kept before the last look at the store, which may hang.
+  state_.error = service_->error();
+  lock.unlock();
+  const std::optional<std::uint64_t> left = service_->close();
+  const bool goes_on =
+      drain && last.finished.empty() && last.store_error.empty() && !service_->error() && service_->may_have_more();
+
+  std::unique_ptr<StoreService> ended;
+  lock.lock();
+  state_.report.left = left;
+  if (!last.stuck) ended = std::move(service_);
+  lock.unlock();
+  return !goes_on;
+}
+
+}  // namespace waybill

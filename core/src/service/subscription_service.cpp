@@ -1,0 +1,133 @@
+#include "service/subscription_service.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <mutex>
+#include <thread>
+
+#include "running.hpp"
+#include "waybill/detail/route_state.hpp"
+#include "waybill/subscription_runner.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kSubscriptionsRoute = "subscriptions:";
+
+/// A database user who may not read the notes can serve routes all the same.
+bool has_subscriptions(IEventRepository& store) {
+  try {
+    return Subscriptions(store).any();
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
+    return false;
+  }
+}
+
+class SubscriptionThread final : public SubscriptionService {
+ public:
+  SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry)
+      : plan_(plan), telemetry_(telemetry), runner_(plan.served.subscriptions.empty() ? nullptr : open_runner()) {}
+  ~SubscriptionThread() override {
+    stop(true);
+    if (thread_.joinable()) thread_.join();
+  }
+  SubscriptionThread(const SubscriptionThread&) = delete;
+  SubscriptionThread& operator=(const SubscriptionThread&) = delete;
+
+  void begin() override {
+    const std::lock_guard lock(mutex_);
+    if (runner_ != nullptr) start();
+  }
+
+  void notice(IEventRepository& store) override {
+    const Duration now = steady_time();
+    if (started_ || now < look_again_.load()) return;
+    look_again_ = now + std::chrono::milliseconds{500};
+    if (!has_subscriptions(store)) return;
+    std::unique_ptr<SubscriptionRunner> runner = open_runner();
+    const std::lock_guard lock(mutex_);
+    if (runner_ != nullptr) return;
+    runner_ = std::move(runner);
+    start();
+  }
+
+  std::size_t end(RunSummary& summary, bool drain) override {
+    if (!thread_.joinable()) return 0;
+    drain&& summary.finished.empty() && summary.store_error.empty() ? runner_->drain() : runner_->stop();
+    thread_.join();
+    const auto finishes_only = [](const RouteOptions& route) { return route.url == kSubscriptionsRoute; };
+    // Otherwise each event would count once more than it was delivered.
+    if (std::all_of(plan_.served.routes.begin(), plan_.served.routes.end(), finishes_only)) summary.total = {};
+    add(summary.total, summary_.total);
+    summary.breaker_open = summary.breaker_open || summary_.breaker_open;
+    summary.stuck = summary.stuck || summary_.stuck;
+    if (summary.store_error.empty()) summary.store_error = summary_.store_error;
+    return summary_.total.dead;
+  }
+
+  void stop(bool now) override {
+    const std::lock_guard lock(mutex_);
+    stopped_ = true;
+    if (runner_ != nullptr) now ? runner_->stop_now() : runner_->stop();
+  }
+
+ private:
+  /// The caller holds the mutex.
+  void start() {
+    started_ = true;
+    if (stopped_) runner_->stop();
+    thread_ = std::thread([this] { summary_ = runner_->run(); });
+  }
+
+  [[nodiscard]] std::unique_ptr<SubscriptionRunner> open_runner() const {
+    SubscriptionRunnerOptions options;
+    options.poll = plan_.options.poll;
+    options.shutdown_deadline = plan_.options.shutdown_deadline;
+    const auto open = [&plan = plan_](const Subscription& one, Timestamp now) {
+      return plan.wrapped("subscription:" + one.name,
+                          plan.connectors.open_subscription(one, now, plan.transport_context()));
+    };
+    options.subscriptions = {plan_.runner_options().relay, plan_.options.retry, plan_.served.subscriptions, open};
+    return std::make_unique<SubscriptionRunner>(plan_.served.store.connect(), options, telemetry_, plan_.log);
+  }
+
+  const StorePlan& plan_;
+  ITelemetry& telemetry_;
+  std::atomic<Duration> look_again_{Duration{0}};
+  std::atomic<bool> started_{false};
+  std::mutex mutex_;
+  std::unique_ptr<SubscriptionRunner> runner_;
+  bool stopped_{false};
+  RunSummary summary_;
+  std::thread thread_;
+};
+
+}  // namespace
+
+std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry) {
+  return std::make_unique<SubscriptionThread>(plan, telemetry);
+}
+
+std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {
+  bool wanted = plan.connectors.expects_subscriptions || !plan.served.subscriptions.empty();
+  std::vector<RouteState> known;
+  try {
+    const std::unique_ptr<IEventRepository> store = plan.served.store.connect();
+    wanted = wanted || Subscriptions(*store).any();
+    known = saved_routes(*store).value_or(known);
+  } catch (const StorageError&) {
+    known.clear();  // The error is reported when the store is opened for delivery.
+  }
+  if (!wanted) return {};
+  const RouteOptions own{RoutePattern{}, std::string(kSubscriptionsRoute)};
+  for (const RouteState& route : known)
+    if (route.name != own.name())
+      throw ConfigError("relays have had the route '" + route.name +
+                        "' on this store, and one without routes would finish its events unsent. Give this one the "
+                        "same routes, or say --to subscriptions: if they are gone");
+  return {own};
+}
+
+}  // namespace waybill

@@ -1,0 +1,40 @@
+#pragma once
+// How a service delivers to the subscriptions of a store.
+
+#include <memory>
+#include <vector>
+
+#include "service/store_plan.hpp"
+
+namespace waybill {
+
+#ifdef WAYBILL_WITH_SUBSCRIPTIONS
+inline constexpr bool kServesSubscriptions = true;
+#else
+inline constexpr bool kServesSubscriptions = false;
+#endif
+
+/// Runs beside the routes of a store. This base class does nothing, for a service without subscriptions.
+class SubscriptionService {
+ public:
+  virtual ~SubscriptionService() = default;
+
+  /// Is called before the routes run.
+  virtual void begin() {}
+  /// Is called by workers with their connections, so that a store without subscriptions costs no thread and no
+  /// connection.
+  virtual void notice(IEventRepository& /*store*/) {}
+  /// Is called when the routes have ended. Drains or stops, adds what was done, and returns how many deliveries died.
+  virtual std::size_t end(RunSummary& /*summary*/, bool /*drain*/) { return 0; }
+  /// Thread-safe.
+  virtual void stop(bool /*now*/) {}
+};
+
+/// Opens the configured subscriptions. The arguments must outlive the result. Throws as RelayRunner::open().
+[[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry);
+
+/// For a store without routes, returns the route `subscriptions:`, or none when nothing speaks of subscriptions. Throws
+/// ConfigError when that route would finish events for which other relays have routes.
+[[nodiscard]] std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan);
+
+}  // namespace waybill

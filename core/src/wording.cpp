@@ -1,0 +1,42 @@
+#include "waybill/detail/wording.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "waybill/quoting.hpp"
+
+namespace waybill {
+
+std::string shown_number(std::string_view number) {
+  const bool is_visible = printable_line(number) == number && !number.starts_with(' ') && !number.ends_with(' ');
+  return is_visible ? std::string{number} : shell_word(number);
+}
+
+std::string format_age(Duration age) {
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(age).count();
+  const std::array<std::pair<const char*, std::int64_t>, 4> units{
+      {{"d", seconds / 86400}, {"h", seconds / 3600 % 24}, {"m", seconds / 60 % 60}, {"s", seconds % 60}}};
+  std::string text;
+  int shown = 0;
+  for (const auto& [unit, value] : units) {
+    if (shown == 0 && value == 0) continue;
+    if (value != 0) text += std::to_string(value) + unit;
+    if (++shown == 2) break;
+  }
+  return text.empty() ? "0s" : text;
+}
+
+Duration age_of(Timestamp time, Timestamp now) { return std::max(Duration{0}, now - time); }
+
+std::string format_short(Timestamp time) {
+  std::string text = format_time(time).substr(0, 19);
+  std::replace(text.begin(), text.end(), 'T', ' ');
+  return text;
+}
+
+std::string counted(std::uint64_t count, std::string_view noun) {
+  return std::to_string(count) + " " + std::string{noun} + (count == 1 ? "" : "s");
+}
+
+}  // namespace waybill

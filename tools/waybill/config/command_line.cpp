@@ -1,0 +1,54 @@
+#include "config/command_line.hpp"
+
+#include <algorithm>
+
+#include "session.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/redaction.hpp"
+
+namespace waybill::cli {
+namespace {
+
+std::vector<std::string>& kept_arguments() {
+  static std::vector<std::string> arguments;
+  return arguments;
+}
+
+}  // namespace
+
+void take_arguments(std::span<char*> arguments) {
+  kept_arguments().assign(arguments.begin(), arguments.end());
+  for (char* argument : arguments)
+    for (const std::string_view secret : secrets_of_url(from_first_url(argument)))
+      std::fill_n(argument + (secret.data() - argument), secret.size(), '*');
+  for (std::size_t at = 0; at < arguments.size(); ++at)
+    for (const std::string flag : {"--header", "--bearer-token"}) {
+      const std::string& word = kept_arguments()[at];
+      const std::size_t begin = word.starts_with(flag + "=") ? flag.size() + 1 : 0;
+      if (begin > 0 || (at > 0 && kept_arguments()[at - 1] == flag))
+        std::fill_n(arguments[at] + begin, word.size() - begin, '*');
+    }
+}
+
+const std::vector<std::string>& own_arguments() { return kept_arguments(); }
+
+bool is_among_arguments(std::string_view value) {
+  return std::any_of(own_arguments().begin(), own_arguments().end(),
+                     [&](const std::string& argument) { return argument.ends_with(value); });
+}
+
+std::string command_for(const Session& session, std::string_view verb) {
+  std::string command = "waybill " + std::string{verb};
+  if (!session.common.config.empty()) command += " --config " + shell_word(session.common.config);
+  if (session.common.store.empty()) return command;
+  if (!session.common.listed_as.empty()) return command + " --store " + session.common.listed_as;
+  const Url store = session.store_url();
+  if (store.password && !is_among_arguments(session.common.store)) return command;  // the file has it
+  // With *** the command could never work; without a password it takes that of the environment.
+  std::string shown = store.redacted();
+  const std::string_view stars = ":***@";
+  if (const std::size_t at = shown.find(stars); at != std::string::npos) shown.replace(at, stars.size(), "@");
+  return command + " --store " + shell_word(shown);
+}
+
+}  // namespace waybill::cli

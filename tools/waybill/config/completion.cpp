@@ -1,0 +1,145 @@
+#include "config/completion.hpp"
+
+#include <string_view>
+
+#include "waybill/quoting.hpp"
+
+namespace waybill::cli {
+namespace {
+
+constexpr const char* kBashBegins = R"(# Completion for waybill, as `waybill manual --completion` prints it.
+_waybill() {
+  local verb=${COMP_WORDS[1]} word=${COMP_WORDS[COMP_CWORD]} flag=${COMP_WORDS[COMP_CWORD - 1]} words=
+  if [ "$word" = = ]; then word=; elif [ "$flag" = = ]; then flag=${COMP_WORDS[COMP_CWORD - 2]}; fi
+  if [ "$COMP_CWORD" -eq 1 ]; then verb= flag=; fi
+  case "$verb $flag" in
+)";
+constexpr const char* kBashEnds = R"(  esac
+  COMPREPLY=($(compgen -W "$words" -- "$word"))
+}
+complete -o default -F _waybill waybill
+)";
+
+constexpr const char* kZshBegins = R"(#compdef waybill
+# Completion for waybill, as `waybill manual --completion=zsh` prints it.
+_waybill() {
+  local -a verbs flags
+)";
+// Found in $fpath, the file is the body of the function; else it was sourced.
+constexpr const char* kZshEnds = R"(  esac
+  if (( CURRENT == 2 )) || [[ $words[2] == help ]]; then
+    _describe verb verbs
+    return
+  fi
+  shift words
+  (( CURRENT-- ))
+  _arguments -S : $flags
+}
+if [[ $funcstack[1] == _waybill && $zsh_eval_context[-1] != file ]]; then
+  _waybill "$@"
+else
+  compdef _waybill waybill
+fi
+)";
+
+constexpr const char* kFishBegins = R"(# Completion for waybill, as `waybill manual --completion=fish` prints it.
+function __waybill_verb
+    set -l words (commandline -opc)
+    contains -- "$words[2]" $argv
+end
+complete -c waybill -f
+complete -c waybill -n '__waybill_verb ""' -a help -d 'tells more of a verb'
+)";
+
+std::string backslashed(std::string_view text, std::string_view special) {
+  std::string escaped;
+  for (const char character : text) {
+    if (character == '\\' || special.find(character) != std::string_view::npos) escaped += '\\';
+    escaped += character;
+  }
+  return escaped;
+}
+
+bool names_file(const CompletedFlag& flag) {
+  return flag.type == "FILE" || flag.type == "PATH" || flag.type == "PROGRAM" || flag.type.starts_with("DIR");
+}
+
+/// After a flag that takes a value only its values, if it has a list of them: else names of files. `verb` is the
+/// beginning of the shell's pattern, with its quote.
+void write_bash_values(std::ostream& out, const std::string& verb, const std::vector<CompletedFlag>& flags) {
+  for (const CompletedFlag& flag : flags)
+    if (!flag.type.empty()) out << "    " << verb << " --" << flag.name << "') words='" << flag.values << "' ;;\n";
+}
+
+std::string bash_flags(const std::vector<CompletedFlag>& flags) {
+  std::string words;
+  for (const CompletedFlag& flag : flags) words += "--" + flag.name + " ";
+  return words;
+}
+
+void write_zsh_flags(std::ostream& out, const std::vector<CompletedFlag>& flags) {
+  for (const CompletedFlag& flag : flags) {
+    std::string spec = (flag.repeats ? "*--" : "--") + flag.name + (flag.type.empty() ? "[" : "=[") +
+                       backslashed(flag.help, "[]") + "]";
+    const std::string others = names_file(flag) ? "_files" : " ";
+    if (!flag.type.empty())
+      spec += ":" + backslashed(flag.type, ":") + ":" + (flag.values.empty() ? others : "(" + flag.values + ")");
+    std::erase(spec, '`');  // shell_word() would spend a subshell on it
+    out << "      " << shell_word(spec) << "\n";
+  }
+}
+
+std::string fish_word(std::string_view text) { return "'" + backslashed(text, "'") + "'"; }
+
+void write_fish_flags(std::ostream& out, const std::string& condition, const std::vector<CompletedFlag>& flags) {
+  for (const CompletedFlag& flag : flags) {
+    out << "complete -c waybill -n " << fish_word(condition) << " -l " << flag.name << " -d " << fish_word(flag.help);
+    if (!flag.type.empty()) out << (names_file(flag) ? " -rF" : " -x");
+    if (!flag.values.empty()) out << " -a " << fish_word(flag.values);
+    out << "\n";
+  }
+}
+
+}  // namespace
+
+void write_bash_completion(std::ostream& out, const Completions& all) {
+  std::string names = "help";
+  out << kBashBegins;
+  write_bash_values(out, "*'", all.common);
+  for (const CompletedVerb& verb : all.verbs) {
+    names += " " + verb.name;
+    write_bash_values(out, "'" + verb.name, verb.flags);
+    out << "    '" << verb.name << " '*) words='" << bash_flags(verb.flags) << bash_flags(all.common) << "' ;;\n";
+  }
+  out << "    ' ' | 'help '*) words='" << names << "' ;;\n" << kBashEnds;
+}
+
+void write_zsh_completion(std::ostream& out, const Completions& all) {
+  out << kZshBegins << "  verbs=(\n      'help:tells more of a verb'\n";
+  for (const CompletedVerb& verb : all.verbs) out << "      " << shell_word(verb.name + ":" + verb.summary) << "\n";
+  out << "  )\n  flags=(\n";
+  write_zsh_flags(out, all.common);
+  out << "  )\n  case $words[2] in\n";
+  for (const CompletedVerb& verb : all.verbs) {
+    out << "    " << verb.name << ") flags+=(\n";
+    write_zsh_flags(out, verb.flags);
+    // An empty list: beside a bare message zsh would show a flag, but not insert it.
+    out << "      '*:argument:" << (verb.takes_files ? "_files" : "()") << "') ;;\n";
+  }
+  out << kZshEnds;
+}
+
+void write_fish_completion(std::ostream& out, const Completions& all) {
+  const std::string wants_verb = R"(__waybill_verb "" help)";
+  out << kFishBegins;
+  write_fish_flags(out, "not " + wants_verb, all.common);
+  for (const CompletedVerb& verb : all.verbs) {
+    const std::string has_verb = "__waybill_verb " + verb.name;
+    out << "complete -c waybill -n " << fish_word(wants_verb) << " -a " << verb.name << " -d "
+        << fish_word(verb.summary) << "\n";
+    if (verb.takes_files) out << "complete -c waybill -n " << fish_word(has_verb) << " -F\n";
+    write_fish_flags(out, has_verb, verb.flags);
+  }
+}
+
+}  // namespace waybill::cli

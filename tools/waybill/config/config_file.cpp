@@ -1,0 +1,424 @@
+#include "config/config_file.hpp"
+
+#include <toml++/toml.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <map>
+#include <sstream>
+
+#include "config/arguments.hpp"
+#include "config/header_options.hpp"
+#include "config/store_list.hpp"
+#include "daemon/reload.hpp"
+#include "waybill/error.hpp"
+#include "waybill/options.hpp"
+
+#ifdef WAYBILL_WITH_SUBSCRIPTIONS
+#include <nlohmann/json.hpp>
+
+#include "subscriptions/fields.hpp"
+#endif
+
+namespace waybill::cli {
+namespace {
+
+constexpr std::string_view kTableSection = "table";
+constexpr std::string_view kRouteSection = "route";
+constexpr std::string_view kSubscriptionSection = "subscription";
+constexpr std::string_view kSourceSection = "source";
+constexpr std::string_view kStoreSection = "store";
+
+/// These keys begin lists of sections, but with a plain value they may be the keys of flags.
+bool is_list_key(std::string_view key) {
+  return key == kStoreSection || key == kSubscriptionSection || key == kSourceSection;
+}
+
+/// Returns the sections that `owner` lists under that key, or nullptr.
+const toml::array* sections_at(const toml::table& owner, std::string_view key) {
+  const toml::node* node = owner.get(key);
+  return is_list_key(key) && node != nullptr && node->is_array_of_tables() ? node->as_array() : nullptr;
+}
+
+/// It is a label of metrics and a word of commands, and can't be taken for a URL or a flag.
+bool is_store_name(std::string_view name) {
+  const auto fits = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.'; };
+  return !name.empty() && name.size() <= 64 && name.front() != '-' && std::all_of(name.begin(), name.end(), fits);
+}
+
+std::string explanation_of(const toml::parse_error& error) {
+  const std::string what{error.description()};
+  // Without a line: the parser decodes ahead of where it stands.
+  if (what.find("utf-8") != std::string::npos) return ": its encoding is not known; save it as UTF-8";
+  return ":" + std::to_string(error.source().begin.line) + ": " + what;
+}
+
+class ConfigFile {
+ public:
+  ConfigFile(std::string path, std::span<const VerbNames> known) : path_(std::move(path)), known_(known) {
+    try {
+      root_ = toml::parse(read_settings(path_, "--config"));
+    } catch (const toml::parse_error& error) {
+      throw ConfigError(path_ + explanation_of(error));
+    }
+  }
+
+  void check_names() const;
+  void give(const toml::table* table, CLI::App& app) const;
+  [[nodiscard]] const toml::table& root() const { return root_; }
+  [[nodiscard]] std::optional<TableModel> read_table(const toml::table& owner) const;
+  [[nodiscard]] std::vector<RouteOptions> read_routes(const toml::table& owner) const;
+  [[nodiscard]] std::vector<std::string> read_sources(const toml::table& owner) const;
+  [[nodiscard]] std::vector<ListedStore> read_stores() const;
+  [[nodiscard]] ConfiguredSubscriptions read_subscriptions() const;
+
+ private:
+  [[noreturn]] void fail(const toml::node& node, const std::string& what) const {
+    throw ConfigError(path_ + ":" + std::to_string(node.source().begin.line) + ": " + what);
+  }
+  [[noreturn]] void fail_unknown(const toml::node& node, const std::string& what, std::string_view name,
+                                 const std::vector<std::string>& candidates) const;
+  [[nodiscard]] const VerbNames* find_verb(std::string_view name) const;
+  void check_table(const toml::table& table, const std::string& place, const std::vector<std::string>& names) const;
+  [[nodiscard]] std::vector<std::string> values(const toml::node& node) const;
+  [[nodiscard]] std::string value(const toml::node& node) const;
+  [[nodiscard]] const toml::table& section(const toml::node& node) const;
+  [[nodiscard]] std::map<std::string, std::string> pairs(const toml::node* node) const;
+  void read_status(const toml::node& node, StatusValues& status) const;
+  [[nodiscard]] RouteOptions read_route(const toml::table& table) const;
+  void read_header_option(const toml::node& node, const char* key, std::string& url) const;
+  [[nodiscard]] ListedStore read_store(const toml::table& table) const;
+
+  std::string path_;
+  std::span<const VerbNames> known_;
+  toml::table root_;
+};
+
+void ConfigFile::fail_unknown(const toml::node& node, const std::string& what, std::string_view name,
+                              const std::vector<std::string>& candidates) const {
+  const std::string near = nearest_name(name, candidates);
+  fail(node, "unknown " + what + " '" + std::string{name} + "'" +
+                 (near.empty() ? std::string{} : "; did you mean '" + near + "'?"));
+}
+
+const VerbNames* ConfigFile::find_verb(std::string_view name) const {
+  const auto found = std::find_if(known_.begin(), known_.end(), [&](const VerbNames& v) { return v.verb == name; });
+  return found == known_.end() ? nullptr : &*found;
+}
+
+void ConfigFile::check_table(const toml::table& table, const std::string& place,
+                             const std::vector<std::string>& names) const {
+  for (const auto& [key, node] : table)
+    if (std::find(names.begin(), names.end(), key.str()) == names.end())
+      fail_unknown(node, "key in " + place, key.str(), names);
+}
+
+/// The whole file, whichever verb runs: a misspelt key must not wait for its verb to be found.
+void ConfigFile::check_names() const {
+  std::vector<std::string> verbs;
+  std::vector<std::string> everywhere;
+  for (const VerbNames& verb : known_) {
+    verbs.emplace_back(verb.verb);
+    everywhere.insert(everywhere.end(), verb.options.begin(), verb.options.end());
+  }
+  for (const auto& [key, node] : root_) {
+    if (key.str() == kTableSection || key.str() == kRouteSection) continue;  // read_…() look at those
+    if (sections_at(root_, key.str()) != nullptr) continue;
+    if (const std::string name{key.str()}; is_list_key(name) && node.is_table())
+      fail(node, std::string{name}.append("s are listed as [[").append(name).append("]], with two brackets"));
+    if (const toml::table* table = node.as_table()) {
+      const VerbNames* verb = find_verb(key.str());
+      if (verb == nullptr) fail_unknown(node, "table", key.str(), verbs);
+      if (verb->options.empty()) continue;  // this build leaves the verb out
+      check_table(*table, "[" + std::string{key.str()} + "]", verb->options);
+    } else if (std::find(everywhere.begin(), everywhere.end(), key.str()) == everywhere.end()) {
+      fail_unknown(node, "key", key.str(), everywhere);
+    }
+  }
+}
+
+std::string ConfigFile::value(const toml::node& node) const {
+  if (const auto text = node.value_exact<std::string>()) return *text;
+  if (const auto flag = node.value_exact<bool>()) return *flag ? "true" : "false";
+  if (const auto number = node.value_exact<std::int64_t>()) return std::to_string(*number);
+  if (!node.is_table() && !node.is_array()) {  // a float, date or time: as TOML writes it
+    std::ostringstream out;
+    node.visit([&out](const auto& inner) { out << inner; });
+    return out.str();
+  }
+  fail(node, "a value must be a text, a number, true or false, or a list of them");
+}
+
+std::vector<std::string> ConfigFile::values(const toml::node& node) const {
+  std::vector<std::string> texts;
+  if (const toml::array* list = node.as_array()) {
+    for (const toml::node& item : *list) texts.push_back(value(item));
+  } else {
+    texts.push_back(value(node));
+  }
+  return texts;
+}
+
+/// Options that have a value already (from a flag, a variable or a table before this one) keep it.
+void ConfigFile::give(const toml::table* table, CLI::App& app) const {
+  if (table == nullptr) return;
+  for (const auto& [key, node] : *table) {
+    if (node.is_table() ||
+        (table == &root_ && (key.str() == kRouteSection || sections_at(root_, key.str()) != nullptr)))
+      continue;
+    CLI::Option* option = app.get_option_no_throw("--" + std::string{key.str()});
+    if (option == nullptr || option->count() > 0 || (table == &root_ && !takes_shared_settings(*option))) continue;
+    try {
+      option->add_result(values(node));
+      option->run_callback();
+    } catch (const CLI::ParseError& error) {
+      fail(node, error.what());
+    }
+  }
+}
+
+const toml::table& ConfigFile::section(const toml::node& node) const {
+  if (const toml::table* table = node.as_table()) return *table;
+  fail(node, "this must be a section of its own, as [table.columns] is");
+}
+
+std::map<std::string, std::string> ConfigFile::pairs(const toml::node* node) const {
+  std::map<std::string, std::string> pairs;
+  if (node == nullptr) return pairs;
+  for (const auto& [key, inner] : section(*node)) {
+    const auto& names = model_columns();
+    if (std::find(names.begin(), names.end(), key.str()) == names.end())
+      fail_unknown(inner, "column of biz_outbox_event", key.str(), names);
+    pairs.emplace(key.str(), value(inner));
+  }
+  return pairs;
+}
+
+void ConfigFile::read_status(const toml::node& node, StatusValues& status) const {
+  const std::map<std::string_view, std::vector<std::string>*> places{
+      {"pending", &status.pending},     {"in_progress", &status.in_progress}, {"retrying", &status.retrying},
+      {"succeeded", &status.succeeded}, {"failed", &status.failed},           {"cancelled", &status.cancelled}};
+  std::vector<std::string> names;
+  for (const auto& [name, place] : places) names.emplace_back(name);
+  std::optional<bool> text;
+  const auto add = [&](const toml::node& one, std::vector<std::string>& place) {
+    if (text && *text != one.is_string()) fail(one, "status values must be all numbers or all texts");
+    text = status.text = one.is_string();
+    place.push_back(one.is_boolean() ? std::string(value(one) == "true" ? "1" : "0") : value(one));
+  };
+  for (const auto& [key, inner] : section(node)) {
+    const auto place = places.find(key.str());
+    if (place == places.end()) fail_unknown(inner, "key in [table.status]", key.str(), names);
+    if (const toml::array* list = inner.as_array())
+      for (const toml::node& one : *list) add(one, *place->second);
+    else
+      add(inner, *place->second);
+  }
+}
+
+std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const {
+  const toml::node* node = owner.get(kTableSection);
+  if (node == nullptr) return std::nullopt;
+  const toml::table& table = section(*node);
+  check_table(table, "[table]",
+              {"name", "layout", "delivery_table", "filter", "order", "key", "time_zone", "existing", "columns",
+               "constants", "paths", "status"});
+  TableModel model;
+  const auto read = [&](std::string_view name, std::string& place) {
+    if (const toml::node* given = table.get(name)) place = value(*given);
+  };
+  read("name", model.table);
+  read("delivery_table", model.delivery_table);
+  read("filter", model.filter);
+  read("order", model.order);
+  read("time_zone", model.time_zone);
+  model.columns = pairs(table.get("columns"));
+  read("layout", model.layout);
+  if (const toml::node* key = table.get("key")) model.key = values(*key);
+  if (const toml::node* existing = table.get("existing")) {
+    model.skip_existing = value(*existing) == "skip";
+    if (!model.skip_existing && value(*existing) != "deliver") fail(*existing, "existing is \"deliver\" or \"skip\"");
+  }
+  model.paths = pairs(table.get("paths"));
+  model.constants = pairs(table.get("constants"));
+  if (const toml::node* status = table.get("status")) read_status(*status, model.status);
+  try {
+    require_valid(model);
+  } catch (const ConfigError& error) {
+    fail(*node, error.what());
+  }
+  return model;
+}
+
+unsigned worker_count(const std::string& text) {
+  int count = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+  if (error != std::errc{} || end != text.data() + text.size() || count < 1 || count > static_cast<int>(kMostWorkers))
+    throw ConfigError("'" + text + "' is no number of threads from 1 to " + std::to_string(kMostWorkers));
+  return static_cast<unsigned>(count);
+}
+
+/// Throws ConfigError for a value that does not fit.
+void set_route_key(RouteOptions& route, std::string_view key, const std::string& value) {
+  if (key == "match")
+    route.pattern = RoutePattern::parse(value);
+  else if (key == "to")
+    route.url = value;
+  else if (key == "workers")
+    route.workers = worker_count(value);
+  else if (key != kHeaderKey && key != kBearerTokenKey)
+    route.policy.set(key, value);
+}
+
+RouteOptions ConfigFile::read_route(const toml::table& table) const {
+  std::vector<std::string> names{"match", "to", "workers", kHeaderKey, kBearerTokenKey};
+  names.insert(names.end(), DeliveryPolicy::kKeys.begin(), DeliveryPolicy::kKeys.end());
+  check_table(table, "[[route]]", names);
+  RouteOptions route;
+  for (const auto& [key, node] : table) {
+    const std::string text = key.str() == kHeaderKey ? "" : value(node);
+    try {
+      set_route_key(route, key.str(), text);
+    } catch (const ConfigError& error) {
+      fail(node, std::string(key.str()) + ": " + error.what());
+    }
+  }
+  if (route.url.empty()) fail(table, "a [[route]] says where: to = \"URL\", such as to = \"stdout:\"");
+  for (const char* key : {kHeaderKey, kBearerTokenKey})
+    if (const toml::node* node = table.get(key)) read_header_option(*node, key, route.url);
+  return route;
+}
+
+void ConfigFile::read_header_option(const toml::node& node, const char* key, std::string& url) const {
+  const bool is_list = std::string_view{key} == kHeaderKey;
+  const std::vector<std::string> given = is_list ? values(node) : std::vector{value(node)};
+  try {
+    if (Url::parse(url).option(key) != nullptr) throw ConfigError("`to` has this option, too; keep one of them");
+    set_header_option(url, key, is_list ? header_lines(given) : given.front());
+  } catch (const ConfigError& error) {
+    fail(node, std::string{key} + ": " + error.what());
+  }
+}
+
+std::vector<RouteOptions> ConfigFile::read_routes(const toml::table& owner) const {
+  std::vector<RouteOptions> routes;
+  const toml::node* node = owner.get(kRouteSection);
+  if (node == nullptr) return routes;
+  const toml::array* list = node->as_array();
+  if (list == nullptr || !list->is_homogeneous<toml::table>())
+    fail(*node, "routes are sections of their own: [[route]], with two brackets");
+  for (const toml::node& one : *list) routes.push_back(read_route(*one.as_table()));
+  if (owner["to"] || owner["relay"]["to"])
+    fail(*node, "routes are given twice, as `to` and as [[route]]: keep one of them");
+  return routes;
+}
+
+std::vector<std::string> ConfigFile::read_sources(const toml::table& owner) const {
+  std::vector<std::string> urls;
+  const toml::array* list = sections_at(owner, kSourceSection);
+  if (list == nullptr && &owner != &root_ && owner.contains(kSourceSection))
+    fail(owner, "the sources of a store are listed as [[store.source]], with two brackets");
+  if (list == nullptr) return urls;
+  for (const toml::node& one : *list) {
+    check_table(*one.as_table(), "[[source]]", {"url"});
+    const toml::node* url = one.as_table()->get("url");
+    if (url == nullptr) fail(one, R"(a [[source]] has a URL, such as url = "nats://localhost/orders.>")");
+    urls.push_back(value(*url));
+  }
+  return urls;
+}
+
+ListedStore ConfigFile::read_store(const toml::table& table) const {
+  check_table(table, "[[store]]", {"name", "url", "route", "source", "table"});
+  const toml::node* name = table.get("name");
+  const toml::node* url = table.get("url");
+  if (name == nullptr || url == nullptr)
+    fail(table, R"(a [[store]] has a name and a URL, such as name = "eu" and url = "sqlite:eu.db")");
+  ListedStore store{value(*name), value(*url), read_table(table), read_routes(table), read_sources(table)};
+  if (!is_store_name(store.name)) fail(*name, "a store's name is 1 to 64 letters, digits and -._, and no - first");
+  try {
+    (void)Url::parse(store.url);
+  } catch (const ConfigError& error) {
+    fail(*url, error.what());
+  }
+  return store;
+}
+
+ConfiguredSubscriptions ConfigFile::read_subscriptions() const {
+  ConfiguredSubscriptions all;
+  const toml::array* list = sections_at(root_, kSubscriptionSection);
+  if (list == nullptr) return all;
+#ifdef WAYBILL_WITH_SUBSCRIPTIONS
+  for (const toml::node& one : *list) {
+    check_table(*one.as_table(), "[[subscription]]", subscription_keys());
+    nlohmann::json fields;
+    for (const auto& [key, inner] : *one.as_table()) {
+      const auto number = inner.value_exact<std::int64_t>();
+      fields[key.str()] = inner.is_array() ? nlohmann::json(values(inner))
+                          : number         ? nlohmann::json(*number)
+                                           : nlohmann::json(value(inner));
+    }
+    try {
+      all.emplace_back(read_subscription(fields), read_subscription_start(fields, SystemClock{}.now()));
+    } catch (const ConfigError& error) {
+      fail(one, error.what());
+    }
+    const std::string& name = all.back().first.name;
+    if (std::any_of(all.begin(), all.end() - 1, [&](const auto& earlier) { return earlier.first.name == name; }))
+      fail(one, "two subscriptions are named '" + name + "'");
+  }
+  return all;
+#else
+  fail(*list, "this build has no subscriptions; build with -DWAYBILL_WITH_SUBSCRIPTIONS=ON");
+#endif
+}
+
+std::vector<ListedStore> ConfigFile::read_stores() const {
+  std::vector<ListedStore> stores;
+  const toml::array* list = sections_at(root_, kStoreSection);
+  if (list == nullptr) return stores;
+  for (const toml::node& one : *list) {
+    if (stores.size() == kMostStores) fail(one, "a file lists " + std::to_string(kMostStores) + " stores at most");
+    ListedStore store = read_store(*one.as_table());
+    for (const ListedStore& earlier : stores) {
+      if (earlier.name == store.name) fail(one, "two stores are named '" + store.name + "'");
+      // One database may have several tables to deliver from.
+      if (earlier.url == store.url && !earlier.table && !store.table)
+        fail(one, "the stores '" + earlier.name + "' and '" + store.name + "' have the same URL");
+    }
+    stores.push_back(std::move(store));
+  }
+  return stores;
+}
+
+}  // namespace
+
+std::vector<std::string> option_names(const CLI::App& app) {
+  std::vector<std::string> names;
+  for (const CLI::Option* option : app.get_options())
+    for (const std::string& name : option->get_lnames())
+      if (name != "help" && name != "config") names.push_back(name);
+  return names;
+}
+
+void apply_config(const std::string& path, const Verb& verb, std::span<const VerbNames> known, CLI::App& app,
+                  CommonOptions& common) {
+  const ConfigFile file{path, known};
+  file.check_names();
+  const CLI::Option* to = app.get_option_no_throw("--to");
+  const bool to_given = to != nullptr && to->count() > 0;
+  file.give(file.root()[verb.name].as_table(), app);
+  file.give(&file.root(), app);
+  if (!verb.also_table.empty()) file.give(file.root()[verb.also_table].as_table(), app);
+  common.store_in_file = file.root()[verb.name]["store"].value_or(file.root()["store"].value_or(std::string{}));
+  common.table = file.read_table(file.root());
+  common.routes = file.read_routes(file.root());
+  common.subscriptions = file.read_subscriptions();
+  common.sources = file.read_sources(file.root());
+  common.listed = file.read_stores();
+  choose_store(common, to_given);
+}
+
+}  // namespace waybill::cli

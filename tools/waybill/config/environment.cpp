@@ -1,0 +1,121 @@
+#include "config/environment.hpp"
+
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <map>
+#include <sstream>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "config/arguments.hpp"
+#include "waybill/error.hpp"
+#include "waybill/options.hpp"
+#include "waybill/routing.hpp"
+
+namespace waybill::cli {
+namespace {
+
+// Names are kept without it in this file.
+constexpr std::string_view kVariablePrefix = "WAYBILL_";
+
+/// Names with another meaning: what exec: hands to programs, what other parts read, what Kubernetes makes of a service
+/// named waybill or waybill-*, and ENV, which by custom says "production".
+bool is_reserved_variable(std::string_view name) {
+  constexpr std::array<std::string_view, 14> kReserved{
+      "EVENT_*", "AGGREGATE_*", "ATTEMPT", "*_PASSWORD", "RELOAD_FD",      "TOKEN",        "URL",
+      "PORT",    "PORT_*",      "*_PORT",  "*_PORT_*",   "*_SERVICE_HOST", "SERVICE_HOST", "ENV"};
+  return std::any_of(kReserved.begin(), kReserved.end(), [&](std::string_view glob) { return glob_match(glob, name); });
+}
+
+/// An empty variable counts as unset: that is what compose makes of ${UNSET}.
+std::map<std::string, std::string> given_variables() {
+  std::map<std::string, std::string> given;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    std::string_view text = *entry;
+    if (!text.starts_with(kVariablePrefix)) continue;
+    text.remove_prefix(kVariablePrefix.size());
+    text = text.substr(0, text.find_last_not_of("\r\n") + 1);  // of a secret that was a file
+    const std::size_t equals = text.find('=');
+    if (equals != std::string_view::npos && equals + 1 < text.size() && !is_reserved_variable(text.substr(0, equals)))
+      given.emplace(text.substr(0, equals), text.substr(equals + 1));
+  }
+  return given;
+}
+
+std::string as_variable(std::string name) {
+  for (char& c : name) c = c == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return name;
+}
+
+/// The strongest first. A name without a verb sets up a service: it must not narrow the `list` or widen the `cancel`
+/// that somebody runs in the same container.
+std::vector<std::string> variables_of(const Verb& verb, const CLI::Option& option) {
+  const bool is_service = verb.name == "relay" || verb.name == "work" || verb.name == "serve" || verb.name == "consume";
+  std::vector<std::string> names;
+  for (const std::string& flag : option.get_lnames()) {
+    if (flag == "help") continue;
+    names.push_back(as_variable(std::string{verb.name} + "-" + flag));
+    if ((is_service && takes_shared_settings(option)) || option.get_group() == kCommonGroup || flag == "to" ||
+        flag == "otlp")
+      names.push_back(as_variable(flag));
+    if (!verb.also_table.empty()) names.push_back(as_variable(std::string{verb.also_table} + "-" + flag));
+  }
+  return names;
+}
+
+std::vector<std::string> variables_of(const Verb& verb, const CLI::App& app) {
+  std::vector<std::string> names;
+  for (const CLI::Option* option : app.get_options())
+    for (const std::string& name : variables_of(verb, *option)) names.push_back(name);
+  return names;
+}
+
+/// A flag that may be repeated takes one value a line: URLs and policies have commas and blanks of their own.
+void give_variable(CLI::Option& option, const std::string& name, const std::string& value) {
+  std::istringstream lines{value};
+  try {
+    for (std::string line; std::getline(lines, line);) {
+      if (line.ends_with('\r')) line.pop_back();
+      if (!line.empty()) option.add_result(line);
+    }
+    option.run_callback();
+  } catch (const CLI::ParseError& error) {
+    throw ConfigError(std::string{kVariablePrefix} + name + ": " + error.what());
+  }
+}
+
+bool some_verb_reads(const std::string& name) {
+  const std::vector<VerbApp> verbs = all_verbs();
+  return std::any_of(verbs.begin(), verbs.end(), [&](const VerbApp& one) {
+    const std::vector<std::string> names = variables_of(*one.verb, *one.app);
+    return std::find(names.begin(), names.end(), name) != names.end();
+  });
+}
+
+}  // namespace
+
+void apply_environment(const Verb& verb, CLI::App& app, CommonOptions& common) {
+  const std::map<std::string, std::string> given = given_variables();
+  if (given.empty()) return;
+  const std::string prefix{kVariablePrefix};
+  for (CLI::Option* option : app.get_options())
+    for (const std::string& name : variables_of(verb, *option)) {
+      if (option->count() > 0 || !given.contains(name)) continue;
+      give_variable(*option, name, given.at(name));
+      if (option->check_lname("store")) common.store_variable = prefix + name;
+    }
+  // Unlike a key of the file, an unknown name is no error: the environment is not ours alone.
+  const std::vector<std::string> known = variables_of(verb, app);
+  for (const auto& [name, value] : given) {
+    const std::string near = nearest_name(name, known);
+    if (!near.empty() && near != name && !some_verb_reads(name))
+      common.warnings.push_back(prefix + name + " is no setting; did you mean " + prefix + near + "?");
+  }
+}
+
+}  // namespace waybill::cli

@@ -1,0 +1,64 @@
+#include "config/route_arguments.hpp"
+
+#include <CLI/CLI.hpp>
+
+#include "config/arguments.hpp"
+#include "waybill/detail/route_state.hpp"
+
+namespace waybill::cli {
+namespace {
+
+bool is_bare_url(std::string_view text, const TransportRegistry& transports) {
+  const auto colon = text.find(':');
+  if (colon == std::string_view::npos) return false;
+  if (transports.knows(text.substr(0, colon))) return true;
+  return text.substr(colon).starts_with("://") && text.find('=') > colon;
+}
+
+/// Text that starts with a scheme is a URL that takes every event. Anything else is split at its first '='.
+RouteOptions parse_route(std::string_view text, const TransportRegistry& transports) {
+  if (is_bare_url(text, transports)) return {RoutePattern{}, std::string{text}};
+  const auto equals = text.find('=');
+  // In an address that lacks its scheme, what follows the = is the value of an option, and may be a secret.
+  const bool has_query = text.find('?') < equals && !is_bare_url(text.substr(equals + 1), transports);
+  if (equals == std::string_view::npos || has_query)
+    throw ConfigError("--to '" + redact_url(text.substr(0, has_query ? text.find('?') : text.size())) +
+                      (has_query ? "?***" : "") + "' is no [PATTERN=]URL; this build delivers to: " +
+                      transports.schemes() + ", as in --to stdout: or --to 'order.*=stdout:'");
+  return {RoutePattern::parse(text.substr(0, equals)), std::string{text.substr(equals + 1)}};
+}
+
+void add_upkeep_time(CLI::App& app, const std::string& name, std::optional<Duration>& target, const std::string& help,
+                     std::optional<Duration> never = {}) {
+  const auto read = [&target, name, never](const std::string& text) {
+    target = text == "never" ? never : parse_duration(text);
+    if (text == "never" || (target && *target > Duration{0} && *target <= DurationRange{}.max)) return;
+    throw CLI::ValidationError(name, "'" + text + "' is no duration above 0 and up to " +
+                                         format_duration(DurationRange{}.max) + "; write it like 12h or 30d, or never");
+  };
+  app.add_option_function<std::string>(name, read, help)->type_name("DURATION");
+}
+
+}  // namespace
+
+std::vector<RouteOptions> chosen_routes(const std::vector<std::string>& to, const Session& session) {
+  std::vector<RouteOptions> routes;
+  if (to.empty() || session.common.has_own_routes)
+    routes = session.common.routes;
+  else
+    for (const std::string& text : to) routes.push_back(parse_route(text, session.transports));
+  arrange_routes(routes, [&](const std::string& url) { session.transports.check(url); });
+  return routes;
+}
+
+void add_maintenance_options(CLI::App& app, MaintenanceOptions& options) {
+  add_upkeep_time(app, "--archive-after", options.retention.archive_after,
+                  "move events to the archive so long after they have finished; default: never");
+  add_upkeep_time(app, "--purge-after", options.retention.purge_after,
+                  "delete events so long after they have finished, archived or not; default: never");
+  add_upkeep_time(app, "--upkeep-every", options.every,
+                  "how often to do that and the daily counts, or never; default: 10m, less for short ages",
+                  Duration{0});
+}
+
+}  // namespace waybill::cli

@@ -1,0 +1,18 @@
+#pragma once
+// Routes and their maintenance, as flags and the configuration file give them.
+
+#include <string>
+#include <vector>
+
+#include "session.hpp"
+
+namespace waybill::cli {
+
+/// Returns the routes of `--to [PATTERN=]URL`, or without any those of the configuration file, in the order in which
+/// they are tried. A [[store]] keeps its own. Throws ConfigError.
+[[nodiscard]] std::vector<RouteOptions> chosen_routes(const std::vector<std::string>& to, const Session& session);
+
+/// Adds --archive-after, --purge-after and --upkeep-every.
+void add_maintenance_options(CLI::App& app, MaintenanceOptions& options);
+
+}  // namespace waybill::cli

@@ -1,0 +1,85 @@
+#include "config/warnings.hpp"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <array>
+
+#include "config/command_line.hpp"
+#include "session.hpp"
+#include "waybill/error.hpp"
+#include "waybill/quoting.hpp"
+#include "waybill/redaction.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::cli {
+namespace {
+
+bool names_secret_file(std::string_view option) {
+  constexpr std::array<std::string_view, 6> kEndings{"password_file", "token_file",  "secret_file",
+                                                     "key_file",      "header_file", "creds_file"};
+  return std::any_of(kEndings.begin(), kEndings.end(), [&](std::string_view end) { return option.ends_with(end); });
+}
+
+/// The first {name}; empty: none. ${name} is a shell's.
+std::string_view first_placeholder(std::string_view text) {
+  for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', open + 1)) {
+    const std::size_t close = text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_", open + 1);
+    if (close < text.size() && text[close] == '}' && close > open + 1 && !text.substr(0, open).ends_with('$'))
+      return text.substr(open, close - open + 1);
+  }
+  return {};
+}
+
+}  // namespace
+
+void warn_if_all_may_read(const LogSink& log, const std::string& path) {
+  struct stat file {};
+  if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode) || (file.st_mode & S_IROTH) == 0) return;
+  log(LogLevel::warning,
+      "'" + path + "' holds secrets, and every user may read it; run: chmod o-rwx " + shell_operand(path));
+}
+
+void warn_of_url(const LogSink& log, std::string_view text) {
+  Url url;
+  try {
+    url = Url::parse(text);
+  } catch (const ConfigError&) {
+    return;  // who opens it has the message
+  }
+  for (const auto& [option, value] : url.query)
+    if (names_secret_file(option)) warn_if_all_may_read(log, value);
+  // These refuse a name that they don't know.
+  if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
+  std::erase_if(url.query, [](const auto& option) { return option.first == "template"; });
+  const std::string shown = url.redacted();
+  if (const std::string_view name = first_placeholder(shown); !name.empty())
+    log(LogLevel::warning, std::string{name} + " in '" + shown +
+                               "' is taken as text: only HTTP and brokers fill in {topic}, {event_type} and "
+                               "{routing_key}");
+}
+
+void warn_of_settings(const Session& session) {
+  const CommonOptions& common = session.common;
+  const LogSink log = session.log();
+  for (const std::string& warning : common.warnings) log(LogLevel::warning, warning);
+  // Who names a file may have forgotten the variable, and be about to purge another store.
+  if (!common.store_variable.empty() && !common.store_in_file.empty() && common.store_in_file != common.store &&
+      is_among_arguments(common.config))
+    log(LogLevel::warning,
+        common.store_variable + " wins over the store in '" + common.config + "': using " + session.store_name());
+  warn_of_url(log, common.store);
+  const auto has_secret = [](const RouteOptions& route) { return !secrets_of_url(route.url).empty(); };
+  bool lists_secret = false;
+  for (const ListedStore& store : common.listed) {
+    warn_of_url(log, store.url);
+    lists_secret = lists_secret || !secrets_of_url(store.url).empty() ||
+                   std::any_of(store.routes.begin(), store.routes.end(), has_secret);
+  }
+  if (lists_secret || !secrets_of_url(common.store_in_file).empty() ||
+      std::any_of(common.routes.begin(), common.routes.end(), has_secret))
+    warn_if_all_may_read(log, common.config);
+}
+
+}  // namespace waybill::cli

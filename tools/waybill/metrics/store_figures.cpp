@@ -1,0 +1,244 @@
+#include "metrics/store_figures.hpp"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <nlohmann/json.hpp>
+
+#include "metrics/subscription_figures.hpp"
+#include "waybill/backlog_age.hpp"
+#include "waybill/writer_findings.hpp"
+
+namespace waybill::server {
+namespace {
+
+using Type = MetricsPage::Type;
+
+using Json = nlohmann::json;
+
+constexpr std::chrono::seconds kPause{1};
+constexpr std::chrono::minutes kRememberEvery{1};
+constexpr std::chrono::minutes kFindEvery{1};
+constexpr std::string_view kNote = "figures";
+
+double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
+
+/// 0 when there is no such file.
+double size_of(const std::string& file) {
+  std::error_code none;
+  const auto size = std::filesystem::file_size(file, none);
+  return none ? 0 : static_cast<double>(size);
+}
+
+/// The number behind `key` in a file of /proc; nullopt when there is none.
+std::optional<double> number_in(const char* file, const std::string& key) {
+  std::ifstream stream(file);
+  for (std::string word; stream >> word;)
+    if (double value = 0; word == key && stream >> value) return value;
+  return std::nullopt;
+}
+
+}  // namespace
+
+StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, Keep keep)
+    : open_(std::move(open)), file_(std::move(file)), log_(std::move(log)), memory_(memory), keep_(std::move(keep)) {
+  counting_.start([this](bool /*woken*/) {
+    const auto begun = std::chrono::steady_clock::now();
+    look();
+    return pause_after_count(std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - begun));
+  });
+}
+
+Duration pause_after_count(Duration took) {
+  const Duration pause = std::max<Duration>(kPause, 100 * took);
+  return took < std::chrono::seconds{1} ? std::min<Duration>(pause, std::chrono::seconds{10}) : pause;
+}
+
+void StoreFigures::look() noexcept {
+  std::string problem;
+  try {
+    if (store_ == nullptr) store_ = open_();
+    if (memory_ == Memory::store && latest() == nullptr) recall();
+    auto figures = std::make_shared<Figures>();
+    figures->time = store_->now();
+    figures->stats = store_->stats({});
+    figures->backlog = aged_backlog(*store_);
+    figures->by_channel = store_->backlog_by_channel();
+    figures->subscriptions = count_subscriptions(*store_);
+    if (const auto now = std::chrono::steady_clock::now(); now >= find_again_) {
+      findings_ = writer_findings(*store_);
+      find_again_ = now + kFindEvery;
+    }
+    figures->findings = findings_;
+    figures->losses = read_losses(*store_);
+    publish(std::move(figures));
+    if (memory_ == Memory::store) remember();
+  } catch (const std::exception& error) {
+    problem = error.what();
+    store_.reset();
+  }
+  if (problem.empty()) return;
+  const std::lock_guard lock(mutex_);
+  if (problem_.empty() && log_) log_(LogLevel::warning, "counting the store's events: " + problem);
+  problem_ = std::move(problem);
+}
+
+void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
+  const std::lock_guard lock(mutex_);
+  timeline_.add(figures->time, figures->stats);
+  latest_ = std::move(figures);
+  problem_.clear();
+  counted_.notify_all();
+}
+
+/// What the process before has kept; what is quickly counted is counted.
+void StoreFigures::recall() {
+  const Json note = Json::parse(store_->note(kNote).value_or(""), nullptr, false);
+  if (!note.is_object()) return;
+  auto figures = std::make_shared<Figures>();
+  std::vector<Timeline::Row> timeline;
+  try {
+    Stats& stats = figures->stats;
+    figures->time = Timestamp{Duration{note.at("time").get<std::int64_t>()}};
+    note.at("by_status").get_to(stats.by_status);
+    note.at("dead").get_to(stats.dead);
+    note.at("archived").get_to(stats.archived);
+    note.at("purged").get_to(stats.purged);
+    note.at("dropped").get_to(stats.dropped);
+    note.at("timeline").get_to(timeline);
+  } catch (const Json::exception&) {
+    return;  // another version's
+  }
+  figures->backlog = store_->backlog();
+  figures->stats.oldest_pending = figures->backlog.oldest;
+  figures->by_channel = store_->backlog_by_channel();
+  {
+    const std::lock_guard lock(mutex_);
+    timeline_.restore(timeline);
+  }
+  publish(std::move(figures));
+}
+
+void StoreFigures::remember() {
+  const auto figures = latest();
+  if (figures->time < remembered_ + kRememberEvery) return;
+  remembered_ = figures->time;
+  const Stats& stats = figures->stats;
+  Json note{{"time", figures->time.time_since_epoch().count()},
+            {"by_status", stats.by_status},
+            {"dead", stats.dead},
+            {"archived", stats.archived},
+            {"purged", stats.purged},
+            {"dropped", stats.dropped}};
+  {
+    const std::lock_guard lock(mutex_);
+    note["timeline"] = timeline_.rows();
+  }
+  try {
+    store_->set_note(kNote, note.dump());
+    if (keep_) keep_(*store_, *figures);
+  } catch (const StorageError&) {
+    // Then the next server counts before it answers. A store that is away is told of by the next count.
+  }
+}
+
+std::shared_ptr<const Figures> StoreFigures::latest(Duration patience) const {
+  std::unique_lock lock(mutex_);
+  counted_.wait_for(lock, patience, [this] { return latest_ != nullptr; });
+  return latest_;
+}
+
+std::vector<Activity> StoreFigures::activity(std::chrono::minutes step, std::size_t count) const {
+  const std::lock_guard lock(mutex_);
+  return timeline_.last(step, count);
+}
+
+std::string StoreFigures::problem() const {
+  const std::lock_guard lock(mutex_);
+  return problem_;
+}
+
+void StoreFigures::write_file(MetricsPage& page) const {
+  if (file_.path.empty()) return;
+  const auto gauge = [&page](std::string_view name, std::string_view help, double value) {
+    page.metric(name, Type::gauge, help).sample(value);
+  };
+  gauge("waybill_store_file_bytes", "Size of the SQLite file.", size_of(file_.path));
+  std::error_code is_gone;
+  const std::string target = std::filesystem::canonical(file_.path, is_gone).string();  // of a symbolic link
+  gauge("waybill_store_wal_bytes", "Size of its write-ahead log.", is_gone ? 0 : size_of(target + "-wal"));
+  if (file_.syncs != nullptr)
+    page.metric("waybill_store_syncs_total", Type::counter,
+                "Syncs by this process: one a commit (none with synchronous=normal), three a checkpoint.")
+        .sample(static_cast<double>(file_.syncs()));
+  if (file_.max_events != 0)
+    gauge("waybill_store_limit_events", "The URL's max_events, a bound on unfinished events.",
+          static_cast<double>(file_.max_events));
+  if (file_.max_bytes != 0)
+    gauge("waybill_store_limit_bytes", "The URL's max_bytes: three quarters for the file, one for its log.",
+          static_cast<double>(file_.max_bytes));
+}
+
+void StoreFigures::write(MetricsPage& page) const {
+  page.metric("waybill_store_up", Type::gauge, "1 when the store answered the last time.")
+      .sample(problem().empty() ? 1 : 0);
+  write_file(page);
+  const auto figures = latest();
+  if (figures == nullptr) return;
+  const Stats& stats = figures->stats;
+  page.metric("waybill_events", Type::gauge, "Events in the table, by status.");
+  for (const Status status : kAllStatuses)
+    page.sample(static_cast<double>(stats.of(status)), {{"status", to_string(status)}});
+  const auto count = [&page](std::string_view name, Type type, std::string_view help, std::uint64_t value) {
+    page.metric(name, type, help).sample(static_cast<double>(value));
+  };
+  count("waybill_dead_events", Type::gauge, "Failed events that nothing tries again.", stats.dead);
+  count("waybill_archived_events", Type::gauge, "Events in the archive table.", stats.archived);
+  count("waybill_events_purged_total", Type::counter, "Finished events removed for good.", stats.purged);
+  count("waybill_events_dropped_total", Type::counter, "Undelivered events removed by a full buffer.", stats.dropped);
+  count("waybill_events_accepted_total", Type::counter, "All events ever accepted: the sum of the above but the dead.",
+        accepted(stats));
+  std::uint64_t lost = 0;
+  for (const SourceLosses& source : figures->losses) lost += source.messages + source.uncounted;
+  count("waybill_source_lost_messages_total", Type::counter,
+        "Messages that brokers could no longer give to consume; a loss of unknown size counts as one.", lost);
+  count("waybill_backlog_events", Type::gauge, "Events pending, in progress, or to be tried again.",
+        figures->backlog.depth());
+  const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};
+  page.metric("waybill_backlog_age_seconds", Type::gauge, "Age of the oldest event of the backlog; 0 without one.")
+      .sample(std::max(0.0, seconds(age)));
+  page.metric("waybill_table_findings", Type::gauge, "What other programs have got wrong in the table; see doctor.");
+  for (const Finding::Level level : {Finding::Level::warning, Finding::Level::error}) {
+    const auto is_it = [level](const Finding& finding) { return finding.level == level; };
+    page.sample(static_cast<double>(std::count_if(figures->findings.begin(), figures->findings.end(), is_it)),
+                {{"level", level == Finding::Level::error ? "error" : "warning"}});
+  }
+  page.metric("waybill_store_counted_timestamp_seconds", Type::gauge, "When these events were counted.")
+      .sample(seconds(figures->time.time_since_epoch()));
+  write_subscriptions(figures->subscriptions, figures->time, page);
+}
+
+void write_process(MetricsPage& page) {
+  rusage usage{};
+  ::getrusage(RUSAGE_SELF, &usage);
+  const auto cpu = [](const timeval& time) {
+    return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
+  };
+  page.metric("process_cpu_seconds_total", Type::counter, "User and system time.")
+      .sample(cpu(usage.ru_utime) + cpu(usage.ru_stime));
+  if (const auto kilobytes = number_in("/proc/self/status", "VmRSS:"))
+    page.metric("process_resident_memory_bytes", Type::gauge, "Resident memory.").sample(*kilobytes * 1024);
+  std::error_code none;
+  const std::filesystem::directory_iterator files("/proc/self/fd", none);
+  if (!none)
+    page.metric("process_open_fds", Type::gauge, "Open files and sockets.")
+        .sample(static_cast<double>(std::distance(begin(files), end(files))));
+  if (const auto bytes = number_in("/proc/self/io", "write_bytes:"))
+    page.metric("waybill_process_written_bytes_total", Type::counter, "Bytes this process made the disks write.")
+        .sample(*bytes);
+}
+
+}  // namespace waybill::server

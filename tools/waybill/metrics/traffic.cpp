@@ -1,0 +1,76 @@
+#include "metrics/traffic.hpp"
+
+#include <algorithm>
+
+#include "waybill/forwarding_repository.hpp"
+
+namespace waybill::server {
+namespace {
+
+constexpr std::array<std::string_view, 5> kClasses{"1xx", "2xx", "3xx", "4xx", "5xx"};
+constexpr std::array<std::string_view, 3> kResults{"inserted", "duplicate", "conflict"};  // as AppendStatus
+constexpr std::chrono::seconds kRefusalHolds{30};
+
+class CountingStore final : public ForwardingRepository {
+ public:
+  CountingStore(std::unique_ptr<IEventRepository> inner, Traffic& traffic)
+      : ForwardingRepository(std::move(inner)), traffic_(traffic) {}
+
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
+    try {
+      std::vector<AppendResult> results = inner_->append(events);
+      traffic_.taken(results);
+      return results;
+    } catch (const StorageError& error) {
+      traffic_.refused(error);
+      throw;
+    }
+  }
+
+ private:
+  Traffic& traffic_;
+};
+
+}  // namespace
+
+Traffic::Traffic(LogSink log)
+    : requests_({"waybill_http_requests_total", "Requests answered, by class of status.", "code", kClasses}),
+      events_({"waybill_events_taken_total",
+               "Events that came in by HTTP: inserted, or duplicate and conflict, which change nothing.", "result",
+               kResults}),
+      log_(std::move(log)) {}
+
+void Traffic::answered(unsigned status) noexcept { requests_.add(std::clamp(status / 100, 1U, 5U) - 1); }
+
+void Traffic::taken(std::span<const AppendResult> results) noexcept {
+  for (const AppendResult& result : results) events_.add(static_cast<std::size_t>(result.status));
+  const auto is_inserted = [](const AppendResult& result) { return result.status == AppendStatus::inserted; };
+  const std::lock_guard lock{mutex_};
+  if (refusal_ && std::any_of(results.begin(), results.end(), is_inserted)) refusal_.reset();
+}
+
+void Traffic::refused(const StorageError& error) {
+  const ErrorCode code = error.code();
+  if (code == ErrorCode::invalid) return;  // the sender's fault, who is told
+  log_.tell(LogLevel::warning, "the store takes no events (" + std::string{to_string(code)} + "): " + error.what());
+  if (code != ErrorCode::full && code != ErrorCode::denied) return;  // the others pass, or show when it is read
+  const std::lock_guard lock{mutex_};
+  refusal_ = code;
+  refused_at_ = std::chrono::steady_clock::now();
+}
+
+std::optional<ErrorCode> Traffic::refusal() const {
+  const std::lock_guard lock{mutex_};
+  return std::chrono::steady_clock::now() - refused_at_ < kRefusalHolds ? refusal_ : std::nullopt;
+}
+
+void Traffic::write(MetricsPage& page) const {
+  requests_.write(page);
+  events_.write(page);
+}
+
+std::unique_ptr<IEventRepository> count_events(std::unique_ptr<IEventRepository> store, Traffic& traffic) {
+  return std::make_unique<CountingStore>(std::move(store), traffic);
+}
+
+}  // namespace waybill::server

@@ -1,0 +1,36 @@
+#pragma once
+// What a running relay or server says to those who watch it.
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "metrics/prometheus.hpp"
+#include "server/access.hpp"
+#include "server/http_server.hpp"
+
+namespace waybill::server {
+
+/// /metrics for Prometheus, /livez (the process runs) and /readyz (503 while it does not do its work). Thread-safe.
+class WatchPages {
+ public:
+  /// Both are called from many threads at once.
+  struct Sources {
+    std::function<void(MetricsPage& page)> write;
+    std::function<std::string()> problem;  ///< why the work is not done; empty: it is
+  };
+  /// With `access`, metrics are only for those who may read.
+  explicit WatchPages(Sources sources, std::optional<Access> access = {})
+      : sources_(std::move(sources)), access_(std::move(access)) {}
+
+  /// nullopt: it is about another page.
+  [[nodiscard]] std::optional<HttpResponse> answer(const HttpRequest& request) const;
+
+ private:
+  [[nodiscard]] HttpResponse metrics(const HttpRequest& request) const;
+
+  Sources sources_;
+  std::optional<Access> access_;
+};
+
+}  // namespace waybill::server

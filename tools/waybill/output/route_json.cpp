@@ -1,0 +1,85 @@
+#include "output/route_json.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+namespace waybill::cli {
+namespace {
+
+using nlohmann::ordered_json;
+
+ordered_json time_or_null(std::optional<Timestamp> time) {
+  return time ? ordered_json(format_time(*time)) : ordered_json();
+}
+
+ordered_json relay_json(const ListedRelay& relay, const RelayList& list) {
+  ordered_json routes = ordered_json::array();
+  for (const ListedRoute& route : relay.routes)
+    routes.push_back({{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
+  ordered_json sources = ordered_json::array();
+  for (const ListedSource& source : relay.sources)
+    sources.push_back({{"source", source.name},
+                       {"trouble", source.trouble},
+                       {"lag", source.lag ? ordered_json(*source.lag) : ordered_json()},
+                       {"behind_since", time_or_null(source.behind_since)}});
+  return {{"owner", relay.owner},
+          {"host", relay.host},
+          {"pid", relay.pid},
+          {"version", relay.version},
+          {"started", format_time(relay.started)},
+          {"routes", std::move(routes)},
+          {"sources", std::move(sources)},
+          {"state", relay.running ? "running" : "lost"},
+          {"seen", format_time(relay.seen)},
+          {"lease_s", std::chrono::duration<double>(relay.lease).count()},
+          {"workers", relay.workers()},
+          {"leases", list.leases_of(relay)}};
+}
+
+}  // namespace
+
+ordered_json relays_json(const RelayList& list) {
+  ordered_json relays = ordered_json::array();
+  for (const ListedRelay& relay : list.relays) relays.push_back(relay_json(relay, list));
+  ordered_json leases = ordered_json::array();
+  for (const LeaseHolder& holder : list.leases)
+    leases.push_back({{"owner", holder.owner},
+                      {"events", holder.events},
+                      {"expired", holder.expired},
+                      {"since", time_or_null(holder.since)},
+                      {"until", time_or_null(holder.until)}});
+  return {{"now", format_time(list.now)},
+          {"relays", std::move(relays)},
+          {"leases", std::move(leases)},
+          {"more_leases", list.more_leases}};
+}
+
+ordered_json commanded_json(const std::vector<CommandedRoute>& routes) {
+  ordered_json list = ordered_json::array();
+  for (const CommandedRoute& one : routes)
+    list.push_back({{"route", one.route.name},
+                    {"pattern", one.route.pattern.to_string()},
+                    {"changed", one.changed},
+                    {"paused", pause_json(one.route.paused)}});
+  const auto is_changed = [](const CommandedRoute& one) { return one.changed; };
+  return {{"changed", std::count_if(routes.begin(), routes.end(), is_changed)}, {"routes", std::move(list)}};
+}
+
+ordered_json pause_json(const std::optional<RoutePause>& pause) {
+  if (!pause) return nullptr;
+  ordered_json object{{"since", format_time(pause->since)}, {"by", pause->by}, {"reason", pause->reason}};
+  if (pause->down_since) object["down_since"] = format_time(*pause->down_since);
+  return object;
+}
+
+ordered_json endpoints_json(const DestinationState& state) {
+  ordered_json list = ordered_json::array();
+  for (const PausedEndpoint& one : state.endpoints)
+    list.push_back({{"endpoint", one.name},
+                    {"last_error", one.error},
+                    {"next_try", format_time(one.next_try)},
+                    {"since", format_time(one.since)}});
+  return list;
+}
+
+}  // namespace waybill::cli

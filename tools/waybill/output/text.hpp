@@ -1,0 +1,52 @@
+#pragma once
+// How results look to people: tables, ages, safe text. All of it goes to standard output through print().
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/detail/wording.hpp"
+
+namespace waybill::cli {
+
+/// Writes to standard output. Errors are kept there and found by finish_output().
+void print(std::string_view text);
+void print_line(std::string_view text);
+/// A line of JSON: byte for byte, but a terminal gets escapes for what would steer it.
+void print_json_line(std::string_view json);
+/// Flushes. Throws std::runtime_error when something printed did not get out (full disk).
+void finish_output();
+
+/// A message as it may leave the program: one printable line, without the secrets of URLs.
+[[nodiscard]] std::string safe_text(std::string_view text);
+/// In lower case (ASCII), without the blanks around it: a word that people type in many ways.
+[[nodiscard]] std::string folded(std::string_view text);
+/// At most `width` characters; cut text ends in "…".
+[[nodiscard]] std::string cut_text(std::string_view text, std::size_t width);
+
+struct Column {
+  std::string title;
+  std::size_t max_width{60};  ///< characters; longer text is cut. 0: never
+  bool right{false};
+};
+
+/// Rows in aligned columns. Print as often as you like: the titles come once, widths never shrink.
+class Table {
+ public:
+  explicit Table(std::vector<Column> columns);
+  void add(std::vector<std::string> cells);
+  /// Prints the rows added since the last time.
+  void print();
+
+ private:
+  [[nodiscard]] std::string line(const std::vector<std::string>& cells) const;
+
+  std::vector<Column> columns_;
+  std::vector<std::size_t> widths_;
+  std::vector<std::vector<std::string>> rows_;
+  bool titled_{false};
+};
+
+}  // namespace waybill::cli

@@ -1,0 +1,68 @@
+#include "relay/drain_progress.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "waybill/detail/wording.hpp"
+
+namespace waybill::cli {
+namespace {
+
+constexpr Duration kProgressEvery = std::chrono::seconds{1};
+
+void clear_progress() noexcept { std::fputs("\r\x1b[K", stderr); }
+
+}  // namespace
+
+bool DrainProgress::suits(const Session& session, const ServiceOptions& options) {
+  const CommonOptions& common = session.common;
+  const ServedStore& store = options.stores.front();
+  const auto prints = [](const RouteOptions& route) { return route.url.starts_with("stdout:"); };
+  return store.name.empty() && store.sources.empty() && ::isatty(STDERR_FILENO) == 1 && !common.quiet && !common.json &&
+         common.log_format != "json" && !options.debug &&
+         (::isatty(STDOUT_FILENO) != 1 || std::none_of(store.routes.begin(), store.routes.end(), prints));
+}
+
+LogSink DrainProgress::beside(LogSink log) {
+  return [sink = std::move(log)](LogLevel level, std::string_view line) {
+    clear_progress();
+    sink(level, line);
+  };
+}
+
+DrainProgress::DrainProgress(const RelayService& service, const Session& store) {
+  const auto task = [this, &service, &store](bool /*woken*/) {
+    show(service.status().total, store);
+    return kProgressEvery;
+  };
+  showing_.start(task, kProgressEvery);
+}
+
+DrainProgress::~DrainProgress() {
+  showing_.end();
+  clear_progress();
+}
+
+void DrainProgress::show(const StepResult& total, const Session& store) noexcept {
+  const std::uint64_t done = total.delivered + total.dead;
+  try {
+    counting_.want();
+    counting_.run_if_due([&] {
+      if (!connection_) connection_ = store.open(OpenMode::read_only);
+      all_ = done + connection_->backlog().depth();
+    });
+  } catch (const StorageError&) {
+    all_.reset();  // The workers tell what is wrong.
+  }
+  const auto took = std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - begun_);
+  std::string line =
+      "delivered " + std::to_string(total.delivered) + ", failed " + std::to_string(total.retried + total.rejected);
+  if (all_) line += ", left " + std::to_string(*all_ - std::min(*all_, done));
+  const double rate = static_cast<double>(total.delivered) / std::chrono::duration<double>(took).count();
+  std::fprintf(stderr, "\r%s (%s, %.0f/s)\x1b[K\r", line.c_str(), format_age(took).c_str(), rate);
+}
+
+}  // namespace waybill::cli

@@ -1,0 +1,37 @@
+#pragma once
+// The progress of a drain, for somebody who watches it in a terminal.
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "session.hpp"
+#include "waybill/detail/periodic_task.hpp"
+
+namespace waybill::cli {
+
+/// While it lives, it writes one line on standard error over each second.
+class DrainProgress {
+ public:
+  /// Whether such a line can be shown: to a terminal, for one store, and not between other lines that scroll by.
+  [[nodiscard]] static bool suits(const Session& session, const ServiceOptions& options);
+  /// Returns a log that takes the line away before it writes.
+  [[nodiscard]] static LogSink beside(LogSink log);
+
+  DrainProgress(const RelayService& service, const Session& store);
+  ~DrainProgress();
+  DrainProgress(const DrainProgress&) = delete;
+  DrainProgress& operator=(const DrainProgress&) = delete;
+
+ private:
+  void show(const StepResult& total, const Session& store) noexcept;
+
+  std::chrono::steady_clock::time_point begun_{std::chrono::steady_clock::now()};
+  std::unique_ptr<IEventRepository> connection_;
+  std::optional<std::uint64_t> all_;  ///< The events that were done or left at the last count.
+  ThrottledTask counting_{std::chrono::seconds{5}, 100};
+  PeriodicTask showing_;
+};
+
+}  // namespace waybill::cli

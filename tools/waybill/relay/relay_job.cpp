@@ -1,0 +1,231 @@
+#include "relay/relay_job.hpp"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <csignal>
+#include <mutex>
+
+#include "config/route_arguments.hpp"
+#include "config/store_list.hpp"
+#include "config/warnings.hpp"
+#include "daemon/daemon.hpp"
+#include "daemon/reload.hpp"
+#include "relay/drain_progress.hpp"
+#include "relay/relay_check.hpp"
+#include "relay/relay_report.hpp"
+#include "relay/relay_watch.hpp"
+#include "store/store_setup.hpp"
+#include "subscriptions/built_in.hpp"
+#include "verb.hpp"
+#include "waybill/transports/connectors.hpp"
+#include "waybill/transports/exec.hpp"
+
+namespace waybill::cli {
+namespace {
+
+unsigned workers_of(const ServedStore& store, const ServiceOptions& options) {
+  unsigned all = 0;
+  for (const RouteOptions& route : store.routes) all += route.workers.value_or(options.workers);
+  return all;
+}
+
+void require_few_workers(std::span<const Session> stores, const ServiceOptions& options) {
+  unsigned all = 0;
+  for (std::size_t at = 0; at < stores.size(); ++at) {
+    const unsigned workers = workers_of(options.stores[at], options);
+    if (workers > kMostWorkers)
+      throw ConfigError(
+          stores[at].common.log_prefix + std::to_string(options.stores[at].routes.size()) + " routes with " +
+          std::to_string(workers) + " workers in all: each is a thread with a connection to the store, " +
+          std::to_string(kMostWorkers) +
+          " at most. One route can take many topics (order.*), and an http: address can name them ({topic})");
+    all += workers;
+  }
+  if (all > kMostWorkersOfAllStores)
+    throw ConfigError(std::to_string(stores.size()) + " stores with " + std::to_string(all) +
+                      " workers in all: each store has a thread and a connection for each worker of its routes, " +
+                      std::to_string(kMostWorkersOfAllStores) + " at most. Take fewer workers, or several relays");
+}
+
+void warn_of_routes(const ServiceOptions& options) {
+  std::vector<std::string> seen;
+  for (const ServedStore& store : options.stores)
+    for (const RouteOptions& route : store.routes) {
+      if (std::find(seen.begin(), seen.end(), route.url) != seen.end()) continue;
+      seen.push_back(route.url);
+      warn_of_url(options.log, route.url);
+      const Duration timeout = given_timeout(route.url);
+      if (const auto deadline = route.policy.deadline; deadline && *deadline < timeout)
+        options.log(LogLevel::warning, "route '" + route.name() + "': its deadline of " + format_duration(*deadline) +
+                                           " ends a try before its timeout of " + format_duration(timeout) +
+                                           "; leave the deadline out, or lower the timeout");
+    }
+}
+
+/// No heartbeat extends the lease of a subscription, so its batches must end within one.
+void warn_of_subscriptions(const Session& store, Duration lease) {
+  const Duration most = lease * 2 / 3;
+  for (const auto& [one, start] : store.common.subscriptions) {
+    const Duration wanted = one.deadline.value_or(given_timeout(one.to));
+    if (wanted <= most) continue;
+    store.log()(LogLevel::warning, "subscription '" + one.name + "': a batch ends after " + format_duration(most) +
+                                       ", two thirds of the lease, before its " +
+                                       (one.deadline ? "deadline" : "timeout") + " of " + format_duration(wanted) +
+                                       "; say --lease " + format_duration(3 * wanted));
+  }
+}
+
+void warn_of_partitions(const Session& store, const RelayArguments& arguments) {
+  if (!arguments.service.partitions || arguments.drain) return;
+  const Url url = store.store_url();
+  if (const std::string* profile = url.option("profile"); profile != nullptr && *profile == "device")
+    store.log()(LogLevel::warning,
+                "--partitions renews a lease in the store several times per --lease, so this relay writes to the "
+                "device while it is idle, despite profile=device; leave --partitions out: relays share a store safely "
+                "without it");
+}
+
+// A worker has half a dozen files open, a store twice that besides, ZeroMQ and subscriptions some for each peer, and
+// many systems begin with a limit of 1024.
+void allow_open_files(const RelayArguments& arguments, const ServiceOptions& options) {
+  rlim_t besides = arguments.allowed.empty() ? 80 : 65536;
+  rlim_t wanted = 0;
+  for (const ServedStore& store : options.stores) {
+    wanted += 20 + 10 * (rlim_t{workers_of(store, options)} + store.sources.size());
+    const auto is_zmq = [](const RouteOptions& route) { return route.url.starts_with("zmq+"); };
+    if (!store.subscriptions.empty() || std::any_of(store.routes.begin(), store.routes.end(), is_zmq)) besides = 65536;
+  }
+  wanted += besides;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) return;
+  limit.rlim_cur = std::min(wanted, limit.rlim_max);
+  ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+/// Connects to a store for work, after creating its tables if that is asked for. Thread-safe.
+class StoreConnector {
+ public:
+  StoreConnector(const Session& store, bool create_tables) : store_(store), create_tables_(create_tables) {}
+
+  std::unique_ptr<IEventRepository> connect() {
+    std::unique_lock lock(mutex_);
+    if (early_) return std::move(early_);
+    if (create_tables_) create_missing_tables(store_);
+    create_tables_ = false;
+    lock.unlock();
+    return store_.open(OpenMode::read_write);
+  }
+  /// Makes the next connection now.
+  void connect_early() { early_ = connect(); }
+
+ private:
+  const Session& store_;
+  bool create_tables_;
+  std::mutex mutex_;
+  std::unique_ptr<IEventRepository> early_;
+};
+
+/// Returns the exit status, or ends the process where a destructor would wait for work that hangs.
+int attend(RelayService& service, const RelayArguments& arguments, const WatchedService& watched,
+           const Session& session, Observer& observer, Daemon& daemon) {
+  RelayWatch watch{watched, arguments.listen, observer};
+  service.open(arguments.drain ? RelayService::Until::drained : RelayService::Until::stopped);
+  watch.begin();
+  ServiceReport report;
+  try {
+    std::optional<DrainProgress> progress;
+    if (arguments.drain && DrainProgress::suits(session, watched.options)) progress.emplace(service, session);
+    const auto stop = [&] {
+      ask_for_time_to_stop(arguments.service.shutdown_deadline);
+      service.stop();
+    };
+    daemon.attend([&] { report = service.run(); }, stop, [&] { service.stop_now(); });
+  } catch (const std::exception& error) {
+    if (!service.hangs()) throw;
+    session.complain(arguments.verb, error.what());
+    go_back_if_reload_failed();
+    daemon.abandon(dynamic_cast<const ConfigError*>(&error) != nullptr ? kUsage : kFailed);
+  }
+  watch.end();
+  const int status = report_relay(session, arguments, watched.stores, report);
+  if (service.hangs()) daemon.abandon(status);
+  return status;
+}
+
+}  // namespace
+
+ServiceOptions service_options(const RelayArguments& arguments, std::span<const Session> stores,
+                               const std::function<Store(const Session&)>& connect) {
+  ServiceOptions options = arguments.service;
+  options.workers = static_cast<unsigned>(arguments.workers);
+  options.ordering = arguments.order == "aggregate" ? Ordering::aggregate : Ordering::none;
+  options.dead_head = arguments.dead_head == "skip" ? DeadHead::skip : DeadHead::block;
+  options.retry = RetryPolicy::parse(arguments.retry);
+  options.on_stuck = end_programs;  // A run that is stuck is the process's last.
+  for (const Session& store : stores) {
+    ServedStore served{.store = connect(store), .name = store.common.served_as};
+    if (arguments.sources) {
+      served.sources = arguments.sources(store);
+    } else {
+      served.routes = chosen_routes(arguments.to, store);
+      served.subscriptions = store.common.subscriptions;
+      served.advice = "--retry spreads attempts over a longer time; " + revival_advice(store);
+    }
+    options.stores.push_back(std::move(served));
+  }
+  require_few_workers(stores, options);
+  return options;
+}
+
+Connectors service_connectors(const RelayArguments& arguments, const TransportRegistry& transports) {
+  if (arguments.sources) return {};
+  if constexpr (kWithSubscriptions) return connectors_of(transports, AllowedDestinations{arguments.allowed});
+  return connectors_of(transports);
+}
+
+int run_relay(const RelayArguments& arguments, const Session& session) {
+#ifndef WAYBILL_WITH_SERVE
+  if (!arguments.listen.empty())
+    throw ConfigError("--listen: this build has no HTTP server; build with -DWAYBILL_WITH_SERVE=ON");
+#endif
+  const std::unique_ptr<Observer> observer = session.observer();
+  std::vector<Session> stores = store_sessions(session);
+  // For other verbs the name means the outbox, so advice must spell out the URL of the messages.
+  if (arguments.verb == "work")
+    for (Session& store : stores) store.common.listed_as.clear();
+  std::shared_ptr<StoreConnector> last;
+  ServiceOptions options = service_options(arguments, stores, [&](const Session& store) {
+    last = std::make_shared<StoreConnector>(store, arguments.create_tables);
+    return Store{[connector = last] { return connector->connect(); }};
+  });
+  options.log = session.log();
+  options.debug = session.debug_log();
+  warn_of_routes(options);
+  for (const Session& store : stores) {
+    warn_of_subscriptions(store, options.lease);
+    warn_of_partitions(store, arguments);
+  }
+  allow_open_files(arguments, options);
+  if (arguments.check) {
+    check_relay(session, arguments, stores);
+    return kDone;
+  }
+  if (!arguments.sources) {
+    // A closed pipe or a file-size limit is an outcome of a delivery, not the end of the process.
+    std::signal(SIGPIPE, SIG_IGN);
+    std::signal(SIGXFSZ, SIG_IGN);
+  }
+  if (arguments.drain && DrainProgress::suits(session, options)) options.log = DrainProgress::beside(options.log);
+  prepare_watch(options, arguments, *observer);
+  auto service = std::make_unique<RelayService>(options, service_connectors(arguments, session.transports));
+  // Both come before the Daemon, while Ctrl-C still ends the wait for a database.
+  session.common.listed.empty() ? last->connect_early() : rehearse_relay(arguments, stores);
+  Daemon daemon{session.log()};
+  const int status = attend(*service, arguments, {*service, options, stores}, session, *observer, daemon);
+  service.reset();
+  daemon.go_on();
+  return status;
+}
+
+}  // namespace waybill::cli

@@ -1,0 +1,41 @@
+#pragma once
+// What `relay`, `work` and `consume` do once their options are read: they run a RelayService as a daemon.
+
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "session.hpp"
+
+namespace waybill::cli {
+
+constexpr const char* kListenHelp = "serve /metrics, /livez and /readyz there: a port of 127.0.0.1, or HOST:PORT";
+
+struct RelayArguments {
+  std::string verb{"relay"};
+  ServiceOptions service{};  ///< What flags set directly. The stores are added later.
+  std::vector<std::string> to{};
+  std::size_t workers{1};
+  std::string order{"none"};
+  std::string dead_head{"block"};
+  std::string retry{RetryPolicy{}.to_string()};
+  std::string listen{};
+  std::vector<std::string> allowed{};  ///< The globs of --allow-destination.
+  /// It is set for `consume`, which has no routes, and returns the sources of a store.
+  std::function<std::vector<Source>(const Session&)> sources{};
+  bool drain{false};
+  bool fail_on_dead{false};
+  bool check{false};
+  bool create_tables{false};
+};
+
+/// Returns the options for the stores of these sessions, whose connections `connect` makes. Throws ConfigError.
+[[nodiscard]] ServiceOptions service_options(const RelayArguments& arguments, std::span<const Session> stores,
+                                             const std::function<Store(const Session&)>& connect);
+[[nodiscard]] Connectors service_connectors(const RelayArguments& arguments, const TransportRegistry& transports);
+
+/// Runs the service, or with `check` only opens what that takes. Returns the exit status.
+[[nodiscard]] int run_relay(const RelayArguments& arguments, const Session& session);
+
+}  // namespace waybill::cli

@@ -1,0 +1,34 @@
+#pragma once
+// `--listen`: what a running service tells to Prometheus, and to whoever asks whether it works.
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "metrics/store_figures.hpp"
+#include "metrics/watch_pages.hpp"
+#include "relay/relay_watch.hpp"
+#include "server/http_server.hpp"
+
+namespace waybill::cli {
+
+/// While it lives, it answers /metrics, /livez (the process runs) and /readyz (503 while the service does its work on
+/// no store). With an empty `listen` it only writes metrics when asked. Thread-safe.
+class RelayMonitor {
+ public:
+  /// Throws ConfigError.
+  RelayMonitor(const WatchedService& watched, const std::string& listen);
+
+  void write(server::MetricsPage& page) const;
+
+ private:
+  [[nodiscard]] server::HttpResponse readiness() const;
+
+  const WatchedService watched_;
+  std::vector<std::unique_ptr<server::StoreFigures>> figures_;  ///< There is one for each store.
+  server::WatchPages pages_;
+  std::optional<server::HttpServer> server_;  ///< It comes last, so that it ends first.
+};
+
+}  // namespace waybill::cli

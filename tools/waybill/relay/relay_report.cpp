@@ -1,0 +1,93 @@
+#include "relay/relay_report.hpp"
+
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "config/command_line.hpp"
+#include "output/text.hpp"
+#include "verb.hpp"
+#include "waybill/detail/source_notes.hpp"
+
+namespace waybill::cli {
+namespace {
+
+nlohmann::ordered_json summary_json(const StoreReport& report) {
+  const RunSummary& summary = report.summary;
+  const StepResult& total = summary.total;
+  return {{"claimed", total.claimed},
+          {"delivered", total.delivered},
+          {"failed", total.retried + total.rejected},
+          {"released", total.released},
+          {"dead", total.dead},
+          {"fenced", total.fenced},
+          {"recovered", total.recovered},
+          {"left", report.left ? nlohmann::ordered_json(*report.left) : nullptr},
+          {"destination_down", summary.breaker_open},
+          {"finished", summary.finished},
+          {"store_error", summary.store_error}};
+}
+
+std::string summary_line(const StoreReport& report, const char* who_is_away) {
+  const StepResult& total = report.summary.total;
+  return "delivered " + std::to_string(total.delivered) + ", failed " + std::to_string(total.retried + total.rejected) +
+         ", dead " + std::to_string(total.dead) + ", left " +
+         (report.left ? std::to_string(*report.left) : "unknown: " + std::string{who_is_away} + " is away");
+}
+
+void print_summary_json(const ServiceReport& report, std::span<const Session> stores) {
+  nlohmann::ordered_json object = summary_json(report);
+  for (std::size_t at = 0; at < stores.size(); ++at)
+    if (const std::string& name = stores[at].common.served_as; !name.empty())
+      object["stores"][name] = summary_json(report.stores[at]);
+  std::fprintf(stderr, "%s\n", object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace).c_str());
+}
+
+void tell_of_sources(const Session& session, const std::vector<SourceStatus>& sources) {
+  for (const SourceStatus& one : sources)
+    session.tell((sources.size() > 1 ? one.name + ": " : "") + "consumed " + counted(one.taken, "event") +
+                 ", dropped as seen before " + std::to_string(one.repeated) + ", kept as dead " +
+                 std::to_string(one.dead) +
+                 (one.lost + one.uncounted_losses == 0 ? "" : "; " + loss_in_words(one.lost, one.uncounted_losses)));
+}
+
+void tell_of_store(const Session& session, const StoreReport& report) {
+  if (report.dead_deliveries > 0)
+    session.log()(LogLevel::warning, counted(report.dead_deliveries, "event") + " died for a subscription; `" +
+                                         command_for(session, "retry") +
+                                         " --subscription NAME --status dead` gives them a fresh start");
+  if (const std::size_t dead = report.summary.total.dead - report.dead_deliveries; dead > 0)
+    session.log()(LogLevel::warning, counted(dead, "event") + " died; " + revival_advice(session));
+  session.tell(session.common.log_prefix + summary_line(report, "the store"));
+}
+
+}  // namespace
+
+std::string revival_advice(const Session& store) {
+  return "`" + command_for(store, "retry") + " --status dead` gives dead events a fresh start, unless cancelled";
+}
+
+int report_relay(const Session& session, const RelayArguments& arguments, std::span<const Session> stores,
+                 const ServiceReport& report) {
+  if (arguments.sources) {
+    tell_of_sources(session, report.sources);
+  } else if (session.common.json) {
+    // There is no warning of dead events, because programs read the summary from where the log goes.
+    print_summary_json(report, stores);
+  } else {
+    for (std::size_t at = 0; at < stores.size(); ++at) tell_of_store(stores[at], report.stores[at]);
+    if (!session.common.listed.empty()) session.tell(summary_line(report, "a store"));
+  }
+  const RunSummary& summary = report.summary;
+  std::string problem;
+  if (!summary.finished.empty())
+    problem = summary.finished + "; what was not delivered is kept";
+  else if (!summary.store_error.empty())
+    problem = summary.store_error;
+  else if (summary.breaker_open)
+    problem = "ended with a destination down; what was not delivered is kept";
+  if (problem.empty()) return arguments.fail_on_dead && summary.total.dead > 0 ? kNotAccepted : kDone;
+  session.complain(arguments.verb, problem);
+  return kFailed;
+}
+
+}  // namespace waybill::cli

@@ -1,0 +1,92 @@
+#include "relay/relay_watch.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/service_manager.hpp"
+#include "waybill/transports/connectors.hpp"
+
+#ifdef WAYBILL_WITH_SERVE
+#include "relay/relay_monitor.hpp"
+#endif
+
+namespace waybill::cli {
+
+void WatchedService::write_counters(std::size_t store, server::MetricsPage& page) const {
+  dynamic_cast<const server::Metrics&>(*options.stores[store].telemetry).write(page);
+}
+
+void prepare_watch(ServiceOptions& options, const RelayArguments& arguments, Observer& observer) {
+  options.wrap_store = [&](std::unique_ptr<IEventRepository> store) { return observer.trace_store(std::move(store)); };
+  options.wrap_transport = [&](const std::string& name, std::unique_ptr<ITransport> transport) {
+    return observer.trace_route(name, std::move(transport));
+  };
+  if (arguments.listen.empty() && !observer.wants_metrics()) return;
+  for (ServedStore& store : options.stores) store.telemetry = std::make_shared<server::Metrics>();
+}
+
+RelayWatch::RelayWatch(const WatchedService& watched, [[maybe_unused]] const std::string& listen, Observer& observer)
+    : watched_(watched), observer_(observer) {
+#ifdef WAYBILL_WITH_SERVE
+  if (watched.options.stores.front().telemetry) monitor_ = std::make_shared<RelayMonitor>(watched, listen);
+#endif
+}
+
+void RelayWatch::begin() {
+  exporting_ = observer_.start([this](server::MetricsPage& page) { write(page); });
+  if (const std::optional<Duration> limit = server::watchdog_limit()) feed_watchdog(*limit);
+}
+
+void RelayWatch::end() {
+  watchdog_.end();
+  exporting_.reset();
+}
+
+// It is fed while the workers of any store move, because a restart is no cure for one store that hangs, and would hold
+// up the others. A wait and a delivery may take as long as they were allowed to, whatever the manager's limit is.
+void RelayWatch::feed_watchdog(Duration limit) {
+  const ServiceOptions& options = watched_.options;
+  Duration timeout{0};
+  for (const ServedStore& store : options.stores)
+    for (const RouteOptions& route : store.routes) timeout = std::max(timeout, timeout_of(route.url));
+  watchdog_.start([this, limit, longest = limit + options.poll + options.lease + timeout](bool /*woken*/) {
+    bool moves = false;
+    for (std::size_t at = 0; at < watched_.stores.size(); ++at)
+      moves = moves || watched_.service.status(at).since_last_step < longest;
+    if (moves) server::tell_service_manager("WATCHDOG=1");
+    return limit / 3;
+  });
+}
+
+void RelayWatch::write([[maybe_unused]] server::MetricsPage& page) const {
+#if defined(WAYBILL_WITH_SERVE)
+  monitor_->write(page);
+#elif defined(WAYBILL_WITH_OTLP)
+  for (std::size_t at = 0; at < watched_.stores.size(); ++at) {
+    server::MetricsPage own;
+    watched_.write_counters(at, own);
+    add_store_page(page, own, watched_.options.stores[at].name);
+  }
+#endif
+}
+
+void add_store_page(server::MetricsPage& page, const server::MetricsPage& own, const std::string& name) {
+  for (server::MetricsPage::Family family : own.families()) {
+    // Syncs are counted for the process, so a sum over stores would have them many times.
+    if (family.name == "waybill_store_syncs_total") {
+      const auto is_it = [&](const server::MetricsPage::Family& known) { return known.name == family.name; };
+      if (std::any_of(page.families().begin(), page.families().end(), is_it)) continue;
+    } else if (!name.empty()) {
+      for (auto& sample : family.samples) sample.labels.emplace(sample.labels.begin(), "store", name);
+    }
+    page.merge(std::move(family));
+  }
+}
+
+void ask_for_time_to_stop(Duration shutdown_deadline) {
+  constexpr std::chrono::seconds kToSettle{20};
+  const std::chrono::microseconds time = shutdown_deadline + kToSettle;
+  server::tell_service_manager("EXTEND_TIMEOUT_USEC=" + std::to_string(time.count()));
+}
+
+}  // namespace waybill::cli

@@ -1,0 +1,56 @@
+#pragma once
+// Those who watch a running service: Prometheus, OpenTelemetry and the service manager.
+
+#include <memory>
+#include <span>
+#include <string>
+
+#include "metrics/prometheus.hpp"
+#include "relay/relay_job.hpp"
+#include "waybill/detail/periodic_task.hpp"
+
+namespace waybill::cli {
+
+class RelayMonitor;
+
+/// A service with what it was made from. Session and options have the stores in the same order.
+struct WatchedService {
+  const RelayService& service;
+  const ServiceOptions& options;
+  std::span<const Session> stores;
+
+  /// Writes what the service has counted for one store. prepare_watch() must have found that somebody watches.
+  void write_counters(std::size_t store, server::MetricsPage& page) const;
+};
+
+/// Makes the options trace and count as far as anybody will read the result. The observer must outlive them.
+void prepare_watch(ServiceOptions& options, const RelayArguments& arguments, Observer& observer);
+
+/// Thread-confined. Make it after the Daemon, which keeps signals from threads. All that it is given must outlive it.
+class RelayWatch {
+ public:
+  /// Listens if `listen` is not empty. Throws ConfigError.
+  RelayWatch(const WatchedService& watched, const std::string& listen, Observer& observer);
+
+  /// Exports, and feeds the watchdog, until end().
+  void begin();
+  /// Sends what is left to export.
+  void end();
+
+ private:
+  void write(server::MetricsPage& page) const;
+  void feed_watchdog(Duration limit);
+
+  const WatchedService watched_;
+  Observer& observer_;
+  std::shared_ptr<RelayMonitor> monitor_;  ///< It is shared, so that a build without one needs no destructor of it.
+  std::shared_ptr<void> exporting_;
+  PeriodicTask watchdog_;
+};
+
+/// Adds one store's metrics to those of the service, with its name as a label if it has one.
+void add_store_page(server::MetricsPage& page, const server::MetricsPage& own, const std::string& name);
+/// Without this, the service manager's own time for a stop would cut a longer --shutdown-deadline short.
+void ask_for_time_to_stop(Duration shutdown_deadline);
+
+}  // namespace waybill::cli

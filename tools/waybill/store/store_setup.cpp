@@ -1,0 +1,109 @@
+#include "store/store_setup.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <string_view>
+
+#include "store/store_file.hpp"
+
+namespace waybill::cli {
+namespace {
+
+std::filesystem::path folder_around(const std::string& path) { return std::filesystem::path{path}.parent_path() / "."; }
+
+bool is_absent(const std::string& path) { return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT; }
+
+/// SQLite makes files with mode 0644 at most, whatever the umask; those beside a store get its owner and mode. So the
+/// file is made here, empty. What goes wrong is left for the store to meet and tell.
+void make_file_for_its_folder(const std::string& path) {
+  struct stat folder {};
+  if (::stat(folder_around(path).c_str(), &folder) != 0) return;
+  const bool is_shared = (folder.st_mode & (S_ISGID | S_IWGRP | S_ISVTX)) == (S_ISGID | S_IWGRP);
+  const bool is_for_another = ::geteuid() == 0 && folder.st_uid != 0;
+  if (!is_shared && !is_for_another) return;
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+  if (file < 0) return;
+  struct stat made {};
+  if (is_shared && ::fstat(file, &made) == 0) ::fchmod(file, made.st_mode | S_IRGRP | S_IWGRP);
+  [[maybe_unused]] const bool given = is_for_another && ::fchown(file, folder.st_uid, folder.st_gid) == 0;
+  ::close(file);
+}
+
+Url without_recovery(Url url) {
+  std::erase_if(url.query, [](const auto& option) { return option.first == "recover"; });
+  return url;
+}
+
+/// The code `schema` also stands for tables that are too old, too new or unfit; the advice tells them apart.
+bool lacks_tables(const StorageError& error) {
+  const std::string_view text = error.what();
+  const auto advises = [&](std::string_view advice) { return text.find(advice) != std::string_view::npos; };
+  return error.code() == ErrorCode::schema &&
+         (advises("create it with `waybill init`") || advises("create them with `waybill init`"));
+}
+
+void require_writable_store(const std::string& path) {
+  const std::string real = std::filesystem::weakly_canonical(path).string();
+  for (const char* suffix : {"", "-wal", "-shm"})
+    if (!could_write(real + suffix))
+      throw StorageError(ErrorCode::denied, "can't write '" + real + suffix +
+                                                "': its folder must be there, and both writable for this user");
+}
+
+}  // namespace
+
+std::unique_ptr<IEventRepository> create_store(const Session& session, const Url& url) {
+  const std::string path = store_file(url).path;
+  if (path.empty() || !is_absent(path)) return session.open(url, OpenMode::create);
+  make_file_for_its_folder(path);
+  // An empty file of our own making is no damage.
+  return session.open(is_absent(path) ? url : without_recovery(url), OpenMode::create);
+}
+
+void create_missing_tables(const Session& session) {
+  try {
+    (void)session.open(OpenMode::read_write);
+  } catch (const StorageError& error) {
+    if (!lacks_tables(error)) throw;
+    const std::string path = store_file(session.store_url()).path;
+    if (!path.empty() && is_absent(path) && ::access((path + "-mark").c_str(), F_OK) == 0)
+      session.log()(LogLevel::error, "the store that was at '" + path +
+                                         "' is gone, with its events; `waybill restore` brings a backup back");
+    (void)create_store(session, session.store_url());
+    session.log()(LogLevel::info, "created the tables of " + session.store_name());
+  }
+}
+
+bool check_store(const Session& session, bool create_tables) {
+  const Url url = session.store_url();
+  const std::string path = store_file(url).path;
+  if (!path.empty()) require_writable_store(path);
+  try {
+    (void)session.open(OpenMode::read_only);
+    // The rows of an adopted table are examined only for one who will write.
+    const std::string* table = url.option("table");
+    if (chosen_table(table == nullptr ? "" : *table, session.common.table))
+      (void)session.open(without_recovery(url), OpenMode::read_write);
+    return true;
+  } catch (const StorageError& error) {
+    const std::string* recover = url.option("recover");
+    if (create_tables && lacks_tables(error))
+      session.log()(LogLevel::info, "the tables of " + session.store_name() + " will be created");
+    else if (error.code() == ErrorCode::corrupt && recover != nullptr && *recover == "quarantine")
+      session.log()(LogLevel::warning, "'" + path + "' is damaged, and will be set aside");
+    else
+      throw;
+    return false;
+  }
+}
+
+bool could_write(const std::string& path) {
+  if (::access(path.c_str(), W_OK) == 0) return !std::filesystem::is_directory(path);
+  return errno == ENOENT && ::access(folder_around(path).c_str(), W_OK) == 0;
+}
+
+}  // namespace waybill::cli

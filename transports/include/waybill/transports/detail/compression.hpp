@@ -1,0 +1,21 @@
+#pragma once
+// Decompression, by zlib.
+
+#include <memory>
+#include <optional>
+
+#include "waybill/transports/detail/byte_source.hpp"
+
+namespace waybill::input {
+
+inline constexpr std::string_view kGzipMark = "\x1F\x8B";
+
+/// What stands around deflated data.
+enum class Wrapper { gzip, zlib, none };
+
+/// Its read() throws FormError where the data is damaged or cut short.
+[[nodiscard]] std::unique_ptr<ISource> inflating(ISource& packed, Wrapper wrapper);
+/// All at once; nullopt as soon as more than `most` bytes have come out.
+[[nodiscard]] std::optional<std::string> inflated(std::string_view packed, Wrapper wrapper, std::size_t most);
+
+}  // namespace waybill::input

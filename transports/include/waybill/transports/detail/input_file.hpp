@@ -1,0 +1,44 @@
+#pragma once
+// A file or a pipe, whose form is checked before any of its events is handed out.
+
+#include <cstdint>
+#include <cstdio>
+#include <memory>
+#include <string>
+
+#include "waybill/transports/detail/event_reader.hpp"
+
+namespace waybill::input {
+
+/// Reads its input twice; a long pipe goes through a temporary file for that. JSON objects from a pipe that stays open
+/// can't wait for its end: they are read once, `live`. Throws std::system_error when reading fails.
+class InputFile final : private ISource {
+ public:
+  /// `-` is standard input.
+  explicit InputFile(const std::string& path);
+
+  /// Once. The reader borrows this. Throws FormError.
+  [[nodiscard]] std::unique_ptr<EventReader> events(ReadOptions options);
+
+ private:
+  struct Close {
+    void operator()(std::FILE* file) const { std::fclose(file); }
+  };
+  using File = std::unique_ptr<std::FILE, Close>;
+
+  [[nodiscard]] std::string_view read() override;
+  [[nodiscard]] std::string_view read_descriptor();
+  void read_head();
+  void spool();
+  void rewind();
+
+  File file_;  ///< nullptr: standard input
+  int fd_;
+  std::int64_t start_{-1};  ///< -1: it can't be read again
+  bool ended_{false};
+  std::string head_;  ///< what a pipe gave first
+  std::size_t head_read_{0};
+  std::string piece_ = std::string(kPieceBytes, '\0');
+};
+
+}  // namespace waybill::input

@@ -1,0 +1,39 @@
+#pragma once
+// A broker's messages as events of a store, as `waybill consume` takes them (docs/consuming.md). Programs link
+// waybill::sources for this.
+
+#include <cstddef>
+#include <functional>
+#include <span>
+#include <string>
+
+#include "waybill/source.hpp"
+
+namespace waybill {
+
+struct BrokerSourceOptions {
+  std::string url{};  ///< The broker and its topic or queue. `waybill urls` lists the options.
+  /// When it is set, events are not stored. New ones go to `on_new`, and the store's inbox remembers them under this
+  /// name, which has 1 to 64 characters.
+  std::string inbox{};
+  /// Is called outside of any transaction, and again with the same events after a crash. An exception ends the source.
+  std::function<void(std::span<const Event>)> on_new{};
+  std::size_t count{0};  ///< The source ends with the batch that makes so many new events; with 0 it never does.
+};
+
+/// Returns a source for ServedStore::sources. It acknowledges a message after its events are committed, drops an event
+/// that comes again, and keeps a message that gives no event as a dead one. Throws ConfigError for wrong options.
+[[nodiscard]] Source broker_source(BrokerSourceOptions options);
+
+struct RereadResult {
+  std::size_t read{0};        ///< The messages that now gave their events.
+  std::size_t still_dead{0};  ///< The messages that still give none.
+};
+
+/// Reads the messages of this source that were kept as dead again, with the options that its URL has now. It does not
+/// connect to the broker. It ends early when `goes_on`, which may be empty, returns false. Throws ConfigError and
+/// StorageError.
+RereadResult reread_messages(const BrokerSourceOptions& options, const SourceContext& context,
+                             const std::function<bool()>& goes_on = {});
+
+}  // namespace waybill

@@ -1,0 +1,71 @@
+#include "waybill/transports/connectors.hpp"
+
+#include <algorithm>
+
+#include "waybill/transports/exec.hpp"
+
+namespace waybill {
+namespace {
+
+// A receiver that refuses today may be mended tomorrow.
+std::string subscription_url(const Subscription& subscription) {
+  if (!subscription.is_webhook()) return subscription.to;
+  Url url = Url::parse(subscription.to);
+  if (url.option("retry_on") != nullptr || url.option("reject_on") != nullptr) return subscription.to;
+  url.query.emplace_back("retry_on", "4xx");
+  return url.to_string();
+}
+
+}  // namespace
+
+Connectors builtin_connectors(const AllowedDestinations& allowed, std::shared_ptr<const HandlerMap> handlers) {
+  TransportRegistry transports{"transport"};
+  register_builtin_transports(transports, std::move(handlers));
+  return connectors_of(std::move(transports), allowed);
+}
+
+Connectors connectors_of(TransportRegistry transports, [[maybe_unused]] const AllowedDestinations& allowed) {
+  const auto shared = std::make_shared<const TransportRegistry>(std::move(transports));
+  Connectors connectors;
+  connectors.open_route = [shared](const std::string& url, const OpenContext& context) {
+    return shared->open(url, context);
+  };
+  connectors.check_url = [shared](const std::string& url) { shared->check(url); };
+  connectors.timeout_of = timeout_of;
+#ifdef WAYBILL_WITH_SUBSCRIPTIONS
+  connectors.open_subscription = [shared, allowed](const Subscription& one, Timestamp now, const OpenContext& context) {
+    return open_subscription(*shared, one, now, allowed, context);
+  };
+  connectors.expects_subscriptions = !allowed.empty();
+#endif
+  return connectors;
+}
+
+std::unique_ptr<ITransport> open_subscription(const TransportRegistry& transports, const Subscription& subscription,
+                                              Timestamp now, const AllowedDestinations& allowed, OpenContext context) {
+  context.sign_secrets = subscription.secrets(now);
+  // ZeroMQ would replay from the store what routes have delivered; other transports only ask for its origin.
+  if (subscription.to.starts_with("zmq+")) context.open_store = nullptr;
+  const std::string url = subscription_url(subscription);
+  return subscription.configured ? transports.open(url, context)
+                                 : open_confined(transports, url, allowed, std::move(context));
+}
+
+Duration timeout_of(std::string_view url) {
+  const Duration given = given_timeout(url);
+  return given == Duration{0} && url.starts_with("exec:") ? ExecOptions{}.time_limit : given;
+}
+
+Duration given_timeout(std::string_view url) {
+  Duration longest{0};
+  try {
+    for (const auto& [option, value] : Url::parse(url).query)
+      if (option == "timeout" || option == "connect_timeout")
+        longest = std::max(longest, parse_duration(value).value_or(longest));
+  } catch (const ConfigError&) {
+    return longest;  // Whoever opens the destination says what is wrong with its URL.
+  }
+  return longest;
+}
+
+}  // namespace waybill

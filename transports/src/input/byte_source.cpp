@@ -1,0 +1,65 @@
+#include "waybill/transports/detail/byte_source.hpp"
+
+#include <algorithm>
+#include <cstring>
+
+namespace waybill::input {
+namespace {
+
+std::size_t occurrences(std::string_view text, char c) {
+  std::size_t count = 0;
+  for (std::size_t at = text.find(c); at != std::string_view::npos; at = text.find(c, at + 1)) ++count;
+  return count;
+}
+
+}  // namespace
+
+std::string_view MemorySource::read() {
+  const std::string_view piece = left_.substr(0, piece_);
+  left_.remove_prefix(piece.size());
+  return piece;
+}
+
+bool Window::fill(std::size_t at) {
+  while (begin_ + at >= buffer_.size()) {
+    const std::string_view piece = source_.read();
+    if (piece.empty()) return false;
+    buffer_.erase(0, begin_).append(piece);
+    begin_ = 0;
+  }
+  return true;
+}
+
+bool Window::holds(std::string_view bytes, std::size_t at) {
+  for (const char c : bytes)
+    if (!has(at) || peek(at++) != c) return false;
+  return true;
+}
+
+std::size_t Window::find(const char* characters, std::size_t at, std::size_t limit) {
+  while (at < limit && has(at)) {
+    // strcspn takes many bytes at a time, but also stops at a NUL: the buffer's last, or one of the input.
+    at += std::strcspn(buffer_.c_str() + begin_ + at, characters);
+    if (buffer_[begin_ + at] != '\0') break;
+    if (begin_ + at < buffer_.size()) ++at;
+  }
+  return std::min({at, limit, buffer_.size() - begin_});
+}
+
+std::size_t Window::skip(std::string_view characters, std::size_t at, std::size_t limit) {
+  while (at < limit && characters.find(peek(at)) != std::string_view::npos) ++at;
+  return at;
+}
+
+std::string_view Window::drop(std::size_t count) {
+  const std::string_view passed = text().substr(0, count);
+  begin_ += passed.size();
+  offset_ += passed.size();
+  feeds_ += occurrences(passed, '\n');
+  if (feeds_ == 0) returns_ += occurrences(passed, '\r');
+  return passed;
+}
+
+std::string_view Window::read() { return text().empty() ? source_.read() : drop(kPieceBytes); }
+
+}  // namespace waybill::input

@@ -1,0 +1,63 @@
+#include "waybill/transports/detail/calendar.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <ctime>
+
+namespace waybill::input {
+namespace {
+
+constexpr const char* kDigits = "0123456789";
+
+// Formats of strptime for text in lower case; of two that begin alike, the longer one first.
+constexpr std::array kDateFormats{"%Y-%m-%d",  "%Y/%m/%d", "%Y.%m.%d",          "%Y年%m月%d日",
+                                  "%d.%m.%Y",  "%d %b %Y", "%d-%b-%Y",          "%a, %d %b %Y",
+                                  "%b %d, %Y", "%b %d %Y", "%a %b %d %T utc %Y"};
+constexpr std::array kClockFormats{"t%T", "t%R", " %I:%M:%S %p", " %I:%M %p", " %T", " %R", "t%H%M%S"};
+
+/// Moves `text` behind what fits; changes nothing when it doesn't.
+bool read_fields(const char*& text, const char* format, std::tm& fields) {
+  std::tm read = fields;
+  const char* end = ::strptime(text, format, &read);
+  if (end == nullptr || read.tm_year + 1900 < 1000) return false;  // 30.11.26 may begin or end with its year
+  fields = read;
+  text = end;
+  return true;
+}
+
+/// As RFC 3339 has it, which judges the result.
+std::string offset_of(std::string zone) {
+  std::erase(zone, ' ');
+  if (zone.starts_with("utc") || zone.starts_with("gmt")) zone.erase(0, 3);
+  if (zone.empty() || zone == "z" || zone == "+0000utc") return "Z";
+  if (zone.size() == 5 && zone[2] == ':') return "+" + zone;  // in a query, + stands for a blank
+  if (zone.size() == 2) zone.insert(1, "0");
+  if (zone.size() == 3) zone += "00";
+  if (zone.size() == 5) zone.insert(3, ":");
+  return zone;
+}
+
+}  // namespace
+
+std::optional<CalendarTime> calendar_time(std::string text) {
+  for (char& c : text)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  if (text.find('\0') != std::string::npos) return std::nullopt;
+  std::tm fields{};
+  const char* left = text.c_str();
+  const auto fits = [&](const char* format) { return read_fields(left, format, fields); };
+  const bool is_compact = std::strspn(left, kDigits) == 8;
+  if (is_compact ? !fits("%Y%m%d") : std::none_of(kDateFormats.begin(), kDateFormats.end(), fits)) return std::nullopt;
+  if (*left != '\0' && std::none_of(kClockFormats.begin(), kClockFormats.end(), fits)) return std::nullopt;
+  std::string fraction;
+  if (*left == '.' || *left == ',') fraction = "." + std::string(left + 1, std::strspn(left + 1, kDigits));
+  std::array<char, 32> whole{};
+  std::strftime(whole.data(), whole.size(), "%Y-%m-%dT%H:%M:%S", &fields);
+  const std::string zone = left + fraction.size();
+  const std::optional<Timestamp> time = parse_time(whole.data() + fraction + offset_of(zone));
+  if (!time) return std::nullopt;
+  return CalendarTime{*time, !zone.empty() || text.find("utc") != std::string::npos};
+}
+
+}  // namespace waybill::input

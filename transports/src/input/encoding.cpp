@@ -1,0 +1,138 @@
+#include "waybill/transports/detail/encoding.hpp"
+
+#include <iconv.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <type_traits>
+#include <utility>
+
+#include "waybill/limits.hpp"
+#include "waybill/transports/detail/compression.hpp"
+#include "waybill/transports/detail/spelling.hpp"
+
+namespace waybill::input {
+namespace {
+
+using namespace std::string_view_literals;
+
+struct Signature {
+  std::string_view bytes;
+  const char* meaning;
+};
+
+constexpr auto kEncodingMarks = std::to_array<Signature>({
+    {kByteOrderMark, "UTF-8"},
+    {"\xFF\xFE\0\0"sv, "UTF-32LE"},
+    {"\0\0\xFE\xFF"sv, "UTF-32BE"},
+    {"\xFF\xFE", "UTF-16LE"},
+    {"\xFE\xFF", "UTF-16BE"},
+});
+
+constexpr auto kOtherFiles = std::to_array<Signature>({
+    {"PK\x03\x04", "a zip archive or a workbook (xlsx, ods); unpack it with unzip -p, or save the sheet as CSV UTF-8"},
+    {"\xD0\xCF\x11\xE0", "an Excel workbook (xls); save the sheet as CSV UTF-8"},
+    {"\xFD\x37zXZ", "compressed with xz; unpack it with xz -dc"},
+    {"\x28\xB5\x2F\xFD", "compressed with zstd; unpack it with zstd -dc"},
+    {"\x04\x22\x4D\x18", "compressed with lz4; unpack it with lz4 -dc"},
+    {"BZh", "compressed with bzip2; unpack it with bzip2 -dc"},
+    {kGzipMark, "compressed with gzip twice; unpack it with gzip -dc"},
+    {"7z\xBC\xAF", "a 7z archive; unpack it with 7z x -so"},
+    {"SQLite format 3\0"sv, "an SQLite database; export its events with waybill list --json or sqlite3 -csv -header"},
+    {"PAR1\x15", "a Parquet file; export it as JSON or CSV"},
+    {"%PDF-", "a PDF document; export the events as JSON or CSV"},
+    {"<?xml", "XML; export the events as JSON or CSV"},
+    {"{\\rtf", "rich text (RTF); save it as plain text"},
+});
+
+/// nullptr: the beginning does not tell.
+const char* shown_encoding(Window& bytes) {
+  for (const Signature& mark : kEncodingMarks)
+    if (bytes.holds(mark.bytes)) return mark.meaning;
+  if (!bytes.has(7)) return nullptr;
+  // JSON and column names begin with ASCII, so the zeros are as good as a mark (RFC 4627, 3).
+  std::string zeros;
+  for (const char c : bytes.text().substr(0, 8)) zeros += c == '\0' ? '0' : 'x';
+  if (zeros == "x0x0x0x0") return "UTF-16LE";
+  if (zeros == "0x0x0x0x") return "UTF-16BE";
+  if (zeros == "x000x000") return "UTF-32LE";
+  return zeros == "000x000x" ? "UTF-32BE" : nullptr;
+}
+
+struct CloseConverter {
+  void operator()(iconv_t converter) const { iconv_close(converter); }
+};
+using Converter = std::unique_ptr<std::remove_pointer_t<iconv_t>, CloseConverter>;
+
+Converter converter_from(const std::string& name) {
+  // No name would mean the locale's encoding, and behind a slash iconv takes orders, such as to drop characters.
+  const auto is_plain = [](char c) { return c >= '-' && c <= 'z' && c != '/'; };
+  if (folded(name).empty() || !std::all_of(name.begin(), name.end(), is_plain)) return nullptr;
+  iconv_t converter = iconv_open("UTF-8", folded(name) == "latin1" ? "ISO-8859-1" : name.c_str());
+  return Converter{reinterpret_cast<std::intptr_t>(converter) == -1 ? nullptr : converter};
+}
+
+class Decoding final : public ISource {
+ public:
+  Decoding(Window& bytes, std::string name) : bytes_(bytes), name_(std::move(name)), converter_(converter_from(name_)) {
+    if (!converter_) throw FormError("its encoding is none that iconv -l lists; save the file as UTF-8");
+  }
+
+  std::string_view read() override {
+    char* out = text_.data();
+    std::size_t room = text_.size();
+    std::size_t left = 0;  // of a character that is not whole yet
+    while (room == text_.size() && bytes_.has(left)) {
+      char* in = const_cast<char*>(bytes_.text().data());  // iconv does not write there
+      left = bytes_.text().size();
+      const bool is_wrong = iconv(converter_.get(), &in, &left, &out, &room) == SIZE_MAX && errno == EILSEQ;
+      bytes_.drop(bytes_.text().size() - left);
+      if (is_wrong)
+        throw FormError("byte " + std::to_string(bytes_.offset() + 1) + " is not " + name_ +
+                        "; save the file as UTF-8");
+    }
+    if (room == text_.size()) {
+      if (left > 0) throw FormError("the " + name_ + " text ends inside a character; copy or save the file again");
+      iconv(converter_.get(), nullptr, nullptr, &out, &room);  // some hold a letter back for its accent
+    }
+    return {text_.data(), text_.size() - room};
+  }
+
+ private:
+  Window& bytes_;
+  std::string name_;
+  Converter converter_;
+  std::array<char, kPieceBytes> text_{};
+};
+
+}  // namespace
+
+bool is_encoding(const std::string& name) { return converter_from(name) != nullptr; }
+
+std::unique_ptr<ISource> decoding(Window& bytes, const std::string& named) {
+  if (named.empty() && bytes.holds("{\"")) return nullptr;  // nearly always
+  for (const Signature& file : kOtherFiles)
+    if (bytes.holds(file.bytes)) throw FormError(std::string{"the input is "} + file.meaning);
+  if (bytes.holds("\0ustar"sv, 256)) throw FormError("the input is a tar archive; unpack it with tar -xOf");
+  const char* shown = shown_encoding(bytes);
+  std::string name = shown != nullptr ? shown : named;
+  if (name.empty() || folded(name) == "utf8") return nullptr;
+  return std::make_unique<Decoding>(bytes, std::move(name));
+}
+
+void require_utf8(std::string_view text, std::uint64_t line) {
+  if (utf8_length(text)) return;
+  throw FormError(line,
+                  "bytes that are not UTF-8 are not valid JSON or CSV unless their encoding is named; save the file "
+                  "as UTF-8, or say which it is, as in --encoding windows-1252 (HTTP: charset= in Content-Type)");
+}
+
+void require_same_encoding(std::string_view text, std::uint64_t line) {
+  constexpr std::string_view kWideAsNarrow = "{\0\"\0"sv;
+  constexpr std::string_view kNarrowAsWide = "\xE2\x89\xBB";
+  if (text.substr(0, 8).find(kWideAsNarrow) != std::string_view::npos || text.starts_with(kNarrowAsWide))
+    throw FormError(line, "UTF-8 and UTF-16 are mixed, as after PowerShell's >>; write all parts in one encoding");
+}
+
+}  // namespace waybill::input

@@ -1,0 +1,177 @@
+#include "waybill/transports/detail/event_reader.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "waybill/codec.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/transports/detail/compression.hpp"
+#include "waybill/transports/detail/encoding.hpp"
+
+namespace waybill::input {
+namespace {
+
+constexpr std::size_t kKeysLookedAt = 1000;  // far more than an event has
+constexpr std::size_t kMostWarnings = 32;
+
+/// Whether the first character from `at` that is no blank is one of these.
+bool goes_on_with(std::string_view text, std::size_t at, std::string_view characters) {
+  at = text.find_first_not_of(" \t\r\n", at);
+  return at != std::string_view::npos && characters.find(text[at]) != std::string_view::npos;
+}
+
+bool is_cloudevent(const JsonFields& fields) {
+  const auto has = [&](std::string_view key) {
+    return std::any_of(fields.begin(), fields.end(), [&](const auto& field) { return field.first == key; });
+  };
+  return !has("event_no") && (has("specversion") || (has("source") && has("type")));
+}
+
+/// As {"events":[…]}: which of its arrays is meant, and what the other keys say, is not for us to guess.
+void refuse_wrapper(const JsonFields& fields) {
+  for (const auto& [key, value] : fields)
+    if (const EventColumn* column = column_named(key); column != nullptr && column->required) return;
+  for (const auto& [key, value] : fields)
+    if (value.starts_with('[') && goes_on_with(value, 1, "{"))
+      throw InvalidEvent("", "no event, but an object with an array under the key " + shown_name(key) +
+                                 "; take the array out, as with jq .KEY");
+}
+
+std::string respelled_object(const JsonFields& fields, Warnings& warnings) {
+  std::string object = "{}";
+  for (const auto& [key, value] : fields) {
+    const EventColumn* column = column_named(key);
+    if (column == nullptr) {
+      add_member(object, key, "null");  // enough for the refusal
+    } else if (column->name == "event_headers" && value.starts_with('"')) {
+      const std::string inner = value.size() == 2 ? "null" : json_unquote(value);
+      add_member(object, column->name, json_fault(inner) ? value : std::string_view{inner});
+    } else {
+      add_member(object, column->name, respelled(column->kind, value, warnings));
+    }
+  }
+  return object;
+}
+
+/// The string or number behind the first such key, in a text that may be torn or no JSON; empty when there is none.
+std::string glimpse(std::string_view text, std::string_view key) {
+  const std::string quoted = json_string(key);
+  std::size_t at = text.find(quoted);
+  if (at != std::string_view::npos) at = text.find_first_not_of(" \t\r\n:", at + quoted.size());
+  if (at == std::string_view::npos) return {};
+  const std::string_view value = text.substr(at, 1024);
+  if (!value.starts_with('"')) return std::string{value.substr(0, value.find_first_not_of("-0123456789"))};
+  std::size_t end = 1;
+  while (end < value.size() && value[end] != '"') end += value[end] == '\\' ? 2U : 1U;
+  const std::string_view literal = value.substr(0, end + 1);
+  return json_fault(literal) ? "" : json_unquote(literal);
+}
+
+/// Of a record that is refused.
+void glimpse_aggregate(std::string_view text, NewEvent& event) {
+  // Where it is JSON, the keys of the payload can be kept from passing for those of the event.
+  std::string outer = "{}";
+  for (const auto& [key, value] : json_fields(text, kKeysLookedAt))
+    if (!goes_on_with(value, 0, "{[")) add_member(outer, folded(key), value);
+  if (outer.size() > 2) text = outer;
+  const auto either = [&](std::string_view key) {
+    std::string value = glimpse(text, key);
+    return value.empty() ? glimpse(text, folded(key)) : value;
+  };
+  event.aggregate_type = either("aggregate_type");
+  event.aggregate_id = either("aggregate_id");
+  if (!event.aggregate_id.empty()) return;
+  const std::string subject = glimpse(text, "subject");
+  const std::size_t slash = subject.find('/');
+  event.aggregate_type = slash == std::string::npos ? glimpse(text, "source") : subject.substr(0, slash);
+  event.aggregate_id = slash == std::string::npos ? subject : subject.substr(slash + 1);
+}
+
+bool has_blank_end(std::string_view text) {
+  constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
+  return !text.empty() && (is_json_blank(text.front()) || is_json_blank(text.back()) ||
+                           text.starts_with(kNoBreakSpace) || text.ends_with(kNoBreakSpace));
+}
+
+}  // namespace
+
+EventReader::EventReader(ISource& source, ReadOptions options)
+    : options_(std::move(options)), bytes_(source), cloudevents_(options_.format == Format::cloudevents) {
+  if (!options_.live) {
+    if (text_->holds(kGzipMark)) read_through(inflating(*text_, Wrapper::gzip));
+    if (auto decoded = decoding(*text_, options_.encoding)) read_through(std::move(decoded));
+    framing_ = table_framing(*text_, options_);
+    is_lines_ = stages_.empty() && !framing_ && !opens_array(*text_);
+  }
+  if (!framing_) framing_ = json_framing(*text_, options_);
+}
+
+void EventReader::read_through(std::unique_ptr<ISource> stage) {
+  auto window = std::make_unique<Window>(*stage);
+  text_ = window.get();
+  stages_.push_back(std::move(stage));
+  stages_.push_back(std::move(window));
+}
+
+void EventReader::check_encoding(const Record& record) const {
+  if (record.check_utf8 && !options_.live && options_.encoding.empty()) require_utf8(record.text, record.place.line);
+}
+
+void EventReader::check() {
+  while (const auto record = framing_->next()) check_encoding(*record);
+}
+
+// A clean record is parsed once; only one that is refused as it stands is looked at more closely.
+NewEvent EventReader::parse(Record& record) {
+  if (!record.fault.empty()) throw InvalidEvent("", record.fault);
+  try {
+    return cloudevents_ ? parse_cloudevent(record.text) : parse_event(record.text);
+  } catch (const InvalidEvent&) {
+    check_encoding(record);
+    if (options_.format == Format::cloudevents) throw;
+    const JsonFields fields = json_fields(record.text, kKeysLookedAt);
+    if (fields.empty()) throw;
+    cloudevents_ = options_.format == Format::any && is_cloudevent(fields);
+    if (cloudevents_) return parse_cloudevent(record.text);
+    refuse_wrapper(fields);
+    return parse_event(respelled_object(fields, record.warnings));
+  }
+}
+
+void EventReader::inspect(NewEvent& event, Warnings& warnings) const {
+  for (const FieldLimit& field : field_limits())
+    if (has_blank_end(field.get(event)) && field.column != "remark")
+      warnings.push_back(std::string{field.column} +
+                         " begins or ends with a blank, which is kept and makes it another one");
+  std::string& payload = event.event_payload;
+  if (!payload.starts_with('"') || !(options_.decode_payload || goes_on_with(payload, 1, "{["))) return;
+  std::string inner = json_unquote(std::string_view{payload}.substr(0, payload.rfind('"') + 1));
+  if (json_fault(inner)) return;
+  if (options_.decode_payload)
+    payload = std::move(inner);
+  else
+    warnings.emplace_back(
+        "event_payload is a string with JSON in it, and is delivered as a string; write it without the quotes, or use "
+        "put --decode-payload");
+}
+
+std::optional<Item> EventReader::next() {
+  std::optional<Item> item;
+  auto record = framing_->next();
+  if (!record) return item;
+  item.emplace().place = record->place;
+  item->bytes = record->text.size();
+  try {
+    item->event = parse(*record);
+    item->is_cloudevent = cloudevents_;
+    inspect(item->event, record->warnings);
+  } catch (const InvalidEvent& error) {
+    item->refusal = error.what();
+    glimpse_aggregate(record->text, item->event);
+  }
+  for (std::string& warning : record->warnings)
+    if (warned_.size() < kMostWarnings && warned_.insert(warning).second) item->warnings.push_back(std::move(warning));
+  return item;
+}
+
+}  // namespace waybill::input

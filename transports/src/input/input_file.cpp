@@ -1,0 +1,123 @@
+#include "waybill/transports/detail/input_file.hpp"
+
+#include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <chrono>
+#include <cstdlib>
+#include <system_error>
+#include <utility>
+
+namespace waybill::input {
+namespace {
+
+// A pipe that ends within these is `cat FILE |`, and is treated as the file.
+constexpr std::size_t kHeadBytes = 1U << 20;
+constexpr std::chrono::milliseconds kHeadTime{100};
+
+[[noreturn]] void throw_errno(const std::string& what) {
+  throw std::system_error(errno, std::generic_category(), what);
+}
+
+bool is_readable_before(int fd, std::chrono::steady_clock::time_point deadline) {
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now()).count();
+  pollfd wanted{fd, POLLIN, 0};
+  return ::poll(&wanted, 1, left > 0 ? static_cast<int>(left) : 0) > 0;
+}
+
+bool begins_lines(std::string_view head, const ReadOptions& options) {
+  try {
+    MemorySource source{head};
+    return EventReader{source, options}.is_lines();
+  } catch (const FormError&) {
+    return false;  // the whole of it will tell
+  }
+}
+
+}  // namespace
+
+InputFile::InputFile(const std::string& path) : fd_(STDIN_FILENO) {
+  if (path != "-") {
+    file_.reset(std::fopen(path.c_str(), "re"));
+    if (!file_) throw_errno("can't read '" + path + "'");
+    fd_ = ::fileno(file_.get());
+  }
+  struct stat status {};
+  if (::fstat(fd_, &status) == 0 && S_ISREG(status.st_mode)) start_ = ::lseek(fd_, 0, SEEK_CUR);
+}
+
+std::string_view InputFile::read_descriptor() {
+  while (!ended_) {
+    const ssize_t count = ::read(fd_, piece_.data(), piece_.size());
+    if (count > 0) return {piece_.data(), static_cast<std::size_t>(count)};
+    if (count < 0 && errno != EINTR) throw_errno("reading the input");
+    ended_ = count == 0;
+  }
+  return {};
+}
+
+std::string_view InputFile::read() {
+  const std::string_view piece = std::string_view{head_}.substr(head_read_, kPieceBytes);
+  head_read_ += piece.size();
+  return piece.empty() ? read_descriptor() : piece;
+}
+
+/// The first line, and what follows it without delay.
+void InputFile::read_head() {
+  const auto has_room = [this] { return !ended_ && head_.size() < kHeadBytes; };
+  for (bool has_text = false, has_line = false; !has_line && has_room();) {
+    const std::string_view piece = read_descriptor();
+    const std::size_t text = has_text ? 0 : piece.find_first_not_of(" \t\r\n");
+    has_text = text != std::string_view::npos;
+    has_line = piece.find_first_of("\r\n", text) != std::string_view::npos;
+    head_ += piece;
+  }
+  const auto deadline = std::chrono::steady_clock::now() + kHeadTime;
+  while (has_room() && is_readable_before(fd_, deadline)) head_ += read_descriptor();
+}
+
+/// Goes on with a copy of the pipe.
+void InputFile::spool() {
+  const char* folder = std::getenv("TMPDIR");
+  std::string path = folder != nullptr && *folder != '\0' ? folder : "/tmp";
+  const std::string failure = "can't keep the piped input in " + path + " (set TMPDIR, or name a file)";
+  path += "/waybill-input.XXXXXX";
+  const int fd = ::mkstemp(path.data());
+  if (fd < 0) throw_errno(failure);
+  ::unlink(path.c_str());
+  File copy{::fdopen(fd, "w+")};
+  if (!copy) throw_errno(failure);
+  for (std::string_view piece = read(); !piece.empty(); piece = read())
+    if (std::fwrite(piece.data(), 1, piece.size(), copy.get()) != piece.size()) throw_errno(failure);
+  if (std::fflush(copy.get()) != 0) throw_errno(failure);
+  file_ = std::move(copy);
+  fd_ = fd;
+  start_ = 0;
+  head_.clear();
+  rewind();
+}
+
+void InputFile::rewind() {
+  head_read_ = 0;
+  if (start_ < 0) return;
+  if (::lseek(fd_, start_, SEEK_SET) < 0) throw_errno("reading the input");
+  ended_ = false;
+}
+
+std::unique_ptr<EventReader> InputFile::events(ReadOptions options) {
+  ISource& source = *this;
+  if (start_ < 0) {
+    read_head();
+    options.live = !ended_ && begins_lines(head_, options);
+    if (!ended_ && !options.live) spool();
+  }
+  if (!options.live) {
+    EventReader{source, options}.check();
+    rewind();
+  }
+  return std::make_unique<EventReader>(source, std::move(options));
+}
+
+}  // namespace waybill::input

@@ -1,0 +1,237 @@
+// Finds records by their brackets and quotes. What is wrong inside one says its parser.
+
+#include <algorithm>
+
+#include "waybill/json.hpp"
+#include "waybill/transports/detail/encoding.hpp"
+#include "waybill/transports/detail/framing.hpp"
+
+namespace waybill::input {
+namespace {
+
+constexpr char kRecordSeparator = '\x1E';
+constexpr char kDosEndOfFile = '\x1A';  // `copy a+b` leaves one
+constexpr const char* kRecordEnds = "\n\r\x1E";
+constexpr std::string_view kJsonBlanks = " \t\r\n";
+
+class JsonFraming final : public IFraming {
+ public:
+  JsonFraming(Window& text, const ReadOptions& options)
+      : text_(text), options_(options), limit_(options.max_record + 1) {}
+
+  std::optional<Record> next() override {
+    while (pass_separators()) {
+      const char first = text_.peek(0);
+      if (array_ && first == ']') {
+        array_.reset();
+        text_.drop(1);
+      } else if (array_) {
+        return element({text_.line(), ++array_->element});
+      } else if (first == '[' && is_array()) {
+        array_ = Place{text_.line()};
+        ++parts_;
+        text_.drop(1);
+      } else if (text_.holds(kCodeFence)) {
+        text_.drop(text_.find("{[\n\r", 0, limit_));
+      } else {
+        ++parts_;
+        return first == '{' ? object() : stray_line();
+      }
+    }
+    if (array_) no_end(array_->line);
+    // Among lines of JSON such a line is one bad line; anywhere else it may be a piece of an event.
+    if (stray_line_ > 0 && !has_lines_ && parts_ > 1) throw FormError(stray_line_, stray_cause_);
+    return std::nullopt;
+  }
+
+ private:
+  /// How far an object reaches.
+  struct Extent {
+    std::size_t end{0};
+    std::size_t first_break{0};  ///< 0: it is on one line
+    bool closed{false};
+  };
+
+  [[noreturn]] static void no_end(std::uint64_t line) {
+    throw FormError(line, "the JSON array has no end; the file is cut short, or a bracket or quote is missing");
+  }
+
+  [[nodiscard]] std::string too_long() const {
+    return "longer than " + std::to_string(options_.max_record) + " bytes: no event within the payload limit is";
+  }
+
+  /// False at the end.
+  bool pass_separators() {
+    while (text_.has(0)) {
+      const char c = text_.peek(0);
+      const bool separates = is_json_blank(c) || c == ',' || c == kRecordSeparator || c == kDosEndOfFile;
+      if (!separates && !text_.holds(kByteOrderMark)) return true;
+      text_.drop(separates ? 1 : kByteOrderMark.size());
+    }
+    return false;
+  }
+
+  bool is_array() {
+    if (options_.live) return false;
+    if (!has_lines_) return options_.is_json || opens_array(text_);
+    return text_.peek(text_.skip(kJsonBlanks, 1, limit_)) == '{';
+  }
+
+  /// The quote that closes the string, or where the string breaks off.
+  std::size_t end_of_string(std::size_t at) {
+    while (true) {
+      at = text_.find("\"\\\n\r\x1E", at + 1, limit_);
+      if (at == limit_ || text_.peek(at) != '\\') return at;
+      if (text_.peek(at + 1) == '"' || text_.peek(at + 1) == '\\') ++at;
+    }
+  }
+
+  /// Whether an object may go on behind a line break. `last`: the character before it that is no blank.
+  [[nodiscard]] bool may_go_on(char last, const Extent& extent) {
+    if (text_.offset() < searched_) return false;  // or each of many torn lines would search all the others
+    if (!options_.live || extent.first_break > 0) return true;
+    if (text_.peek(extent.end) == '\r' && text_.peek(extent.end + 1) != '\n') return true;
+    return last == '{' || last == '[' || last == ',';  // a torn line is reported without waiting for the next
+  }
+
+  Extent measure_object() {
+    Extent extent;
+    std::string open = "{";
+    char last = '{';
+    std::size_t& at = extent.end;
+    for (at = 1; !open.empty() && at < limit_ && text_.has(at); ++at) {
+      const char c = text_.peek(at);
+      if (c == '"') {
+        at = end_of_string(at);
+        if (text_.peek(at) != '"') break;
+      } else if (c == '{' || c == '[') {
+        const bool is_value = last == ':' || last == '[' || (last == ',' && open.back() == '[');
+        if (!is_value && extent.first_break > 0) break;  // the next event has begun
+        open += c;
+      } else if (c == '}' || c == ']') {
+        open.pop_back();
+      } else if (c == '\n' || c == '\r' || c == kRecordSeparator) {
+        if (c == kRecordSeparator || !may_go_on(last, extent)) break;
+        if (extent.first_break == 0) extent.first_break = at;
+      }
+      if (!is_json_blank(c)) last = c;
+    }
+    extent.closed = open.empty() && at < limit_;
+    return extent;
+  }
+
+  /// Anything else behind an object means that a bracket has closed it too early.
+  bool is_boundary(std::size_t at) {
+    constexpr std::string_view kBoundaries = "\n\r{[\x1E\x1A";
+    at = text_.skip(" \t,", at, limit_);
+    return !text_.has(at) || kBoundaries.find(text_.peek(at)) != std::string_view::npos ||
+           text_.holds(kByteOrderMark, at);
+  }
+
+  /// The length of the line if it is one object, else 0. simdjson tells that in less time than measure_object().
+  std::size_t clean_line() {
+    if (text_.offset() < unclean_) return 0;
+    const std::size_t most = std::min(limit_, kPieceBytes);
+    const std::size_t end = text_.find(kRecordEnds, 0, most);
+    if (end < most && text_.peek(end - 1) == '}' && !json_fault(text_.text().substr(0, end))) return end;
+    unclean_ = text_.offset() + end;
+    return 0;
+  }
+
+  Record object() {
+    const Place place{text_.line()};
+    if (const std::size_t end = clean_line()) {
+      has_lines_ = true;
+      return {place, text_.drop(end)};
+    }
+    const Extent extent = measure_object();
+    if (extent.closed && is_boundary(extent.end)) {
+      has_lines_ = has_lines_ || extent.first_break == 0;
+      return {place, text_.drop(extent.end), true};
+    }
+    if (!options_.live && !has_lines_ && extent.first_break > 0 &&
+        text_.peek(text_.skip(kJsonBlanks, extent.first_break, limit_)) == '"') {
+      const std::size_t end = text_.find(kRecordEnds, extent.end, limit_);
+      const auto fault = end == limit_ ? std::nullopt : json_fault(text_.text().substr(0, end));
+      throw FormError(place.line, "the object that begins here is " + fault.value_or(too_long()));
+    }
+    searched_ = std::max(searched_, text_.offset() + extent.end);
+    has_lines_ = true;
+    return rest_of_line();
+  }
+
+  Record rest_of_line() {
+    Record record{{text_.line()}};
+    record.text = text_.drop(text_.find(kRecordEnds, 0, limit_));
+    if (!options_.live) require_same_encoding(record.text, record.place.line);
+    if (record.text.size() < limit_) return record;
+    while (const std::size_t more = text_.find(kRecordEnds, 0, kPieceBytes)) text_.drop(more);
+    return {record.place, {}, false, too_long()};
+  }
+
+  Record stray_line() {
+    Record record = rest_of_line();
+    if (options_.live || stray_line_ > 0) return record;
+    stray_line_ = record.place.line;
+    stray_cause_ = record.fault.empty() ? json_fault(record.text).value_or("not a JSON object") : record.fault;
+    stray_cause_ += "; events are JSON objects, or rows of CSV under a header that names their columns";
+    return record;
+  }
+
+  /// Up to its closing bracket, or to the comma behind what has none. One that is too long is passed, not kept.
+  Record element(Place place) {
+    const std::uint64_t begin = text_.offset();
+    std::size_t depth = 0;
+    std::size_t at = 0;
+    for (bool in_string = false, closed = false; !closed; ++at) {
+      if (in_string) at = std::max(at, text_.find("\"\\", at, limit_));
+      if (!text_.has(at)) no_end(place.line);
+      if (at >= limit_) at -= text_.drop(at).size();
+      const char c = text_.peek(at);
+      if (c == '"') {
+        in_string = !in_string;
+      } else if (in_string) {
+        if (c == '\\') ++at;
+      } else if (c == '{' || c == '[') {
+        ++depth;
+      } else if (depth > 0) {
+        closed = (c == '}' || c == ']') && --depth == 0;
+      } else if (c == ',' || c == ']') {
+        break;
+      } else if (c == '/' || c == '#') {
+        throw FormError(place.line, "the array has a comment, which JSON does not have; remove it");
+      } else if (c == '}' || c == ':') {
+        throw FormError(place.line,
+                        "not valid JSON: the brackets in the array do not match; mend the event before this");
+      }
+    }
+    const std::string_view text = text_.drop(at);
+    return text_.offset() - begin < limit_ ? Record{place, text, true} : Record{place, {}, false, too_long()};
+  }
+
+  Window& text_;
+  const ReadOptions& options_;
+  std::size_t limit_;            ///< bytes from which a record is too long
+  std::optional<Place> array_;   ///< the open one, and its last element
+  std::uint64_t parts_{0};       ///< objects, arrays and other lines
+  bool has_lines_{false};        ///< an object outside an array took no more than a line
+  std::uint64_t searched_{0};    ///< the offset up to which the end of an object was sought in vain
+  std::uint64_t unclean_{0};     ///< and that up to which clean_line() has looked in vain
+  std::uint64_t stray_line_{0};  ///< the first that is neither object nor array
+  std::string stray_cause_;
+};
+
+}  // namespace
+
+bool opens_array(Window& text) {
+  const std::size_t at = text.skip(kJsonBlanks, text.holds(kByteOrderMark) ? kByteOrderMark.size() : 0, kPieceBytes);
+  if (text.peek(at) != '[') return false;
+  const char next = text.peek(text.skip(" \t", at + 1, kPieceBytes));  // `[INFO] ready` opens none
+  return next == '{' || next == ']' || next == '\n' || next == '\r' || next == '/';
+}
+
+std::unique_ptr<IFraming> json_framing(Window& text, const ReadOptions& options) {
+  return std::make_unique<JsonFraming>(text, options);
+}
+
+}  // namespace waybill::input

@@ -1,0 +1,147 @@
+#include "waybill/transports/detail/spelling.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdio>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "waybill/json.hpp"
+#include "waybill/time.hpp"
+#include "waybill/transports/detail/calendar.hpp"
+
+namespace waybill::input {
+namespace {
+
+std::size_t leading_digits(std::string_view text) {
+  return std::min(text.find_first_not_of("0123456789"), text.size());
+}
+
+/// Without a fraction of zeros. A number with a fraction has been a double, which keeps 15 digits.
+std::optional<std::string> whole_number(std::string_view text) {
+  const std::size_t sign = text.starts_with('-') ? 1 : 0;
+  const std::size_t digits = leading_digits(text.substr(sign));
+  const std::string_view fraction = text.substr(sign + digits);
+  if (digits == 0 || (digits > 1 && text[sign] == '0')) return std::nullopt;
+  // Three zeros may be a thousand.
+  const bool is_zero = fraction == ".0" || fraction == ".00" || fraction == ",0" || fraction == ",00";
+  if (!fraction.empty() && (!is_zero || digits > 15)) return std::nullopt;
+  return std::string{text.substr(0, sign + digits)};
+}
+
+/// As `5E+00`, which a spreadsheet makes of a count.
+std::optional<std::string> scientific_count(std::string_view text) {
+  double value = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), value, std::chars_format::scientific);
+  if (error != std::errc{} || end != text.end() || value != std::trunc(value) || std::abs(value) > 1e15)
+    return std::nullopt;
+  return std::to_string(static_cast<std::int64_t>(value));
+}
+
+/// Seconds, milliseconds or microseconds since 1970: from 2001 to 2286 their digits tell them apart.
+std::optional<Timestamp> counted_time(std::string text) {
+  if (text.starts_with("/Date(") && text.ends_with(")/")) text = text.substr(6, text.size() - 8);  // PowerShell 5
+  const std::size_t digits = leading_digits(text);
+  if (digits != text.size() || (digits != 10 && digits != 13 && digits != 16)) return std::nullopt;
+  text.resize(16, '0');
+  return Timestamp{Duration{std::stoll(text)}};
+}
+
+std::optional<Timestamp> written_time(const std::string& text, Warnings& warnings) {
+  const std::optional<CalendarTime> written = calendar_time(text);
+  if (!written) return std::nullopt;
+  if (!written->has_zone)
+    warnings.emplace_back("a time without a zone is read as UTC; add Z or an offset such as +01:00");
+  return written->time;
+}
+
+/// As `01/02/2026` or `1.2.26 17:38`.
+bool is_regional_date(std::string_view text) {
+  const std::size_t digits = leading_digits(text);
+  return (digits == 1 || digits == 2) && text.size() >= 6 && text.find_first_of("/.-") == digits;
+}
+
+/// As `46356` or `46356.73`: days since 1900, or since 1904.
+bool is_count_of_days(std::string_view text) {
+  return leading_digits(text) == 5 && text.find_first_not_of("0123456789.,") == std::string_view::npos;
+}
+
+/// `30/11/2026 17:38` and `11/30/2026 17:38` as `2026-11-30 17:38`; nullopt where day and month could be swapped.
+std::optional<std::string> with_year_first(const std::string& date) {
+  int first = 0;
+  int second = 0;
+  int year = 0;
+  int end = 0;
+  if (std::sscanf(date.c_str(), "%2d%*1[/-]%2d%*1[/-]%4d%n", &first, &second, &year, &end) != 3) return std::nullopt;
+  const auto [month, day] = std::minmax(first, second);
+  if (year < 1000 || (day <= 12 && day != month)) return std::nullopt;
+  return std::to_string(year) + "-" + std::to_string(month) + "-" + std::to_string(day) +
+         date.substr(static_cast<std::size_t>(end));
+}
+
+}  // namespace
+
+std::string folded(std::string_view name) {
+  std::string plain;
+  for (const char c : name) {
+    if (c >= 'A' && c <= 'Z') plain += static_cast<char>(c - 'A' + 'a');
+    if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || static_cast<unsigned char>(c) >= 0x80) plain += c;
+  }
+  return plain;
+}
+
+const EventColumn* column_named(std::string_view name) {
+  static const auto kByName = [] {
+    std::map<std::string, const EventColumn*> columns;
+    for (const EventColumn& column : event_columns()) columns[folded(column.name)] = &column;
+    columns["eventnumber"] = columns["eventno"];
+    columns["payload"] = columns["eventpayload"];
+    columns["headers"] = columns["eventheaders"];
+    return columns;
+  }();
+  if (name.size() > 64) return nullptr;
+  const auto found = kByName.find(folded(name));
+  return found == kByName.end() ? nullptr : found->second;
+}
+
+std::string shown_name(std::string_view name) {
+  std::string shown = "'";
+  for (const char c : name.substr(0, 40)) shown += c >= ' ' && c <= '~' ? c : '?';
+  return shown + "'";
+}
+
+std::string json_string(std::string_view text) {
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+void add_member(std::string& object, std::string_view key, std::string_view json) {
+  object.pop_back();
+  object.append(object.size() > 1 ? "," : "").append(json_string(key)).append(":").append(json).append("}");
+}
+
+std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& warnings) {
+  using Kind = EventColumn::Kind;
+  std::string given{json};
+  if (kind == Kind::id) return whole_number(json).value_or(given);
+  if (kind != Kind::number && kind != Kind::time) return given;
+  const std::string text = json.starts_with('"') ? json_unquote(json) : given;
+  if (text.empty()) return "null";
+  if (kind == Kind::number) return whole_number(text).value_or(scientific_count(text).value_or(given));
+  std::optional<Timestamp> time = counted_time(text);
+  if (!time) time = written_time(text, warnings);
+  return time ? json_string(format_time(*time)) : given;
+}
+
+std::optional<std::string> time_cell(const std::string& cell) {
+  if (is_count_of_days(cell)) return std::nullopt;
+  return !is_regional_date(cell) || calendar_time(cell) ? cell : with_year_first(cell);
+}
+
+bool is_reformatted_number(std::string_view text) {
+  const std::size_t digits = leading_digits(text);
+  if (digits == 0 || text.find_first_not_of("0123456789.,E+") != std::string_view::npos) return false;
+  return text.substr(digits) == ".0" || text.find("E+") != std::string_view::npos;
+}
+
+}  // namespace waybill::input

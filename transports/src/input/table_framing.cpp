@@ -1,0 +1,299 @@
+// CSV and TSV: finds the header, and makes an object of each row under it.
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "table_rows.hpp"
+#include "waybill/json.hpp"
+#include "waybill/options.hpp"
+#include "waybill/transports/detail/encoding.hpp"
+#include "waybill/transports/detail/framing.hpp"
+
+namespace waybill::input {
+namespace {
+
+using CellKind = EventColumn::Kind;
+using Quotes = RowParser::Quotes;
+
+constexpr std::size_t kMostTitleLines = 50;
+constexpr std::string_view kSqlNull = "\\N";
+
+struct Heading {
+  std::string key{};  ///< empty: the column is left out
+  CellKind kind{CellKind::text};
+  bool required{false};
+};
+
+bool names_attributes(const Cells& cells) {
+  const auto has = [&](std::string_view name) {
+    return std::any_of(cells.begin(), cells.end(),
+                       [&](const auto& cell) { return cell.size() < 16 && folded(cell) == name; });
+  };
+  return has("specversion") && has("id") && has("source");
+}
+
+/// Whether so many of the required columns are named.
+bool is_header(const Cells& cells, std::size_t enough) {
+  std::set<const EventColumn*> named;
+  for (const std::string& cell : cells)
+    if (const EventColumn* column = column_named(cell); column != nullptr && column->required) named.insert(column);
+  return named.size() >= enough || names_attributes(cells);
+}
+
+Heading attribute_heading(const std::string& name) {
+  const std::string key = folded(name);
+  if (key == "data") return {key, CellKind::json};
+  if (key == "time") return {key, CellKind::time};
+  if (key == "eventversion") return {key, CellKind::number};
+  return {key == "database64" ? "data_base64" : key};
+}
+
+Heading column_heading(const std::string& name) {
+  const EventColumn* column = column_named(name);
+  return column == nullptr ? Heading{} : Heading{std::string{column->name}, column->kind, column->required};
+}
+
+/// Empty, the rule of a drawn table, or what a file that was appended has above its header.
+bool is_filler(std::string_view line) {
+  return line.find_first_not_of(" \t,;|\"-+:\x1A") == std::string_view::npos || line.starts_with(kCodeFence) ||
+         (line.starts_with("sep=") && line.size() == 5) || line.starts_with("#TYPE ");
+}
+
+bool opens_json(std::string_view cell) { return cell.starts_with('{') || cell.starts_with('['); }
+
+class TableFraming final : public IFraming {
+ public:
+  TableFraming(Window& text, const ReadOptions& options, char separator)
+      : text_(text), limit_(options.max_record), separator_(separator), backslash_(options.backslash) {
+    if (separator == ',' || separator == ';') quotes_ = Quotes::enclose;
+    if (separator != '\t' && backslash_ == Backslash::unknown) backslash_ = Backslash::text;
+  }
+
+  std::optional<Record> next() override {
+    while (text_.has(0)) {
+      if (text_.holds(kByteOrderMark)) text_.drop(kByteOrderMark.size());
+      line_ = text_.line();
+      if (const std::string_view line = line_at(0); is_filler(line)) {
+        text_.drop(line.size() + 1);
+        continue;
+      }
+      read_row();
+      if (!headings_.empty() && !is_header(cells_, 4)) return record();
+      read_header();
+    }
+    return std::nullopt;
+  }
+
+ private:
+  std::string_view line_at(std::size_t at) {
+    const std::size_t end = text_.find("\r\n", at, limit_);
+    if (end == limit_)
+      throw FormError(line_,
+                      "the row is longer than " + std::to_string(limit_) + " bytes; shorten it, or close its quotes");
+    const std::string_view line = text_.text().substr(at, end - at);
+    require_utf8(line, line_);
+    return line;
+  }
+
+  /// Spreadsheets quote tab-separated cells and databases do not: a cell of JSON shows which has written the file.
+  void learn_quotes(std::string_view line) {
+    const Cells cells = cells_of(line, separator_, Quotes::are_text);
+    for (std::size_t at = 0; at < std::min(cells.size(), headings_.size()) && !quotes_; ++at) {
+      const std::string& cell = cells[at];
+      if (cell.find('"') == std::string::npos) continue;
+      const bool is_quoted = cell.starts_with('"');
+      if (headings_[at].kind != CellKind::json) {
+        if (is_quoted && !cell.ends_with('"')) return;  // it may hold a separator, which would shift the others
+      } else if (cell.starts_with("\"\"\"") || (is_quoted && opens_json(cell.substr(1)))) {
+        quotes_ = Quotes::enclose;
+      } else if (!is_quoted || (cell.size() > 2 && json_fault(cell.substr(1, cell.size() - 2)))) {
+        quotes_ = Quotes::are_text;
+      }
+    }
+  }
+
+  void read_row() {
+    if (!quotes_) learn_quotes(line_at(0));
+    RowParser parser{separator_, quotes_.value_or(Quotes::enclose)};
+    std::size_t at = 0;
+    for (auto state = RowParser::State::open; state != RowParser::State::complete; ++at) {
+      if (state == RowParser::State::broken || !text_.has(at))
+        throw FormError(line_,
+                        "a quoted cell is not closed; unless the file is cut short, put cells of JSON in quotes and "
+                        "double the quotes in them");
+      const std::string_view line = line_at(at);
+      at += line.size();
+      state = parser.feed(line, text_.text().substr(at).starts_with('\r') ? '\r' : '\n');
+    }
+    cells_ = parser.take();
+    row_ = text_.drop(at);
+  }
+
+  [[nodiscard]] bool is_padded() const {
+    auto blanks = std::count(row_.begin(), row_.end(), ' ');
+    for (const std::string& cell : cells_) blanks -= std::count(cell.begin(), cell.end(), ' ');
+    return blanks > 0;
+  }
+
+  void read_header() {
+    while (!cells_.empty() && cells_.back().empty()) cells_.pop_back();
+    const bool of_cloudevents = names_attributes(cells_);
+    std::set<std::string> keys;
+    if (of_cloudevents) check_attributes();
+    if (headings_.empty() && line_ > 1) warnings_.emplace_back("the lines above the header are passed over");
+    headings_.clear();
+    for (const std::string& name : cells_) {
+      const Heading& heading = headings_.emplace_back(of_cloudevents ? attribute_heading(name) : column_heading(name));
+      if (!heading.key.empty() && !keys.insert(heading.key).second)
+        throw FormError(line_, "the header has the column " + shown_name(heading.key) + " twice; remove one");
+    }
+    padded_header_ = is_padded();
+    if (!of_cloudevents) check_columns(keys);
+  }
+
+  /// Each event repeats their names, so that a small table could make huge events.
+  void check_attributes() const {
+    constexpr std::size_t kMostBytes = 1024;
+    if (row_.size() > kMostBytes)
+      throw FormError(line_,
+                      "the header of CloudEvents is longer than " + std::to_string(kMostBytes) + " bytes; use JSON");
+  }
+
+  void check_columns(const std::set<std::string>& keys) {
+    constexpr std::size_t kMostNamed = 20;
+    std::vector<std::string> absent;
+    std::string missing;
+    for (const EventColumn& column : event_columns()) {
+      if (keys.contains(std::string{column.name})) continue;
+      absent.emplace_back(column.name);
+      if (column.required) missing.append(missing.empty() ? "" : ", ").append(column.name);
+    }
+    if (!missing.empty()) throw FormError(line_, "the header lacks " + missing + "; add or rename columns");
+    for (std::size_t at = 0; at < cells_.size() && unknown_columns_ < kMostNamed; ++at) {
+      if (!headings_[at].key.empty() || cells_[at].empty()) continue;
+      ++unknown_columns_;
+      const std::string near = nearest_name(folded(cells_[at]), absent);
+      warnings_.push_back("the unknown column " + shown_name(cells_[at]) + " is left out" +
+                          (near.empty() ? "" : "; did you mean '" + near + "'?"));
+    }
+  }
+
+  /// What the row shows; unknown when it has no backslash. Throws when both readings make sense.
+  [[nodiscard]] Backslash learn_backslash() const {
+    if (quotes_ == Quotes::enclose) return Backslash::text;
+    if (row_.find('\\') == std::string_view::npos) return Backslash::unknown;
+    for (std::size_t at = 0; at < std::min(cells_.size(), headings_.size()); ++at) {
+      if (cells_[at] == kSqlNull) return Backslash::escape;
+      const auto plain = unescaped(cells_[at]);
+      if (!plain) return Backslash::text;
+      if (headings_[at].kind != CellKind::json) continue;
+      const bool as_text = !json_fault(cells_[at]);
+      const bool as_escape = !json_fault(*plain);
+      if (as_text != as_escape) return as_text ? Backslash::text : Backslash::escape;
+    }
+    throw FormError(line_,
+                    "a backslash may be an escape (mysql, jq's @tsv) or text (sqlite3, mysql --raw); say --backslash "
+                    "escape or --backslash text (HTTP: backslash= in Content-Type)");
+  }
+
+  [[nodiscard]] bool is_null(const Heading& heading, const std::string& cell) const {
+    if (cell.empty()) return true;
+    if (cell == kSqlNull && backslash_ == Backslash::escape) return true;
+    if (heading.required || (cell != "NULL" && cell != kSqlNull)) return false;
+    return heading.kind == CellKind::time || row_.find('"' + cell + '"') == std::string_view::npos;
+  }
+
+  void add_json(const Heading& heading, const std::string& cell, Record& record) {
+    const auto fault = json_fault(cell);
+    if (!fault) return add_member(object_, heading.key, cell);
+    // The rows whose JSON happens to need no quotes would be stored, and the others not.
+    if ((opens_json(cell) && has_surplus()) || cell.starts_with("{\\\""))
+      throw FormError(line_, heading.key + " is not quoted as CSV; put the cell in quotes and double the quotes in it");
+    record.fault = heading.key + " is " + *fault;
+    if (!opens_json(cell)) record.fault += R"(; the cell must hold JSON, such as {"text":"..."})";
+  }
+
+  void add_time(const Heading& heading, const std::string& cell, Record& record) {
+    const std::optional<std::string> time = time_cell(cell);
+    if (!time)
+      throw FormError(line_, heading.key + " " + shown_name(cell) +
+                                 (cell.find_first_of("/.-") <= 2 ? " has day and month in the order of some region"
+                                                                 : " is a spreadsheet's count of days") +
+                                 "; write times as 2026-11-30 17:38:00Z");
+    add_member(object_, heading.key, respelled(heading.kind, json_string(*time), record.warnings));
+  }
+
+  void add_cell(const Heading& heading, const std::string& cell, Record& record) {
+    if (heading.kind == CellKind::json) return add_json(heading, cell, record);
+    if (heading.kind == CellKind::time) return add_time(heading, cell, record);
+    if (heading.kind == CellKind::id && is_reformatted_number(cell))
+      record.warnings.push_back(heading.key +
+                                " looks like a number that a spreadsheet has changed, and is kept as "
+                                "written; format the column as text");
+    add_member(object_, heading.key, respelled(heading.kind, json_string(cell), record.warnings));
+  }
+
+  [[nodiscard]] bool has_surplus() const {
+    for (std::size_t at = headings_.size(); at < cells_.size(); ++at)
+      if (!cells_[at].empty()) return true;
+    return false;
+  }
+
+  Record record() {
+    Record record{{line_}};
+    if (backslash_ == Backslash::unknown) backslash_ = learn_backslash();
+    record.warnings = std::exchange(warnings_, {});
+    if (!padded_header_ && is_padded())
+      record.warnings.emplace_back("blanks around a cell are dropped; quotes keep them");
+    if (cells_.size() < headings_.size())
+      record.warnings.emplace_back("the row is shorter than the header; the rest counts as empty");
+    object_ = "{}";
+    for (std::size_t at = 0; at < std::min(cells_.size(), headings_.size()); ++at) {
+      const std::string& cell = cells_[at];
+      if (headings_[at].key.empty() || is_null(headings_[at], cell)) continue;
+      add_cell(headings_[at], backslash_ == Backslash::escape ? unescaped(cell).value_or(cell) : cell, record);
+    }
+    if (has_surplus()) record.fault = "more cells than the header has; put a cell that holds the separator in quotes";
+    record.text = object_;
+    return record;
+  }
+
+  Window& text_;
+  std::size_t limit_;
+  char separator_;
+  Backslash backslash_;
+  std::optional<Quotes> quotes_;  ///< nullopt: no row has shown it yet
+  std::vector<Heading> headings_;
+  bool padded_header_{false};
+  std::size_t unknown_columns_{0};
+  Warnings warnings_;  ///< about the header, until the first row takes them along
+  // The row at hand:
+  std::uint64_t line_{0};
+  std::string_view row_;
+  Cells cells_;
+  std::string object_;
+};
+
+}  // namespace
+
+std::unique_ptr<IFraming> table_framing(Window& text, const ReadOptions& options) {
+  std::size_t at = text.holds(kByteOrderMark) ? kByteOrderMark.size() : 0;
+  for (std::size_t lines = 0; lines < kMostTitleLines && at < kPieceBytes && text.has(at); ++lines) {
+    if (text.peek(text.skip(" \t[\x1E", at, kPieceBytes)) == '{') break;
+    const std::size_t end = text.find("\r\n", at, kPieceBytes);
+    const std::string_view line = text.text().substr(at, end - at);
+    if (folded(line).starts_with("ideventnostatusfailed"))
+      throw FormError("the input is the table of waybill list, which has no payloads; export with waybill list --json");
+    for (const char separator : {',', ';', '\t', '|'}) {
+      if (!is_header(cells_of(line, separator, Quotes::enclose), 2)) continue;
+      text.drop(at);
+      return std::make_unique<TableFraming>(text, options, separator);
+    }
+    if (line.find('{') != std::string_view::npos) break;  // an event, which must not be passed over as a title
+    at = text.skip("\r\n", end, kPieceBytes);
+  }
+  return nullptr;
+}
+
+}  // namespace waybill::input

@@ -1,0 +1,27 @@
+# waybill::sources reads files and messages, for which it needs libraries that nothing else of ours does. The command
+# must have it; otherwise it is built where they are found.
+if(WAYBILL_BUILD_COMMAND)
+  set(required REQUIRED)
+endif()
+find_package(ZLIB ${required})
+find_package(Iconv ${required})
+find_path(WAYBILL_CSV_INCLUDE_DIR csv.h ${required} DOC "libcsv's header (Debian: libcsv-dev)")
+find_library(WAYBILL_CSV_LIBRARY csv ${required} DOC "libcsv (Debian: libcsv-dev)")
+if(NOT (ZLIB_FOUND AND Iconv_FOUND AND WAYBILL_CSV_INCLUDE_DIR AND WAYBILL_CSV_LIBRARY))
+  message(STATUS "waybill: without waybill::sources, which needs zlib and libcsv (Debian: zlib1g-dev, libcsv-dev)")
+  return()
+endif()
+
+set(input_sources byte_source calendar compression encoding event_reader input_file json_framing spelling table_framing
+  table_rows)
+list(TRANSFORM input_sources REPLACE ".+" "../input/\\0.cpp")
+waybill_library(sources SOURCES ${input_sources}
+  broker_source.cpp
+  message_reader.cpp
+  message_sink.cpp
+  reread.cpp
+  unreadable.cpp)
+target_include_directories(waybill_sources PRIVATE ..)
+target_include_directories(waybill_sources SYSTEM PRIVATE "${WAYBILL_CSV_INCLUDE_DIR}")
+target_link_libraries(waybill_sources PUBLIC waybill::transports PRIVATE
+  ZLIB::ZLIB Iconv::Iconv "${WAYBILL_CSV_LIBRARY}" nlohmann_json::nlohmann_json)

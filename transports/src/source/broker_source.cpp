@@ -1,0 +1,219 @@
+// Takes a broker's messages into a store or through its inbox, and acknowledges them only after the commit.
+
+#include <algorithm>
+#include <chrono>
+#include <mutex>
+#include <utility>
+
+#include "source/message_sink.hpp"
+#include "waybill/detail/periodic_task.hpp"
+#include "waybill/detail/source_notes.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/transports/store_origin.hpp"
+
+namespace waybill::input {
+namespace {
+
+class BrokerSource final : public IEventSource {
+ public:
+  BrokerSource(const BrokerSourceOptions& options, const SourceContext& context)
+      : options_(options),
+        drain_(context.drain),
+        log_(context.log),
+        sink_(options, context, [this](const StorageError& error) { return wait_for_store(error); }),
+        status_{.name = sink_.source(), .trouble = "it has not connected yet"} {}
+
+  void run() override {
+    open_consumer();
+    for (bool more = true; more && !stop_.is_stopped();) {
+      try {
+        more = step();
+      } catch (const TransportError& error) {
+        remember();
+        if (drain_) throw;
+        more = wait_out(error.what());
+      }
+    }
+  }
+
+  void stop() noexcept override { stop_.stop(); }
+
+  [[nodiscard]] SourceStatus status() const override {
+    const std::lock_guard lock(mutex_);
+    SourceStatus status = status_;
+    if (behind_since_) status.behind_for = std::chrono::ceil<Duration>(Clock::now() - *behind_since_);
+    return status;
+  }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  static constexpr Duration kWait = std::chrono::seconds{1};
+
+  void open_consumer() {
+    std::string reader;
+    use_notes([&] { reader = store_origin(sink_.plain_store()); });
+    use_notes([&] { place_ = read_source_place(sink_.plain_store(), sink_.source()); });
+    wanted_bytes_ = place_.wanted_bytes;
+    consumer_ = brokers::make_consumer(brokers::broker_of(url_), url_, std::move(reader), place_.checkpoint);
+    tell_room();
+  }
+
+  /// Returns false when the source is done.
+  bool step() {
+    const bool was_ready = consumer_->ready();
+    const std::vector<brokers::Message> messages = consumer_->receive(was_ready ? kWait : kWait / 10);
+    remember();
+    messages.empty() ? tell_room() : take(messages);
+    const std::string trouble = source_trouble();
+    if (!trouble.empty())
+      warn(trouble);
+    else if (!messages.empty() || consumer_->ready())
+      announce(messages.size());
+    const auto now = Clock::now();
+    if (!messages.empty() || !was_ready) quiet_since_ = now;
+    if (options_.count != 0 && sink_.counts().taken >= options_.count) return false;
+    if (!drain_) return true;
+    const bool drained = consumer_->ready() && now - quiet_since_ >= kWait * 9 / 10;
+    if (drained && !trouble.empty()) throw TransportError(trouble);
+    return !drained;
+  }
+
+  void take(std::span<const brokers::Message> messages) {
+    try {
+      sink_.take(messages);
+    } catch (const StorageError&) {
+      give_back_the_rest();
+      throw;
+    }
+    wanted_bytes_ = 0;
+    tell_room();
+    consumer_->acknowledge();
+    remember();
+  }
+
+  /// Acknowledges what was stored before the store failed. An error here is only logged, so that the store's is
+  /// reported.
+  void give_back_the_rest() noexcept {
+    try {
+      wanted_bytes_ = sink_.refused_bytes();
+      consumer_->set_room(0);
+      if (sink_.kept() > 0) consumer_->acknowledge_first(sink_.kept());
+      remember();
+    } catch (const std::exception& error) {
+      log_(LogLevel::warning, error.what());
+    }
+  }
+
+  void tell_room() {
+    room_ = sink_.room(wanted_bytes_);
+    consumer_->set_room(room_);
+  }
+
+  [[nodiscard]] std::string source_trouble() const {
+    const std::string trouble = consumer_->trouble();
+    return trouble.empty() || room_ > 0 ? trouble : "the store is full (max_events or max_bytes); " + trouble;
+  }
+
+  /// The losses are recorded first, because nobody would find them again behind a checkpoint that is stored.
+  void remember() {
+    const std::vector<brokers::Loss> losses = consumer_->take_losses();
+    std::unique_lock lock(mutex_);
+    status_.taken = sink_.counts().taken;
+    status_.repeated = sink_.counts().repeated;
+    status_.dead = sink_.counts().dead;
+    for (const brokers::Loss& loss : losses)
+      (loss.count ? status_.lost : status_.uncounted_losses) += loss.count.value_or(1);
+    lock.unlock();
+    for (const brokers::Loss& loss : losses) {
+      log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
+      use_notes([&] { record_loss(sink_.plain_store(), sink_.source(), loss.count, loss.reason); });
+    }
+    const SourcePlace place{consumer_->checkpoint(), wanted_bytes_};
+    if (place != std::exchange(place_, place))
+      use_notes([&] { write_source_place(sink_.plain_store(), sink_.source(), place); });
+  }
+
+  /// An account that may only append events can consume, too.
+  void use_notes(const std::function<void()>& call) {
+    try {
+      sink_.insist(call);
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::denied) throw;
+      if (!std::exchange(notes_denied_, true))
+        log_(LogLevel::warning, std::string{"the source's place and losses are not recorded: "} + error.what());
+    }
+  }
+
+  /// A drain ends at any error but for a lock, which other writers hold in the ordinary course of things.
+  bool wait_for_store(const StorageError& error) {
+    return (error.code() == ErrorCode::busy || !drain_) && wait_out(error.what());
+  }
+
+  /// Returns false when the source was stopped meanwhile.
+  bool wait_out(const std::string& trouble) {
+    warn(trouble + "; trying again");
+    for (Duration left = backoff_.next(); left > Duration{0}; left -= kWait) {
+      if (!stop_.sleep(std::min(left, kWait))) return false;
+      try {
+        if (consumer_) consumer_->keep_alive();
+      } catch (const TransportError& error) {
+        // The messages in hand are stored all the same, because not every one of them would come again.
+        log_(LogLevel::warning, error.what());
+      }
+    }
+    return true;
+  }
+
+  void warn(const std::string& trouble) {
+    if (report(trouble, false)) log_(LogLevel::warning, trouble);
+  }
+
+  /// A source keeps up while no more waits for it than it has just taken.
+  void announce(std::size_t received) {
+    if (report("", consumer_->lag().value_or(0) <= received)) log_(LogLevel::info, "consuming " + url_.redacted());
+    backoff_.reset();
+  }
+
+  /// Returns whether the trouble is another one than before.
+  bool report(const std::string& trouble, bool keeps_up) {
+    const std::lock_guard lock(mutex_);
+    status_.lag = consumer_ ? consumer_->lag() : std::nullopt;
+    if (keeps_up)
+      behind_since_.reset();
+    else if (!behind_since_)
+      behind_since_ = Clock::now();
+    return std::exchange(status_.trouble, trouble) != trouble;
+  }
+
+  const BrokerSourceOptions options_;
+  const Url url_{Url::parse(options_.url)};
+  const bool drain_;
+  const LogSink log_;
+  MessageSink sink_;
+  std::unique_ptr<brokers::IConsumer> consumer_;
+  SourcePlace place_;  ///< The place as it is stored.
+  std::size_t wanted_bytes_{0};
+  std::size_t room_{SIZE_MAX};
+  bool notes_denied_{false};
+  Clock::time_point quiet_since_{};
+  Backoff backoff_;
+  StopFlag stop_;
+  mutable std::mutex mutex_;  ///< It guards the next two members.
+  SourceStatus status_;
+  std::optional<Clock::time_point> behind_since_{Clock::now()};
+};
+
+}  // namespace
+}  // namespace waybill::input
+
+waybill::Source waybill::broker_source(BrokerSourceOptions options) {
+  const Url url = Url::parse(options.url);
+  const brokers::Broker& broker = brokers::broker_of(url);
+  static_cast<void>(brokers::settings_of(broker, brokers::Role::consumer, url));
+  static_cast<void>(brokers::MessageMapping(broker, url));
+  if (options.inbox.empty() == static_cast<bool>(options.on_new))
+    throw ConfigError("a source needs both `inbox` and `on_new`, or neither");
+  return [options = std::move(options)](const SourceContext& context) {
+    return std::make_unique<input::BrokerSource>(options, context);
+  };
+}

@@ -1,0 +1,73 @@
+#include "source/message_reader.hpp"
+
+#include <utility>
+
+#include "waybill/origin.hpp"
+#include "waybill/transports/broker.hpp"
+#include "waybill/transports/detail/compression.hpp"
+#include "waybill/transports/detail/event_reader.hpp"
+
+namespace waybill::input {
+namespace {
+
+void take_item(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content) {
+  bool addressed = false;
+  if (item.refusal.empty() && item.is_cloudevent) {
+    addressed = brokers::add_address(item.event, message);
+    mark_received(item.event, {});
+  }
+  if (item.refusal.empty())
+    if (auto violation = find_violation(item.event, limits)) item.refusal = std::move(violation->message);
+  if (item.refusal.empty())
+    content.events.push_back({std::move(item.event), addressed});
+  else if (content.refusal.empty())
+    content.refusal = std::move(item.refusal);
+}
+
+void take_body(const brokers::Message& message, Format format, const Limits& limits, MessageContent& content) {
+  std::string_view body = message.body;
+  std::optional<std::string> unpacked;
+  if (body.starts_with(kGzipMark)) {  // the reader would unpack it without a bound
+    unpacked = inflated(body, Wrapper::gzip, brokers::kMostReceived);
+    if (!unpacked || unpacked->starts_with(kGzipMark)) throw FormError("compressed twice, or too long when unpacked");
+    body = *unpacked;
+  }
+  MemorySource source{body};
+  EventReader reader{source, {.format = format, .max_record = 4 * body.size() + 1}};
+  while (auto item = reader.next()) take_item(std::move(*item), message, limits, content);
+  if (content.events.empty() && content.refusal.empty()) content.refusal = "the message is empty";
+}
+
+}  // namespace
+
+MessageContent MessageReader::read(const brokers::Message& message, std::string_view spare_number) const {
+  MessageContent content = read_events(message);
+  if (!takes_any() || (content.refusal.empty() && !content.events.empty())) return content;
+  // A faulty CloudEvent is a message like any other, and keeps its attributes among the headers or in the payload.
+  content = {};
+  try {
+    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits_, content);
+  } catch (const InvalidEvent& error) {
+    content.refusal = error.what();
+  }
+  return content;
+}
+
+MessageContent MessageReader::read_events(const brokers::Message& message) const {
+  try {
+    MessageContent content;
+    if (auto event = brokers::binary_event(binding_, message))
+      take_item({.event = std::move(*event), .is_cloudevent = true}, message, limits_, content);
+    else if (!takes_any())
+      take_body(message, Format::any, limits_, content);
+    else if (message.body.starts_with(kGzipMark) || message.body.find(R"("specversion")") != std::string::npos)
+      take_body(message, Format::cloudevents, limits_, content);
+    return content;
+  } catch (const InvalidEvent& error) {
+    return {{}, error.what()};
+  } catch (const FormError& error) {
+    return {{}, error.what()};
+  }
+}
+
+}  // namespace waybill::input

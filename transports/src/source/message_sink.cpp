@@ -1,0 +1,205 @@
+#include "source/message_sink.hpp"
+
+#include <array>
+#include <cstdio>
+#include <random>
+#include <set>
+#include <utility>
+
+#include "source/unreadable.hpp"
+#include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/fitted.hpp"
+#include "waybill/origin.hpp"
+#include "waybill/transports/broker.hpp"
+
+namespace waybill::input {
+namespace {
+
+/// Senders number their events each for itself; the remark of a received event names its origin.
+std::string inbox_number(const NewEvent& event) {
+  return fitted(event.event_no + " " + event.event_source + " " + event.remark.value_or(""));
+}
+
+std::string random_run_name() {
+  std::random_device chance;
+  std::array<char, 25> name{};
+  std::snprintf(name.data(), name.size(), "%08x%08x%08x", chance(), chance(), chance());
+  return name.data();
+}
+
+IConsumingStore& as_consuming(IEventRepository& store) {
+  auto* const consuming = dynamic_cast<IConsumingStore*>(&store);
+  if (consuming == nullptr) throw ConfigError("a source needs a store that lasts, such as sqlite:FILE");
+  return *consuming;
+}
+
+}  // namespace
+
+MessageSink::MessageSink(const BrokerSourceOptions& options, const SourceContext& context, Patience patience)
+    : options_(options),
+      patience_(std::move(patience)),
+      log_(context.log),
+      source_(source_name(Url::parse(options.url))),
+      store_(context.store.connect()),
+      plain_store_(*store_),
+      consuming_(as_consuming(*store_)),
+      reader_(brokers::broker_of(Url::parse(options.url)), Url::parse(options.url), store_->store_traits().limits),
+      run_(random_run_name()) {
+  store_ = receiving(std::move(store_));
+  if (context.wrap_store) store_ = context.wrap_store(std::move(store_));
+}
+
+std::size_t MessageSink::room(std::size_t payload_bytes) const {
+  std::size_t events = SIZE_MAX;
+  if (options_.inbox.empty()) insist([&] { events = consuming_.room(payload_bytes); });
+  return events;
+}
+
+void MessageSink::take(std::span<const brokers::Message> messages) {
+  begin(messages);
+  for (const brokers::Message& message : messages) read(message, run_ + '-' + std::to_string(++unnamed_));
+  pass_events();
+  keep_dead(messages.size());
+}
+
+std::string MessageSink::take_again(const brokers::Message& message, const std::string& number) {
+  begin({});
+  read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
+  pass_events();
+  return refusals_.front();
+}
+
+void MessageSink::begin(std::span<const brokers::Message> messages) {
+  messages_ = messages;
+  spare_numbers_.clear();
+  refusals_.clear();
+  events_.clear();
+  message_of_.clear();
+  addressed_.clear();
+  kept_ = 0;
+}
+
+void MessageSink::read(const brokers::Message& message, std::string spare_number) {
+  MessageContent content = reader_.read(message, spare_number);
+  for (MessageEvent& one : content.events) {
+    events_.push_back(std::move(one.event));
+    message_of_.push_back(refusals_.size());
+    addressed_.push_back(one.addressed);
+  }
+  refusals_.push_back(std::move(content.refusal));
+  spare_numbers_.push_back(std::move(spare_number));
+}
+
+void MessageSink::pass_events() {
+  if (events_.empty()) return;
+  if (!options_.inbox.empty()) return pass_new_events();
+  in_parts(events_, 0, events_.size(), [this](std::size_t first, std::size_t count) { append(first, count); });
+}
+
+void MessageSink::append(std::size_t first, std::size_t count) {
+  std::vector<AppendResult> results;
+  try {
+    results = store_->append(std::span(events_).subspan(first, count));
+  } catch (const StorageError& error) {
+    if (count > 1 || error.code() != ErrorCode::invalid) throw;
+    refusals_[message_of_[first]] = error.what();
+  }
+  for (const AppendResult& result : results) {
+    if (result.status == AppendStatus::conflict && !came_by_another_address(first))
+      refusals_[message_of_[first]] =
+          result.difference + " differs from the event that is stored as " + shown_number(events_[first].event_no);
+    else
+      ++(result.status == AppendStatus::inserted ? counts_.taken : counts_.repeated);
+    ++first;
+  }
+}
+
+/// An event is the same on whichever topic, or by whichever other way, it has come first.
+bool MessageSink::came_by_another_address(std::size_t at) {
+  const std::optional<Event> stored = addressed_[at] ? store_->find(events_[at].event_no) : std::nullopt;
+  if (!stored || stored->event_source != events_[at].event_source) return false;
+  NewEvent event = events_[at];
+  event.topic = stored->topic;
+  event.routing_key = stored->routing_key;
+  if (event.aggregate_type == event.event_source) event.aggregate_id = stored->aggregate_id;
+  return store_->append({&event, 1}).front().status != AppendStatus::conflict;
+}
+
+/// They are passed on before they are recorded, and outside a transaction, because their receiver may be slow or write
+/// to the same store.
+void MessageSink::pass_new_events() {
+  std::set<std::string> fresh;
+  std::vector<Event> passed;
+  for (const NewEvent& event : events_) {
+    const std::string number = inbox_number(event);
+    bool seen = false;
+    insist([&] { seen = consuming_.is_consumed(options_.inbox, number); });
+    if (seen || !fresh.insert(number).second) continue;
+    Event& shown = passed.emplace_back();
+    static_cast<EventContent&>(shown) = event;
+    shown.create_time = event.create_time.value_or(SystemClock{}.now());
+  }
+  if (!passed.empty()) options_.on_new(passed);
+  const std::vector<std::string> numbers(fresh.begin(), fresh.end());
+  if (!numbers.empty()) insist([&] { consuming_.mark_consumed(options_.inbox, numbers); });
+  counts_.taken += numbers.size();
+  counts_.repeated += events_.size() - numbers.size();
+}
+
+/// Stores the refused messages from kept() to `end` as dead events. The events of those messages must be stored
+/// already.
+void MessageSink::keep_dead(std::size_t end) {
+  std::vector<NewEvent> dead;
+  std::vector<std::string> reasons;
+  std::vector<std::size_t> message_of;
+  std::size_t refused = 0;
+  for (std::size_t at = kept_; at < end; ++at) {
+    if (refusals_[at].empty()) continue;
+    const brokers::Message& message = messages_[at];
+    const std::string identity = message.position.empty() ? spare_numbers_[at] : message.topic + ' ' + message.position;
+    for (NewEvent& part : unreadable_events(message, source_, identity, reader_.limits()))
+      dead.push_back(std::move(part));
+    reasons.resize(dead.size(), refusals_[at]);
+    message_of.resize(dead.size(), at);
+    ++refused;
+  }
+  message_of.push_back(end);
+  kept_ = message_of.front();
+  if (dead.empty()) return;
+  log_(LogLevel::warning, counted(refused, "message") + " kept as dead; " + dead[0].event_no + ": " + reasons[0] +
+                              (reader_.takes_any() ? "" : "; accept=any in the URL makes an event of any message"));
+  in_parts(dead, 0, dead.size(), [&](std::size_t first, std::size_t count) {
+    consuming_.append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
+    kept_ = message_of[first + count];
+  });
+  counts_.dead += refused;
+}
+
+/// A part that the store refuses is halved until it fits, or the event at fault is alone.
+void MessageSink::in_parts(std::span<const NewEvent> events, std::size_t first, std::size_t count, const Write& write) {
+  try {
+    insist([&] { write(first, count); }, count == 1);
+  } catch (const StorageError& error) {
+    if (count == 1 && error.code() == ErrorCode::full)
+      refused_bytes_ = events[first].event_payload.size() + events[first].event_headers.value_or("").size();
+    if (count == 1 || (error.code() != ErrorCode::invalid && error.code() != ErrorCode::full)) throw;
+    in_parts(events, first, count / 2, write);
+    // The store may fill up before the second half is in, and then what came before it can be acknowledged.
+    if (events.data() == events_.data() && !messages_.empty()) keep_dead(message_of_[first + count / 2]);
+    in_parts(events, first + count / 2, count - count / 2, write);
+  }
+}
+
+void MessageSink::insist(const std::function<void()>& call, bool waits_for_room) const {
+  for (;;) {
+    try {
+      return call();
+    } catch (const StorageError& error) {
+      const ErrorCode code = error.code();
+      if (!waiting_helps(code) || (code == ErrorCode::full && !waits_for_room) || !patience_(error)) throw;
+    }
+  }
+}
+
+}  // namespace waybill::input

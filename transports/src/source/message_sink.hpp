@@ -1,0 +1,84 @@
+#pragma once
+// Where the messages of a source go: into the store as events, or to a function through the store's inbox.
+
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "source/message_reader.hpp"
+#include "waybill/consuming_store.hpp"
+#include "waybill/transports/sources.hpp"
+
+namespace waybill::input {
+
+/// Thread-confined.
+class MessageSink {
+ public:
+  /// Is asked when a call of the store has failed in a way that waiting may mend. It returns true after waiting.
+  using Patience = std::function<bool(const StorageError&)>;
+
+  struct Counts {
+    std::size_t taken{0};
+    std::size_t repeated{0};
+    std::size_t dead{0};
+  };
+
+  /// Connects to the store. Throws ConfigError and StorageError.
+  MessageSink(const BrokerSourceOptions& options, const SourceContext& context, Patience patience);
+
+  /// Returns source_name() of the URL.
+  [[nodiscard]] const std::string& source() const noexcept { return source_; }
+  /// Returns the connection without what is wrapped around it.
+  [[nodiscard]] IEventRepository& plain_store() const noexcept { return plain_store_; }
+  /// Returns about how many more events of that size can be taken.
+  [[nodiscard]] std::size_t room(std::size_t payload_bytes) const;
+
+  /// Returns when each message is an event or kept as dead. After an exception, kept() tells how far it came.
+  void take(std::span<const brokers::Message> messages);
+  /// How many of the last take()'s messages, from the first on, are safe.
+  [[nodiscard]] std::size_t kept() const noexcept { return kept_; }
+  /// For a message that is kept as dead under `number`. Returns why it still gives no event, or "".
+  [[nodiscard]] std::string take_again(const brokers::Message& message, const std::string& number);
+
+  /// Repeats a call of the store for as long as Patience says so.
+  void insist(const std::function<void()>& call, bool waits_for_room = true) const;
+  [[nodiscard]] const Counts& counts() const noexcept { return counts_; }
+  /// Returns the size of payload and headers of the last event that found no room, or 0.
+  [[nodiscard]] std::size_t refused_bytes() const noexcept { return refused_bytes_; }
+
+ private:
+  using Write = std::function<void(std::size_t first, std::size_t count)>;
+
+  void begin(std::span<const brokers::Message> messages);
+  void read(const brokers::Message& message, std::string spare_number);
+  void pass_events();
+  void append(std::size_t first, std::size_t count);
+  [[nodiscard]] bool came_by_another_address(std::size_t at);
+  void pass_new_events();
+  void keep_dead(std::size_t end);
+  void in_parts(std::span<const NewEvent> events, std::size_t first, std::size_t count, const Write& write);
+
+  const BrokerSourceOptions options_;
+  const Patience patience_;
+  const LogSink log_;
+  const std::string source_;
+  std::unique_ptr<IEventRepository> store_;
+  IEventRepository& plain_store_;
+  IConsumingStore& consuming_;  ///< It is the same object as plain_store_.
+  const MessageReader reader_;
+  Counts counts_;
+  std::string run_;  ///< A random name which, with a count, names a message that has no position.
+  std::uint64_t unnamed_{0};
+  std::size_t refused_bytes_{0};
+  // These describe the batch in hand.
+  std::span<const brokers::Message> messages_;
+  std::vector<std::string> spare_numbers_;  ///< For each message.
+  std::vector<std::string> refusals_;       ///< For each message.
+  std::vector<NewEvent> events_;
+  std::vector<std::size_t> message_of_;  ///< For each event.
+  std::vector<bool> addressed_;          ///< For each event.
+  std::size_t kept_{0};
+};
+
+}  // namespace waybill::input
