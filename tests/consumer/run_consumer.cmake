@@ -26,6 +26,9 @@ file(RENAME "${WORK}/installed" "${WORK}/prefix")
 require_relocatable()
 run("${CMAKE_COMMAND}" -E compare_files "${ROOT}/LICENSE" "${WORK}/prefix/share/doc/waybill/LICENSE")
 
+run("${CMAKE_COMMAND}" -S "${CMAKE_CURRENT_LIST_DIR}/versions" -B versions -G "${GENERATOR}"
+  "-DCMAKE_CXX_COMPILER=${CXX}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")
+
 build_project("${CMAKE_CURRENT_LIST_DIR}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix" "-DCMAKE_CXX_FLAGS=${FLAGS}")
 run("${WORK}/build/consumer" consumer.db)
 

@@ -15,7 +15,8 @@ install(DIRECTORY core/include/ backends/include/ transports/include/ DESTINATIO
 install(EXPORT waybill NAMESPACE waybill:: DESTINATION ${waybill_cmake_dir} FILE waybill-targets.cmake)
 configure_package_config_file(tools/cmake/waybill-config.cmake.in "${PROJECT_BINARY_DIR}/waybill-config.cmake"
   INSTALL_DESTINATION ${waybill_cmake_dir})
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/waybill-config-version.cmake" COMPATIBILITY SameMinorVersion)
+# A program written for an earlier minor version still builds, so a request for that version is satisfied.
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/waybill-config-version.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/waybill-config.cmake" "${PROJECT_BINARY_DIR}/waybill-config-version.cmake"
   DESTINATION ${waybill_cmake_dir})
 include(WaybillPkgConfig)
