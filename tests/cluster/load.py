@@ -36,7 +36,7 @@ class Producers:
     """Write the events 0 to `allowed`, each lane its own aggregates in order, each batch to the next address.
 
     A batch that fails, or whose outcome is unknown, is written again elsewhere. One lane uses `waybill put`, the others
-    plain SQL as docs/clusters.md says.
+    plain SQL as docs/mysql.md says.
     """
 
     def __init__(self, stack, addresses):

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""check_links.py: the files, headings and source paths that the documentation names exist."""
+"""check_links.py: the files, headings and source paths that the documentation names exist.
+
+Also, no link leads out of docs/, which is installed alone, and the C++ reference names every public header.
+"""
 
 import re
 import sys
@@ -7,6 +10,7 @@ import sys
 from blocks import ROOT, pages, read_prose
 
 FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
+MANUAL = ROOT / "docs"
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)#?([^)]*)\)")
 SOURCE = re.compile(rf"`((?:{'|'.join(FOLDERS)}|src|include|waybill)/[\w./@-]+)[` ]")
 
@@ -25,6 +29,8 @@ def check_page(page):
             target = page.parent / path if path else page
             if not target.exists():
                 yield f"{where}: no file {path}"
+            elif page.is_relative_to(MANUAL) and not target.resolve().is_relative_to(MANUAL):
+                yield f"{where}: {path} is not installed with the manual; name it in a code span instead"
             elif anchor and anchor not in anchors(target):
                 yield f"{where}: no heading {path}#{anchor}"
         for path in SOURCE.findall(line):
@@ -39,11 +45,18 @@ def check_index():
     return [f"README.md: no link to {page.relative_to(ROOT)}" for page in others if page not in linked]
 
 
+def check_headers():
+    reference = read_prose(MANUAL / "cpp.md")
+    headers = [path.relative_to(folder) for folder in ROOT.glob("*/include") for path in folder.rglob("*.hpp")]
+    return [f"docs/cpp.md: the public header {header} is not named" for header in sorted(headers)
+            if "detail" not in header.parts and f"`{header}`" not in reference]
+
+
 def main():
     readmes = [path for folder in FOLDERS for path in sorted((ROOT / folder).rglob("README.md"))
                if "node_modules" not in path.parts]
     findings = [finding for page in pages() + readmes for finding in check_page(page)]
-    sys.exit("\n".join(findings + check_index()) or 0)
+    sys.exit("\n".join(findings + check_index() + check_headers()) or 0)
 
 
 if __name__ == "__main__":
