@@ -1,11 +1,12 @@
 waybill_library(core SOURCES
   src/appender.cpp
+  src/batch_scheduler.cpp
   src/binary_body.cpp
   src/breaker.cpp
   src/cloudevents.cpp
   src/codec.cpp
-  src/courier.cpp
   src/death_runs.cpp
+  src/dispatcher.cpp
   src/endpoint.cpp
   src/endpoint_breakers.cpp
   src/envelope.cpp
@@ -26,7 +27,6 @@ waybill_library(core SOURCES
   src/outage_watch.cpp
   src/owner.cpp
   src/partition_lease.cpp
-  src/partitions.cpp
   src/product_layouts.cpp
   src/published.cpp
   src/quick_json.cpp
@@ -36,7 +36,6 @@ waybill_library(core SOURCES
   src/relay.cpp
   src/relay_runner.cpp
   src/retry_policy.cpp
-  src/rounds.cpp
   src/routing.cpp
   src/snowflake.cpp
   src/stop_on_signals.cpp
@@ -46,8 +45,8 @@ waybill_library(core SOURCES
   src/url.cpp
   src/wait.cpp
   src/writer_findings.cpp)
-set(subscription_sources deliveries expiry history intake lane ledger marks queue records scans subscription
-  subscription_relay subscription_runner subscriptions)
+set(subscription_sources deliveries expiry fan_out fan_out_record history queue records scans subscription
+  subscription_relay subscription_runner subscriptions transaction worker)
 list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")
 target_sources(waybill_core PRIVATE ${subscription_sources})
 target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)

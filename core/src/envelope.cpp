@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 
 #include "ascii.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/quoting.hpp"
@@ -96,12 +97,7 @@ std::string uri_reference(std::string_view text) {
   return uri;
 }
 
-std::optional<std::int32_t> parse_int(std::string_view text) {
-  std::int32_t value = 0;
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  return error == std::errc{} && stop == end ? std::optional{value} : std::nullopt;
-}
+std::optional<std::int32_t> parse_int(std::string_view text) { return detail::parse_number<std::int32_t>(text); }
 
 bool is_own_subject(const std::string& subject, const EventContent& event) {
   if (subject.empty()) return event.aggregate_type == event.event_source;
@@ -117,11 +113,7 @@ bool has_column(std::string_view attribute) {
 
 std::string with_digest(std::string_view text, const std::string& whole) {
   constexpr std::size_t kDigits = 16;
-  std::uint64_t digest = 0xCBF29CE484222325;  // FNV-1a
-  for (const char c : whole) digest = (digest ^ static_cast<unsigned char>(c)) * 0x100000001B3;
-  std::string result = valid_head(text, kColumnWidth - kDigits - 1) + '~';
-  for (std::size_t digit = kDigits; digit-- > 0;) result += "0123456789abcdef"[(digest >> (4 * digit)) & 15U];
-  return result;
+  return valid_head(text, kColumnWidth - kDigits - 1) + '~' + detail::hex_digits(detail::fnv1a(whole));
 }
 
 std::string fitted(std::string text) {

@@ -9,39 +9,12 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t\n\r";
 
-/// Builds nothing; only counts levels.
-struct Validator {
-  using number_integer_t = nlohmann::json::number_integer_t;
-  using number_unsigned_t = nlohmann::json::number_unsigned_t;
-  using number_float_t = nlohmann::json::number_float_t;
-  using string_t = nlohmann::json::string_t;
-  using binary_t = nlohmann::json::binary_t;
-
-  int depth{0};
-
-  bool null() { return true; }
-  bool boolean(bool) { return true; }
-  bool number_integer(number_integer_t) { return true; }
-  bool number_unsigned(number_unsigned_t) { return true; }
-  bool number_float(number_float_t, const string_t&) { return true; }
-  bool string(string_t&) { return true; }
-  bool binary(binary_t&) { return false; }
-  bool key(string_t&) { return true; }
-  bool start_object(std::size_t) { return ++depth <= kMaxJsonDepth; }
-  bool start_array(std::size_t) { return ++depth <= kMaxJsonDepth; }
-  bool end_object() { return --depth, true; }
-  bool end_array() { return --depth, true; }
-  bool parse_error(std::size_t, const std::string&, const nlohmann::json::exception&) { return false; }
-};
-
 }  // namespace
 
 bool is_valid_json(std::string_view text) {
   // The parsers skip a byte-order mark, and one takes a NUL for the end of the text.
   if (text.substr(0, 3) == "\xEF\xBB\xBF" || text.find('\0') != std::string_view::npos) return false;
-  if (parse_quickly(text)) return true;
-  Validator validator;
-  return nlohmann::json::sax_parse(text.data(), text.data() + text.size(), &validator);
+  return parse_quickly(text) || (!json_fault(text, kMaxJsonDepth) && nlohmann::json::accept(text));
 }
 
 bool is_json_object(std::string_view text) {
@@ -71,7 +44,7 @@ std::vector<std::string_view> split_array(std::string_view text, std::size_t mos
     elements.push_back(element);
   }
   if (text.find_first_not_of(kBlanks, end + 1) != std::string_view::npos)
-    throw InvalidEvent("", "something stands behind the JSON array");
+    throw InvalidEvent("", "there is more text after the JSON array");
   return elements;
 }
 

@@ -4,6 +4,7 @@
 #include "ascii.hpp"
 #include "quick_json.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 
@@ -16,12 +17,7 @@ constexpr std::string_view kEscapedCharacters = "\"\\/\b\f\n\r\t";
 /// Of the \uXXXX that the text begins with.
 std::optional<unsigned> code_unit(std::string_view text) {
   if (text.size() < 6 || !text.starts_with("\\u")) return std::nullopt;
-  unsigned unit = 0;
-  for (const char c : text.substr(2, 4)) {
-    if (hex_value(c) < 0) return std::nullopt;
-    unit = unit * 16 + static_cast<unsigned>(hex_value(c));
-  }
-  return unit;
+  return detail::parse_number<unsigned>(text.substr(2, 4), 16);
 }
 
 void put_code_point(std::string& text, unsigned point) {
@@ -75,14 +71,14 @@ class GrammarWalk {
       at_ += word.size();
       return true;
     }
-    return wrong(next() == 'N' || next() == 'I' ? "a value is expected; NaN and Infinity are none"
+    return wrong(next() == 'N' || next() == 'I' ? "a value is expected; NaN and Infinity are not JSON"
                                                 : "a value is expected");
   }
 
   /// Up to the next value, or the end.
   bool behind_value() {
     for (blanks(); !closers_.empty() && skip(closers_.back()); blanks()) closers_.pop_back();
-    if (closers_.empty()) return at_ == text_.size() || wrong("something stands behind the value");
+    if (closers_.empty()) return at_ == text_.size() || wrong("there is more text after the value");
     if (!skip(',')) return wrong("a comma or the closing bracket is expected");
     blanks();
     if (next() == closers_.back()) return wrong("a comma stands before the closing bracket; remove it");

@@ -3,17 +3,23 @@
 #include <unistd.h>
 
 #include <array>
-#include <cstdio>
 #include <random>
 
+#include "waybill/detail/hash.hpp"
+
 namespace waybill {
+
+std::string detail::random_hex(std::size_t count) {
+  std::random_device chance;
+  std::string digits;
+  while (digits.size() < count) digits += hex_digits(chance()).substr(8);
+  return digits.substr(0, count);
+}
 
 std::string unique_owner() {
   std::array<char, 65> host{};
   if (::gethostname(host.data(), host.size() - 1) != 0) host[0] = '?';
-  std::array<char, 9> random{};
-  std::snprintf(random.data(), random.size(), "%08x", std::random_device{}());
-  return std::string{host.data()} + ":" + std::to_string(::getpid()) + ":" + random.data();
+  return std::string{host.data()} + ":" + std::to_string(::getpid()) + ":" + detail::random_hex(8);
 }
 
 }  // namespace waybill

@@ -1,10 +1,9 @@
 #include "waybill/partition_lease.hpp"
 
-#include <algorithm>
 #include <bit>
-#include <charconv>
 #include <map>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
@@ -27,8 +26,7 @@ void read_number(std::string_view& line, Number& number) {
 Holdings living_in(std::string_view note, Timestamp now) {
   Holdings holdings;
   while (!note.empty()) {
-    std::string_view line = note.substr(0, note.find('\n'));
-    note.remove_prefix(std::min(line.size() + 1, note.size()));
+    std::string_view line = detail::cut_word(note, '\n');
     Holding one;
     read_number(line, one.since);
     read_number(line, one.until);
@@ -61,6 +59,16 @@ std::uint64_t balanced(std::uint64_t bits, std::uint64_t free, int share) {
 }
 
 }  // namespace
+
+std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
+  constexpr std::uint32_t kPolynomial = 0xEDB88320U;
+  std::uint32_t crc = ~std::uint32_t{0};
+  for (const char byte : aggregate_id) {
+    crc ^= static_cast<unsigned char>(byte);
+    for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1U) != 0 ? kPolynomial : 0U);
+  }
+  return ~crc;
+}
 
 PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length)
     : note_("partitions " + std::string(group)), owner_(std::move(owner)), length_(length) {

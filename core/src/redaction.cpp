@@ -5,7 +5,6 @@
 #include <functional>
 
 #include "ascii.hpp"
-#include "host_list.hpp"
 #include "secret.hpp"
 #include "utf8.hpp"
 #include "waybill/options.hpp"

@@ -5,7 +5,7 @@
 #include <iterator>
 #include <utility>
 
-#include "courier.hpp"
+#include "dispatcher.hpp"
 #include "running.hpp"
 #include "utf8.hpp"
 
@@ -62,11 +62,11 @@ struct Relay::State {
   /// Claimed, and not delivered yet.
   struct Batch {
     std::vector<Event> events;
-    Courier::Passes passes;
+    Dispatcher::Passes passes;
     bool full{false};  ///< there may be more like it
   };
 
-  Courier courier;
+  Dispatcher dispatcher;
   Outcomes unsettled{};
   /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
   Outcomes locked{};
@@ -84,7 +84,7 @@ Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptio
              std::function<double()> random, ITelemetry& telemetry, LogSink log)
     : repository_(repository),
       state_(new State{{std::move(routes), std::move(options), std::move(random), telemetry, log}}),
-      options_(state_->courier.options()),
+      options_(state_->dispatcher.options()),
       telemetry_(telemetry),
       log_(std::move(log)) {
   if (options_.side_by_side && !options_.stopwatch) throw ConfigError("a relay that overlaps needs a stopwatch");
@@ -92,11 +92,11 @@ Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptio
 
 Relay::~Relay() = default;
 
-const std::vector<Route>& Relay::routes() const noexcept { return state_->courier.routes(); }
+const std::vector<Route>& Relay::routes() const noexcept { return state_->dispatcher.routes(); }
 bool Relay::settled() const noexcept {
   return state_->unsettled.settlements.empty() && state_->locked.settlements.empty() && state_->ahead.events.empty();
 }
-void Relay::request_stop() noexcept { state_->courier.request_stop(); }
+void Relay::request_stop() noexcept { state_->dispatcher.request_stop(); }
 void Relay::look_everywhere() noexcept { ++state_->full_scans; }
 
 StepResult Relay::step() {
@@ -112,10 +112,10 @@ StepResult Relay::step() {
   last_time_ = now;
   if (now < state.locked_tried || now >= state.locked_tried + state.locked_pause) retry_locked(result);
   recover(now, result);
-  if (state.courier.is_any_shut(state.ahead.passes)) give_back_ahead(result);
+  if (state.dispatcher.is_any_blocked(state.ahead.passes)) give_back_ahead(result);
   if (state.ahead.events.empty()) claim_ahead(result);
   deliver_ahead(result);
-  state.courier.say_when(result, last_time_);
+  state.dispatcher.set_next_due(result, last_time_);
   say_when_locked(result);
   if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
   return result;
@@ -131,7 +131,7 @@ ClaimRequest Relay::next_request() const {
 
 void Relay::claim_ahead(StepResult& result) {
   ClaimRequest request = next_request();
-  Courier::Passes passes = state_->courier.admit(request, last_time_);
+  Dispatcher::Passes passes = state_->dispatcher.admit(request, last_time_);
   settle_and_claim(request, result);
   state_->ahead.passes = std::move(passes);
 }
@@ -143,9 +143,9 @@ void Relay::deliver_ahead(StepResult& result) {
   const bool wants_more = batch.full && may_claim_beside(batch.events);
   Outcomes done;
   Duration took{0};
-  const auto deliver = [&](const Courier::Clock& clock) {
+  const auto deliver = [&](const Dispatcher::Clock& clock) {
     const Duration begun = options_.side_by_side ? options_.stopwatch() : Duration{0};
-    state.courier.deliver(std::move(batch.events), batch.passes, clock, done);
+    state.dispatcher.deliver(std::move(batch.events), batch.passes, clock, done);
     if (options_.side_by_side) took = options_.stopwatch() - begun;
   };
   if (wants_more || (options_.side_by_side && !state.unsettled.settlements.empty()))
@@ -173,7 +173,7 @@ void Relay::exchange_beside(const std::function<void(const std::function<Timesta
   const Timestamp then = last_known_time();
   const Duration begun = options_.stopwatch();
   ClaimRequest request = next_request();
-  Courier::Passes passes = claims ? state.courier.admit(request, then) : Courier::Passes{};
+  Dispatcher::Passes passes = claims ? state.dispatcher.admit(request, then) : Dispatcher::Passes{};
   if (!claims) request.limit = 0;
   options_.side_by_side([&] { deliver([&] { return then + (options_.stopwatch() - begun); }); },
                         [&] {
@@ -193,7 +193,7 @@ void Relay::exchange_beside(const std::function<void(const std::function<Timesta
 void Relay::give_back_ahead(StepResult& result) {
   Outcomes done;
   const State::Batch batch = std::exchange(state_->ahead, {});
-  for (const Event& event : batch.events) state_->courier.release(event, done);
+  for (const Event& event : batch.events) state_->dispatcher.release(event, done);
   keep(std::move(done), result);
 }
 
@@ -276,7 +276,7 @@ void Relay::recover(Timestamp now, StepResult& result) {
   settle(state_->unsettled, result);
   retry_locked(result);
   Outcomes expiries;
-  for (const ExpiredLease& lease : leases) state_->courier.expire(lease, now, expiries);
+  for (const ExpiredLease& lease : leases) state_->dispatcher.expire(lease, now, expiries);
   settle(expiries, result);
 }
 
@@ -298,7 +298,7 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
   for (const Event& event : exchanged.claimed.dead) {
     const std::size_t route = first_match(routes(), event.publish_channel, event.topic);
     ++result.dead;
-    telemetry_.count("events_dead_total", {state_->courier.name_of(route), event.event_type}, 1);
+    telemetry_.count("events_dead_total", {state_->dispatcher.name_of(route), event.event_type}, 1);
     log(LogLevel::warning, utf8::for_message(event.event_no) + " is dead: " + event.fail_reason.value_or(""));
   }
   result.claimed += claimed.size();
@@ -323,7 +323,7 @@ void Relay::account(Outcomes& answered, std::span<const SettleStatus> statuses, 
     // An expiry may name an event that this relay still holds, and whose lease the heartbeat has just extended.
     if (!is_expiry) in_flight_.remove({&settlement, 1});
     ++result.settled;
-    const Labels labels{state_->courier.name_of(origin.route), origin.event_type};
+    const Labels labels{state_->dispatcher.name_of(origin.route), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
       // Somebody else's recovery is no news to us.
       if (is_expiry) continue;

@@ -28,4 +28,9 @@ inline constexpr std::string_view kHeaderOption = "header";
          });
 }
 
+[[nodiscard]] inline bool takes_host_list(std::string_view scheme) {
+  constexpr std::array<std::string_view, 7> kClustered{"amqp", "amqps", "kafka", "mqtt", "mqtts", "nats", "rocketmq"};
+  return std::find(kClustered.begin(), kClustered.end(), scheme) != kClustered.end();
+}
+
 }  // namespace waybill

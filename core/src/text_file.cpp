@@ -10,6 +10,7 @@
 #include <memory>
 #include <system_error>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {
@@ -88,13 +89,9 @@ std::string read_text_file(const std::string& path, std::string_view what) {
 std::vector<std::string> read_setting_lines(const std::string& path, std::string_view what) {
   const std::string text = read_text_file(path, what);
   std::vector<std::string> lines;
-  for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
-    end = std::min(text.find('\n', begin), text.size());
-    const std::string_view line = std::string_view{text}.substr(begin, end - begin);
-    const std::size_t first = line.find_first_not_of(" \t\r");
-    if (first == std::string_view::npos || line[first] == '#') continue;
-    lines.emplace_back(line.substr(first, line.find_last_not_of(" \t\r") - first + 1));
-  }
+  for (const std::string_view line : detail::split_at('\n', text))
+    if (const std::string_view bare = detail::trim(line); !bare.empty() && bare.front() != '#')
+      lines.emplace_back(bare);
   if (lines.empty()) throw ConfigError(std::string{what} + ": '" + path + "' is empty");
   return lines;
 }

@@ -7,7 +7,6 @@
 #include <tuple>
 
 #include "ascii.hpp"
-#include "host_list.hpp"
 #include "secret.hpp"
 #include "utf8.hpp"
 #include "waybill/error.hpp"

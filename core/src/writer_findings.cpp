@@ -7,7 +7,7 @@ namespace waybill {
 
 std::vector<Finding> writer_findings(IEventUpkeep& store) {
   try {
-    IStoreCare* care = store.care();
+    IStoreMaintenance* care = store.care();
     return care != nullptr ? care->writer_findings() : std::vector<Finding>{};
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::denied) throw;

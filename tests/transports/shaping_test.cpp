@@ -151,7 +151,7 @@ TEST_CASE("shaping: a bad template is refused with its place") {
       {"[{{cents}}]", "did you mean payload.cents?"},
       {"[{{locked_by}}]", "an event has no"},
       {"[{{.}}]", "an event has no"},
-      {"[{{payload..a}}]", "is no name"},
+      {"[{{payload..a}}]", "is not a name"},
       {"\"\\{{topic}}\"", "line 1, column 3: a tag within a backslash escape"},
       {"\"\\u00{{topic}}\"", "line 1, column 6: a tag within a backslash escape"},
       {"[{{#topic}}\"{{/topic}}\"]", "line 1, column 2: the quotes"},

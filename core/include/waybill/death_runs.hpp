@@ -21,5 +21,6 @@ class DeathRuns {
   EndpointFields fields_;
   std::map<Endpoint, std::size_t> by_endpoint_;
 };
+using ConsecutiveDeadLetters = DeathRuns;  ///< This is the name to use in new code.
 
 }  // namespace waybill

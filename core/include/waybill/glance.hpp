@@ -26,6 +26,7 @@ struct Glance {
 
   bool operator==(const Glance&) const = default;
 };
+using EventSummary = Glance;  ///< This is the name to use in new code.
 
 /// The glance is valid during the call, which must not use the store. False: enough.
 using GlanceVisitor = std::function<bool(const Glance&)>;

@@ -66,4 +66,9 @@ class Janitor {
   bool has_days_{true};
 };
 
+// These are the names to use in new code.
+using RetentionCleaner = Janitor;
+using RetentionCleanerOptions = JanitorOptions;
+using RetentionCleanerReport = JanitorReport;
+
 }  // namespace waybill

@@ -31,5 +31,6 @@ class IStoreCare {
   /// should be: warnings and errors only. It is quick at any size and only reads. diagnose() has these findings too.
   [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
 };
+using IStoreMaintenance = IStoreCare;  ///< This is the name to use in new code.
 
 }  // namespace waybill

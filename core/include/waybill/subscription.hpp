@@ -39,6 +39,7 @@ struct Interest {
   [[nodiscard]] bool wants(const EventContent& event) const;
   bool operator==(const Interest&) const = default;
 };
+using SubscriptionFilter = Interest;  ///< This is the name to use in new code.
 
 /// What is not given is the relay's own; for a webhook, retries go on for days.
 struct Subscription {

@@ -29,31 +29,31 @@ bool may_be(const EventFilter& filter, Status status) {
 }
 
 /// Whether the subscription will get an event that it has not been given. The event's payload need not be there.
-bool is_coming(Ledger& ledger, const Definition& definition, const Event& event, bool is_new) {
-  const Interest& wants = definition.subscription.wants;
+bool is_coming(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
+  const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
-  const Progress* progress = is_new ? nullptr : ledger.progress(definition.id);
+  const Progress* progress = is_new ? nullptr : txn.progress(definition.id);
   const bool is_caught_up_with =
       progress != nullptr && progress->catch_up_to && definition.starts_before(event) && !is_withdrawn(event);
   if (is_new ? !definition.reaches(event) : !is_caught_up_with) return false;
   if (wants.members.empty() || !event.event_payload.empty()) return wants.wants(event);
-  const std::vector<Event> whole = events_among(ledger.tables, {}, std::span(&event.id, 1), true);
+  const std::vector<Event> whole = events_among(txn.tables, {}, std::span(&event.id, 1), true);
   return !whole.empty() && wants.wants(whole.front());
 }
 
 }  // namespace
 
-std::unordered_map<Id, Delivery> deliveries_among(Ledger& ledger, const Definition& definition,
+std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Definition& definition,
                                                   std::span<const Event> events, Marks& marks) {
   using State = Delivery::State;
-  Tables& tables = ledger.tables;
+  Tables& tables = txn.tables;
   std::unordered_map<Id, Delivery> found;
   Ids given;
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
     const bool is_new = mark == marks.end() || !is_mark_of(mark->second, event, tables.has_fixed_create_time());
     const std::optional<Takers::Fate> fate = is_new ? std::nullopt : Takers(mark->second).find(definition.id);
-    if (!fate && !is_coming(ledger, definition, event, is_new)) continue;
+    if (!fate && !is_coming(txn, definition, event, is_new)) continue;
     Delivery& delivery = found[event.id];
     if (!fate || fate == Takers::Fate::withdrawn) continue;
     delivery.state = fate == Takers::Fate::given     ? State::delivered
@@ -75,22 +75,22 @@ std::unordered_map<Id, Delivery> deliveries_among(Ledger& ledger, const Definiti
   return found;
 }
 
-std::map<Id, Tables::Counts> count_coming(Ledger& ledger) {
-  const bool payloads = ledger.catalog.looks_into_events();
+std::map<Id, Tables::Counts> count_coming(Transaction& txn) {
+  const bool payloads = txn.catalog.looks_into_events();
   const std::size_t at_once = payloads ? 32 : kRowsAtOnce;
-  const Ids coming = coming_events(ledger);
+  const Ids coming = coming_events(txn);
   std::map<Id, Tables::Counts> counts;
   Ids takers;
   for (Tables::IdList rest(coming); !rest.empty(); rest = rest.subspan(std::min(at_once, rest.size()))) {
     const Tables::IdList part = rest.first(std::min(at_once, rest.size()));
-    const Marks marks = marks_among(ledger.tables, part);
-    for (const Event& event : events_among(ledger.tables, {}, part, payloads)) {
+    const Marks marks = marks_among(txn.tables, part);
+    for (const Event& event : events_among(txn.tables, {}, part, payloads)) {
       const auto mark = marks.find(event.id);
-      if (mark != marks.end() && is_mark_of(mark->second, event, ledger.tables.has_fixed_create_time())) continue;
+      if (mark != marks.end() && is_mark_of(mark->second, event, txn.tables.has_fixed_create_time())) continue;
       if (is_withdrawn(event)) continue;
-      ledger.catalog.takers_of(event, takers);
+      txn.catalog.takers_of(event, takers);
       // A create_time east of UTC lies ahead for hours, but a route's claim has the store's own time.
-      const Timestamp since = std::min({event.create_time, event.last_publish_time.value_or(ledger.now), ledger.now});
+      const Timestamp since = std::min({event.create_time, event.last_publish_time.value_or(txn.now), txn.now});
       for (const Id taker : takers) {
         Tables::Counts& one = counts[taker];
         ++one.waiting;
@@ -150,9 +150,9 @@ EventFilter content_of(EventFilter filter) {
 }
 
 // Unfinished ones are few, mostly, and found by their own rows.
-Found find_some(Ledger& ledger, const Definition& definition, const EventFilter& filter, const Page& page,
+Found find_some(Transaction& txn, const Definition& definition, const EventFilter& filter, const Page& page,
                 std::optional<Ids>& coming) {
-  Tables& tables = ledger.tables;
+  Tables& tables = txn.tables;
   Found found;
   const bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
                         may_be(filter, Status::succeeded) || may_be(filter, Status::cancelled);
@@ -167,7 +167,7 @@ Found find_some(Ledger& ledger, const Definition& definition, const EventFilter&
     Ids ids = events_of(tables.held(definition.id, walk));
     if (may_be(filter, Status::pending)) {
       for (const Tables::Queued& one : tables.queued(definition.id, walk)) ids.push_back(one.event);
-      if (!coming) coming = coming_events(ledger);
+      if (!coming) coming = coming_events(txn);
       std::copy_if(coming->begin(), coming->end(), std::back_inserter(ids),
                    [&](Id id) { return !page.after_id || in_order(*page.after_id, id); });
     }
@@ -179,12 +179,12 @@ Found find_some(Ledger& ledger, const Definition& definition, const EventFilter&
     if (page.newest_first) std::reverse(found.events.begin(), found.events.end());
   }
   Marks marks = marks_among(tables, ids_in(found.events));
-  const auto deliveries = deliveries_among(ledger, definition, found.events, marks);
+  const auto deliveries = deliveries_among(txn, definition, found.events, marks);
   for (Event& event : found.events)
     if (const auto one = deliveries.find(event.id); one != deliveries.end())
       show_delivery(event, one->second, definition.subscription);
   std::erase_if(found.events, [&](const Event& event) {
-    return !deliveries.contains(event.id) || !fits_state(filter, event, ledger.now);
+    return !deliveries.contains(event.id) || !fits_state(filter, event, txn.now);
   });
   return found;
 }

@@ -1,4 +1,3 @@
-#include "expiry.hpp"
 
 #include <algorithm>
 
@@ -12,9 +11,9 @@ namespace {
 
 /// Of the first deliveries that were queued longer than `max_age` ago, each expires, or is given the later time from
 /// which its age really counts. Returns how many have expired.
-std::size_t expire_some(Ledger& ledger, Id subscription, Duration max_age, const Ids& queued, const Ids& held) {
-  Tables& tables = ledger.tables;
-  const Timestamp before = ledger.now - max_age;
+std::size_t expire_some(Transaction& txn, Id subscription, Duration max_age, const Ids& queued, const Ids& held) {
+  Tables& tables = txn.tables;
+  const Timestamp before = txn.now - max_age;
   Ids ids = queued;
   ids.insert(ids.end(), held.begin(), held.end());
   std::unordered_map<Id, Timestamp> scheduled;
@@ -22,7 +21,7 @@ std::size_t expire_some(Ledger& ledger, Id subscription, Duration max_age, const
     if (const std::optional<Timestamp> time = scheduled_for(event, before)) scheduled.emplace(event.id, *time);
   const auto age_start = [&](Id event, Timestamp since) {
     const auto time = scheduled.find(event);
-    return std::max(ledger.head.age_start(since, ledger.now), time == scheduled.end() ? since : time->second);
+    return std::max(txn.head.age_start(since, txn.now), time == scheduled.end() ? since : time->second);
   };
 
   Ids expired_queued;
@@ -42,23 +41,23 @@ std::size_t expire_some(Ledger& ledger, Id subscription, Duration max_age, const
     (row.queued < before ? expired_held : younger_held).push_back(std::move(row));
   }
   tables.put_held(subscription, younger_held);
-  ledger.changed = ledger.changed || !younger_queued.empty() || !younger_held.empty();
-  Queue(ledger, subscription).give_up(expired_queued, expired_held, Takers::Fate::expired);
+  txn.changed = txn.changed || !younger_queued.empty() || !younger_held.empty();
+  Queue(txn, subscription).give_up(expired_queued, expired_held, Takers::Fate::expired);
   return expired_queued.size() + expired_held.size();
 }
 
 }  // namespace
 
-void follow_step_forward(Ledger& ledger, Timestamp before) {
-  for (const Definition& one : ledger.catalog.all()) {
-    const Progress* known = ledger.progress(one.id);
+void follow_step_forward(Transaction& txn, Timestamp before) {
+  for (const Definition& one : txn.catalog.all()) {
+    const Progress* known = txn.progress(one.id);
     // Another relay may have seen the step first, and moved the lease already.
     if (known == nullptr || !known->is_leased(before) || is_ahead(known->leased, before)) continue;
-    Progress& progress = ledger.change_progress(one.id);
-    progress.leased += ledger.now - before;
-    progress.lease_end += ledger.now - before;
+    Progress& progress = txn.change_progress(one.id);
+    progress.leased += txn.now - before;
+    progress.lease_end += txn.now - before;
   }
-  ledger.changed = ledger.head.see_step(before, ledger.now) || ledger.changed;
+  txn.changed = txn.head.see_step(before, txn.now) || txn.changed;
 }
 
 }  // namespace waybill::subscribed
@@ -68,7 +67,7 @@ namespace waybill {
 std::size_t Subscriptions::expire() {
   using namespace subscribed;
   Catalog catalog;
-  read_ledger(store_, catalog, [](Ledger&) {});
+  read_txn(store_, catalog, [](Transaction&) {});
   std::size_t count = 0;
   for (const Definition& one : std::vector(catalog.all())) {
     if (!one.subscription.max_age) continue;
@@ -77,14 +76,13 @@ std::size_t Subscriptions::expire() {
       Ids queued;
       Ids held;
       // Searched without the lock: mostly none is so old.
-      read_ledger(store_, catalog, [&](Ledger& ledger) {
-        queued = ledger.tables.queued_before(one.id, ledger.now - max_age, kRowsAtOnce);
-        held = events_of(ledger.tables.held_before(one.id, ledger.now - max_age, kRowsAtOnce));
+      read_txn(store_, catalog, [&](Transaction& txn) {
+        queued = txn.tables.queued_before(one.id, txn.now - max_age, kRowsAtOnce);
+        held = events_of(txn.tables.held_before(one.id, txn.now - max_age, kRowsAtOnce));
       });
       if (queued.empty() && held.empty()) break;
       std::size_t expired = 0;
-      write_ledger(store_, catalog,
-                   [&](Ledger& ledger) { expired = expire_some(ledger, one.id, max_age, queued, held); });
+      write_txn(store_, catalog, [&](Transaction& txn) { expired = expire_some(txn, one.id, max_age, queued, held); });
       count += expired;
     }
   }

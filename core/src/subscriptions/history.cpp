@@ -5,7 +5,7 @@
 #include <numeric>
 
 #include "../utf8.hpp"
-#include "marks.hpp"
+#include "fan_out_record.hpp"
 #include "waybill/subscriptions.hpp"
 
 // A line is `LEASE TIME TOOK RESULT EVENTS|ANSWER`, with numbers in decimal and times in microseconds. Each event is
@@ -127,30 +127,30 @@ bool drop_old_lines(std::string& page, Timestamp before, std::optional<Timestamp
 }
 
 /// Whether the ring may have a line that is older than `before`.
-bool reaches_before(Ledger& ledger, Id subscription, std::size_t ring, Timestamp before) {
-  const Progress* progress = ledger.progress(subscription);
+bool reaches_before(Transaction& txn, Id subscription, std::size_t ring, Timestamp before) {
+  const Progress* progress = txn.progress(subscription);
   if (progress == nullptr) return false;
   if (const std::optional<Timestamp>& oldest = progress->history[ring].oldest) return *oldest < before;
   // An earlier release that saves the state leaves out what it does not know, but the pages stay.
-  return !ledger.tables.history_pages(subscription, pages_of_ring(ring)).empty();
+  return !txn.tables.history_pages(subscription, pages_of_ring(ring)).empty();
 }
 
-void forget_in_ring(Ledger& ledger, Id subscription, std::size_t ring, Timestamp before) {
-  if (ledger.progress(subscription) == nullptr) return;
-  HistoryRing& state = ledger.change_progress(subscription).history[ring];
+void forget_in_ring(Transaction& txn, Id subscription, std::size_t ring, Timestamp before) {
+  if (txn.progress(subscription) == nullptr) return;
+  HistoryRing& state = txn.change_progress(subscription).history[ring];
   state.oldest.reset();
   drop_old_lines(state.lines, before, state.oldest);
   std::vector<Tables::HistoryPage> shortened;
   Ids emptied;
-  for (Tables::HistoryPage& page : ledger.tables.history_pages(subscription, pages_of_ring(ring))) {
+  for (Tables::HistoryPage& page : txn.tables.history_pages(subscription, pages_of_ring(ring))) {
     const bool is_shorter = drop_old_lines(page.text, before, state.oldest);
     if (page.text.empty())
       emptied.push_back(page.number);
     else if (is_shorter)
       shortened.push_back(std::move(page));
   }
-  ledger.tables.erase_history_pages(subscription, emptied);
-  ledger.tables.put_history_pages(subscription, shortened);
+  txn.tables.erase_history_pages(subscription, emptied);
+  txn.tables.put_history_pages(subscription, shortened);
 }
 
 }  // namespace
@@ -196,12 +196,12 @@ void BatchHistory::add_lines(const Attempts& attempts, AttemptResult result, std
   }
 }
 
-void BatchHistory::record(Ledger& ledger, Id subscription) const {
-  if (!ledger.tables.keeps_history()) return;
+void BatchHistory::record(Transaction& txn, Id subscription) const {
+  if (!txn.tables.keeps_history()) return;
   std::map<Id, std::string> filled;  // A large batch may go round the ring.
   for (std::size_t ring = 0; ring < lines_.size(); ++ring) {
     if (lines_[ring].empty()) continue;
-    HistoryRing& state = ledger.change_progress(subscription).history[ring];
+    HistoryRing& state = txn.change_progress(subscription).history[ring];
     state.oldest = std::min(time_, state.oldest.value_or(time_));
     for (const std::string& line : lines_[ring]) {
       if (state.lines.size() + line.size() > kHistoryPageBytes) {
@@ -215,14 +215,14 @@ void BatchHistory::record(Ledger& ledger, Id subscription) const {
   std::vector<Tables::HistoryPage> pages;
   pages.reserve(filled.size());
   for (auto& [number, text] : filled) pages.push_back({number, std::move(text)});
-  ledger.tables.put_history_pages(subscription, pages);
+  txn.tables.put_history_pages(subscription, pages);
 }
 
-std::vector<DeliveryAttempt> read_history(Ledger& ledger, const Definition& definition, const Event& event) {
+std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition, const Event& event) {
   // The state first: on a server its lines may move to a page between two questions, and are then seen twice.
-  const Progress* progress = ledger.progress(definition.id);
+  const Progress* progress = txn.progress(definition.id);
   if (progress == nullptr) return {};
-  const std::array<char, 2> fingerprint = history_fingerprint(event, ledger.tables.has_fixed_create_time());
+  const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
   std::map<std::int64_t, DeliveryAttempt> by_lease;
   const auto look_at = [&](const HistoryLine& line, std::string_view /*text*/) {
     if (!line.names(event.id, fingerprint)) return;
@@ -231,7 +231,7 @@ std::vector<DeliveryAttempt> read_history(Ledger& ledger, const Definition& defi
   };
   for (std::size_t ring = 0; ring < progress->history.size(); ++ring) {
     for_each_history_line(progress->history[ring].lines, look_at);
-    for (const Tables::HistoryPage& page : ledger.tables.history_pages(definition.id, pages_of_ring(ring)))
+    for (const Tables::HistoryPage& page : txn.tables.history_pages(definition.id, pages_of_ring(ring)))
       for_each_history_line(page.text, look_at);
   }
   std::vector<DeliveryAttempt> attempts;
@@ -268,12 +268,12 @@ std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
   Catalog catalog;
   std::vector<DeliveryAttempt> attempts;
   if (event.archived) return attempts;
-  read_ledger(store_, catalog, [&](Ledger& ledger) {
+  read_txn(store_, catalog, [&](Transaction& txn) {
     attempts.clear();
-    Marks marks = marks_among(ledger.tables, std::span(&event.id, 1));
+    Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
     for (const Definition& one : catalog.all())
       if (Takers(marks[event.id]).find(one.id))
-        for (DeliveryAttempt& attempt : read_history(ledger, one, event)) attempts.push_back(std::move(attempt));
+        for (DeliveryAttempt& attempt : read_history(txn, one, event)) attempts.push_back(std::move(attempt));
   });
   return attempts;
 }
@@ -284,17 +284,17 @@ void Subscriptions::forget_history(Timestamp before) {
   Catalog catalog;
   std::vector<std::pair<Id, std::size_t>> rings;
   // Searched without the lock, and written only where something is so old.
-  read_ledger(store_, catalog, [&](Ledger& ledger) {
+  read_txn(store_, catalog, [&](Transaction& txn) {
     rings.clear();
     for (const Definition& one : catalog.all())
       for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
-        if (reaches_before(ledger, one.id, ring, before)) rings.emplace_back(one.id, ring);
+        if (reaches_before(txn, one.id, ring, before)) rings.emplace_back(one.id, ring);
   });
   constexpr std::size_t kRingsAtOnce = 8;
   for (std::size_t first = 0; first < rings.size(); first += kRingsAtOnce)
-    write_ledger(store_, catalog, [&](Ledger& ledger) {
+    write_txn(store_, catalog, [&](Transaction& txn) {
       for (std::size_t at = first; at < std::min(first + kRingsAtOnce, rings.size()); ++at)
-        forget_in_ring(ledger, rings[at].first, rings[at].second, before);
+        forget_in_ring(txn, rings[at].first, rings[at].second, before);
     });
 }
 

@@ -6,7 +6,7 @@
 // state, which each batch writes anyway, and become a page when they fill one. So the history costs no commit and few
 // rows.
 
-#include "ledger.hpp"
+#include "transaction.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill::subscribed {
@@ -30,7 +30,7 @@ class BatchHistory {
   /// The lease under which the events were being delivered has run out.
   void add_expired(const Attempts& attempts, std::span<const Event> events);
   /// Appends the lines to the subscription's history, whose oldest pages make room.
-  void record(Ledger& ledger, Id subscription) const;
+  void record(Transaction& txn, Id subscription) const;
 
  private:
   void add_lines(const Attempts& attempts, DeliveryAttempt::Result result, std::string_view answer,
@@ -41,7 +41,7 @@ class BatchHistory {
 };
 
 /// The newest attempts to deliver the event, the first one first.
-[[nodiscard]] std::vector<DeliveryAttempt> read_history(Ledger& ledger, const Definition& definition,
+[[nodiscard]] std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition,
                                                         const Event& event);
 /// Erases all pages of a subscription that is being removed.
 void erase_history(Tables& tables, Id subscription);

@@ -12,7 +12,7 @@ class Timer {
   [[nodiscard]] bool is_due(Duration time) const noexcept { return time >= at_; }
   [[nodiscard]] Duration left(Duration time) const noexcept { return is_due(time) ? Duration{0} : at_ - time; }
   void set(Duration at) noexcept { at_ = at; }
-  void ring() noexcept { at_ = Duration::min(); }
+  void expire() noexcept { at_ = Duration::min(); }
 
  private:
   Duration at_{Duration::min()};
@@ -32,7 +32,7 @@ class Paced {
   void hurry() {
     scan_ = {};
     is_midway_ = is_hurrying_ = true;
-    timer_.ring();
+    timer_.expire();
   }
   [[nodiscard]] bool is_hurrying() const noexcept { return is_hurrying_; }
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "../courier.hpp"
-#include "intake.hpp"
+#include "../dispatcher.hpp"
+#include "fan_out.hpp"
 #include "waybill/byte_budget.hpp"
 
 namespace waybill::subscribed {
@@ -81,7 +81,7 @@ void forget_replaced(Tables& tables, std::vector<const Event*>& events) {
 }
 
 DeadHead Queue::dead_head() {
-  const Progress* progress = ledger_.progress(id_);
+  const Progress* progress = txn_.progress(id_);
   return progress != nullptr && progress->terms == kSkipping ? DeadHead::skip : DeadHead::block;
 }
 
@@ -90,10 +90,10 @@ void Queue::adopt_terms(const ClaimRequest& request) {
   const std::string_view terms = request.ordering == Ordering::none    ? kUnordered
                                  : request.dead_head == DeadHead::skip ? kSkipping
                                                                        : kBlocking;
-  const Progress* progress = ledger_.progress(id_);
+  const Progress* progress = txn_.progress(id_);
   if (progress != nullptr && progress->terms == terms) return;
-  ledger_.change_progress(id_).terms = terms;
-  tables_.free_held(id_, ledger_.now);
+  txn_.change_progress(id_).terms = terms;
+  tables_.free_held(id_, txn_.now);
 }
 
 // Each that is due with those behind it. One that is due though an earlier one waits was freed or revived: it goes
@@ -111,7 +111,7 @@ std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector
     const std::size_t longest =
         std::max<std::size_t>(1, (most - taken.size()) / (aggregates.size() + 1 - waits_from.size()));
     for (Held& row : is_first ? tables_.held_of(id_, one.aggregate, request.dead_head, longest) : std::vector<Held>{}) {
-      if (row.dead || (row.due > ledger_.now && !is_behind(row))) {
+      if (row.dead || (row.due > txn_.now && !is_behind(row))) {
         blocker->second = row.event;
         break;
       }
@@ -137,7 +137,7 @@ std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const st
 /// In id order. Says in `claim` what is left.
 std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::uint64_t turn, Claim& claim) {
   const bool ordered = request.ordering == Ordering::aggregate;
-  const Timestamp now = ledger_.now;
+  const Timestamp now = txn_.now;
   std::vector<Tables::Queued> queued = tables_.queued(id_, {request.limit});
   std::vector<Held> due = tables_.held_by_time(id_, Held::kNever, 1);
   if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
@@ -183,7 +183,7 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
     (events[at] == nullptr ? changed : withdrawn).push_back(ids[at]);
     unchanged = std::min(unchanged, at);
   }
-  note_changed(ledger_, std::move(changed));
+  note_changed(txn_, std::move(changed));
   withdraw(withdrawn);
   events.resize(unchanged);
   return events;
@@ -194,10 +194,10 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
   adopt_terms(request);
   const std::optional<std::int32_t> attempts = attempts_of(subscription);
   const bool ordered = request.ordering == Ordering::aggregate;
-  Claim claim{.time = ledger_.now};
+  Claim claim{.time = txn_.now};
   std::vector<Candidate> candidates = choose(request, turn, claim);
   const std::vector<const Event*> events = read(candidates, request, cache);
-  if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
+  if (const Progress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
 
   std::vector<Held> fresh;
   for (std::size_t at = 0; ordered && at < events.size(); ++at)
@@ -213,9 +213,9 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
     const auto blocker = one.held ? first_held.end() : first_held.find(one.row.aggregate);
     const bool behind = stopped.contains(one.row.aggregate) ||
                         (blocker != first_held.end() && tables_.is_before(blocker->second, one.row.event));
-    const std::optional<Timestamp> scheduled = scheduled_for(*events[at], ledger_.now);
+    const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
     if (behind || scheduled) {
-      one.row.due = behind ? Held::kNever : scheduled.value_or(ledger_.now);
+      one.row.due = behind ? Held::kNever : scheduled.value_or(txn_.now);
       if (ordered) stopped.insert(one.row.aggregate);
       if (!one.held) leaving.push_back(one.row.event);
       waiting.push_back(std::move(one.row));
@@ -235,8 +235,8 @@ Claim Queue::claim_of(const Ids& batch, std::optional<std::int32_t> attempts) {
   for (const Tables::Queued& one : queued_among(tables_, id_, batch))
     unfinished[one.event] = {{.event = one.event, .queued = one.since}, false};
   for (const Held& row : tables_.held_among(id_, batch)) unfinished[row.event] = {row, true};
-  Claim claim{.time = ledger_.now};
-  if (const Progress* progress = ledger_.progress(id_)) claim.given_up = progress->given_up();
+  Claim claim{.time = txn_.now};
+  if (const Progress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
   EventCache cache(tables_, false);
   for (const Event* event : cache.read(batch, 0)) {
     const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
@@ -250,7 +250,7 @@ Claim Queue::claim_of(const Ids& batch, std::optional<std::int32_t> attempts) {
 /// The events whose deliveries are still the claim's. One may have been cancelled, expired or lost
 /// meanwhile: a failure must not bring it back, and a success must not finish another event with the same id.
 std::unordered_set<Id> Queue::still_claimed(const Claim& claim) {
-  const Progress* progress = ledger_.progress(id_);
+  const Progress* progress = txn_.progress(id_);
   if (progress == nullptr) return {};
   if (progress->given_up() == claim.given_up) return {progress->batch.begin(), progress->batch.end()};
   // A full buffer removes queued deliveries without a look at the batch.
@@ -284,7 +284,7 @@ std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settl
     Held row = *found;
     row.due = one.next_retry_time.value_or(Held::kNever);
     // If the clock was set back meanwhile, the due time is of the old clock, and so must be the start of the wait.
-    row.changed = std::max(ledger_.now, claim.time);
+    row.changed = std::max(txn_.now, claim.time);
     if (is_failure(one.command)) {
       ++row.attempts;
       row.reason = clip_reason(one.reason);
@@ -304,16 +304,16 @@ std::vector<std::size_t> Queue::settle(const Claim& claim, std::span<const Settl
   remove(done.queued, done.held);
   promote(moved);
   if (const std::size_t delivered = done.queued.size() + done.held.size(); delivered != 0) {
-    Progress& progress = ledger_.change_progress(id_);
+    Progress& progress = txn_.change_progress(id_);
     progress.delivered += delivered;
-    progress.last_delivery = ledger_.now;
+    progress.last_delivery = txn_.now;
   }
   return died;
 }
 
 void Queue::revive(std::vector<Held> rows) {
   for (Held& row : rows)
-    row = {row.event, row.aggregate, ledger_.now, false, 0, std::move(row.reason), ledger_.now, ledger_.now};
+    row = {row.event, row.aggregate, txn_.now, false, 0, std::move(row.reason), txn_.now, txn_.now};
   hold(rows, {});
 }
 
@@ -323,7 +323,7 @@ void Queue::give_up(const Ids& queued, const std::vector<Held>& held, Takers::Fa
   std::vector<Tables::Mark> marks = tables_.marks(ids);
   for (Tables::Mark& mark : marks) Takers(mark.takers).set(id_, fate, reason);
   tables_.put_marks(marks);
-  Progress& progress = ledger_.change_progress(id_);
+  Progress& progress = txn_.change_progress(id_);
   (fate == Takers::Fate::expired ? progress.expired : progress.cancelled) += ids.size();
 }
 
@@ -335,7 +335,7 @@ void Queue::withdraw(const Ids& events) {
 
 void Queue::lose(const Ids& events) {
   const Ids ids = take_out(tables_.queued_among(id_, events), tables_.held_among(id_, events));
-  if (!ids.empty()) ledger_.change_progress(id_).lost += ids.size();
+  if (!ids.empty()) txn_.change_progress(id_).lost += ids.size();
 }
 
 /// Removes deliveries that have not arrived, also from a batch that is under way. Returns their events.
@@ -345,13 +345,13 @@ Ids Queue::take_out(const Ids& queued, const std::vector<Held>& held) {
   if (ids.empty()) return ids;
   remove(queued, held);
   const std::unordered_set<Id> removed(ids.begin(), ids.end());
-  std::erase_if(ledger_.change_progress(id_).batch, [&](Id id) { return removed.contains(id); });
+  std::erase_if(txn_.change_progress(id_).batch, [&](Id id) { return removed.contains(id); });
   return ids;
 }
 
 void Queue::remove(const Ids& queued, const std::vector<Held>& held) {
   if (queued.empty() && held.empty()) return;
-  ledger_.changed = true;
+  txn_.changed = true;
   tables_.dequeue(id_, queued);
   tables_.erase_held(id_, events_of(held));
   std::set<Id> aggregates;
@@ -361,23 +361,23 @@ void Queue::remove(const Ids& queued, const std::vector<Held>& held) {
 
 void Queue::hold(const std::vector<Held>& rows, const Ids& from_queue) {
   if (rows.empty()) return;
-  ledger_.changed = true;
-  ledger_.given.insert(id_);
+  txn_.changed = true;
+  txn_.given.insert(id_);
   tables_.put_held(id_, rows);
   tables_.dequeue(id_, from_queue);
 }
 
 // The first of each may have lost what it stood behind.
 void Queue::promote(const std::set<Id>& aggregates) {
-  const Progress* progress = ledger_.progress(id_);
+  const Progress* progress = txn_.progress(id_);
   if (progress == nullptr || progress->terms == kUnordered) return;
   std::vector<Held> heads;
   for (const Id aggregate : aggregates)
     for (Held& row : tables_.held_of(id_, aggregate, dead_head(), 1))
       if (is_behind(row)) heads.push_back(std::move(row));
   for (Held& row : heads) {
-    row.due = ledger_.now;
-    if (row.attempts == 0) row.changed = ledger_.now;  // Its wait has no length, should the clock be set back.
+    row.due = txn_.now;
+    if (row.attempts == 0) row.changed = txn_.now;  // Its wait has no length, should the clock be set back.
   }
   hold(heads, {});
 }

@@ -9,8 +9,8 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "ledger.hpp"
-#include "marks.hpp"
+#include "fan_out_record.hpp"
+#include "transaction.hpp"
 
 namespace waybill::subscribed {
 
@@ -50,7 +50,7 @@ struct Claim {
 /// Lives within a transaction.
 class Queue {
  public:
-  Queue(Ledger& ledger, Id subscription) : ledger_(ledger), tables_(ledger.tables), id_(subscription) {}
+  Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}
 
   /// By `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`; the caller takes the lease.
   [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
@@ -88,7 +88,7 @@ class Queue {
   void hold(const std::vector<Held>& rows, const Ids& from_queue);
   void promote(const std::set<Id>& aggregates);
 
-  Ledger& ledger_;
+  Transaction& txn_;
   Tables& tables_;
   Id id_;
 };

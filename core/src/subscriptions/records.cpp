@@ -5,6 +5,7 @@
 #include <iterator>
 #include <nlohmann/json.hpp>
 
+#include "waybill/detail/hash.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::subscribed {
@@ -279,20 +280,6 @@ Ids ids_in(const std::vector<Event>& events) {
   return ids;
 }
 
-Ids events_of(const std::vector<Held>& rows) {
-  Ids ids;
-  ids.reserve(rows.size());
-  for (const Held& row : rows) ids.push_back(row.event);
-  return ids;
-}
-
-Ids events_of(const std::vector<Tables::Queued>& rows) {
-  Ids ids;
-  ids.reserve(rows.size());
-  for (const Tables::Queued& row : rows) ids.push_back(row.event);
-  return ids;
-}
-
 // The port gives times only with a walk. The ids are mostly neighbours, so one walk finds many of them.
 std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events) {
   Ids ids = tables.queued_among(subscription, events);
@@ -334,12 +321,8 @@ std::optional<std::int32_t> attempts_of(const Subscription& subscription) noexce
 }
 
 std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept {
-  constexpr std::uint64_t kPrime = 0x100000001b3;
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const std::string_view part : parts) {
-    for (const char c : part) hash = (hash ^ static_cast<unsigned char>(c)) * kPrime;
-    hash *= kPrime;
-  }
+  std::uint64_t hash = detail::kFnvOffsetBasis;
+  for (const std::string_view part : parts) hash = detail::fnv1a(part, hash) * detail::kFnvPrime;
   return hash;
 }
 

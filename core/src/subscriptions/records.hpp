@@ -104,8 +104,12 @@ inline constexpr std::string_view kUnknownDestination = "unknown:";
 [[nodiscard]] Id aggregate_of(const EventContent& event) noexcept;
 
 [[nodiscard]] Ids ids_in(const std::vector<Event>& events);
-[[nodiscard]] Ids events_of(const std::vector<Held>& rows);
-[[nodiscard]] Ids events_of(const std::vector<Tables::Queued>& rows);
+template <class Row>
+[[nodiscard]] Ids events_of(const std::vector<Row>& rows) {
+  Ids ids(rows.size());
+  for (std::size_t at = 0; at < rows.size(); ++at) ids[at] = rows[at].event;
+  return ids;
+}
 
 /// Those of the events that are in the subscription's queue, with their times.
 [[nodiscard]] std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events);

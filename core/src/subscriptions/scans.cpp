@@ -4,7 +4,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "intake.hpp"
+#include "fan_out.hpp"
 #include "queue.hpp"
 
 namespace waybill::subscribed {
@@ -14,11 +14,11 @@ constexpr std::size_t kScannedRows = 1000;
 constexpr std::size_t kScannedIds = 2000;
 constexpr std::size_t kScannedSubscriptions = 32;
 
-void take_in_found(IEventRepository& store, Catalog& catalog, Ids& found, bool first) {
+void fan_out_found(IEventRepository& store, Catalog& catalog, Ids& found, bool first) {
   while (!found.empty()) {
     Ids left;
-    const auto step = [&](Ledger& ledger) { (void)take_in(ledger, left = found); };
-    write_ledger(store, catalog, step, first);
+    const auto step = [&](Transaction& txn) { (void)fan_out(txn, left = found); };
+    write_txn(store, catalog, step, first);
     found = std::move(left);
   }
 }
@@ -30,7 +30,7 @@ void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
   for (bool more = true; more;) {
     Ids found;
     more = scan_step(store, catalog, scan, found, first);
-    take_in_found(store, catalog, found, first);
+    fan_out_found(store, catalog, found, first);
   }
 }
 
@@ -38,23 +38,23 @@ bool has_newest(const Definition& definition) { return definition.newest.has_val
 
 }  // namespace
 
-bool PendingScan::step(Ledger& ledger, Ids& found) {
-  const Ids ids = ledger.tables.unoffered(place_, kScannedRows);
+bool PendingScan::step(Transaction& txn, Ids& found) {
+  const Ids ids = txn.tables.unoffered(place_, kScannedRows);
   found.insert(found.end(), ids.begin(), ids.end());
   return place_.has_value();
 }
 
-bool DeliveryScan::step(Ledger& ledger, Ids& found) {
-  const std::vector<Definition>& all = ledger.catalog.all();
+bool DeliveryScan::step(Transaction& txn, Ids& found) {
+  const std::vector<Definition>& all = txn.catalog.all();
   std::vector<Held> rows;
   for (std::size_t asked = 0; subscription_ < all.size() && asked < kScannedSubscriptions && rows.empty(); ++asked) {
     const Definition& one = all[subscription_];
     const Tables::Walk walk{kScannedRows, after_};
     if (!in_queue_) {
-      rows = ledger.tables.held(one.id, walk);
-    } else if (const Progress* progress = ledger.progress(one.id);
+      rows = txn.tables.held(one.id, walk);
+    } else if (const Progress* progress = txn.progress(one.id);
                one.subscription.paused || (progress != nullptr && progress->down_since)) {
-      for (const Tables::Queued& queued : ledger.tables.queued(one.id, walk)) rows.push_back({.event = queued.event});
+      for (const Tables::Queued& queued : txn.tables.queued(one.id, walk)) rows.push_back({.event = queued.event});
     }
     after_ = rows.size() == kScannedRows ? std::optional(rows.back().event) : std::nullopt;
     if (after_) continue;
@@ -62,9 +62,9 @@ bool DeliveryScan::step(Ledger& ledger, Ids& found) {
     in_queue_ = !in_queue_;
   }
   const Ids ids = events_of(rows);
-  EventCache cache(ledger.tables, false);
+  EventCache cache(txn.tables, false);
   std::vector<const Event*> events = cache.read(ids, 0);
-  forget_replaced(ledger.tables, events);
+  forget_replaced(txn.tables, events);
   for (std::size_t at = 0; at < events.size(); ++at)
     if (has_changed(events[at], rows[at])) found.push_back(ids[at]);
   if (subscription_ < all.size()) return true;
@@ -72,8 +72,8 @@ bool DeliveryScan::step(Ledger& ledger, Ids& found) {
   return false;
 }
 
-bool TableScan::step(Ledger& ledger, Ids& found) {
-  Tables& tables = ledger.tables;
+bool TableScan::step(Transaction& txn, Ids& found) {
+  Tables& tables = txn.tables;
   const Tables::Walk walk{kScannedIds, after_};
   const Ids rows = tables.event_ids(walk);
   const Ids marked = tables.marked(walk);
@@ -96,15 +96,15 @@ bool TableScan::step(Ledger& ledger, Ids& found) {
   return after_ || in_marks_;
 }
 
-void take_in_all(IEventRepository& store, Catalog& catalog) {
-  if (!read_ledger(store, catalog, [](Ledger&) {})) return;
+void fan_out_all(IEventRepository& store, Catalog& catalog) {
+  if (!read_txn(store, catalog, [](Transaction&) {})) return;
   upgrade(store, catalog);
   scan_all<PendingScan>(store, catalog);
   bool more = false;
-  read_ledger(store, catalog, [&](Ledger& ledger) { more = has_news(ledger); });
+  read_txn(store, catalog, [&](Transaction& txn) { more = has_news(txn); });
   for (Ids found; more;) {
     Ids left;
-    if (!write_ledger(store, catalog, [&](Ledger& ledger) { more = take_in(ledger, left = found); })) return;
+    if (!write_txn(store, catalog, [&](Transaction& txn) { more = fan_out(txn, left = found); })) return;
     found = std::move(left);
   }
 }
@@ -118,29 +118,29 @@ void mark_existing(IEventRepository& store) {
 void upgrade(IEventRepository& store, Catalog& catalog) {
   if (std::none_of(catalog.all().begin(), catalog.all().end(), has_newest)) return;
   bool are_marked = true;
-  read_ledger(store, catalog, [&](Ledger& ledger) {
+  read_txn(store, catalog, [&](Transaction& txn) {
     are_marked = std::all_of(catalog.all().begin(), catalog.all().end(), [&](const Definition& one) {
-      return !one.newest || ledger.tables.unmarked(*one.newest, *one.newest, 1).empty();
+      return !one.newest || txn.tables.unmarked(*one.newest, *one.newest, 1).empty();
     });
   });
   if (!are_marked) scan_all<TableScan>(store, catalog);
-  write_ledger(store, catalog, [&](Ledger& ledger) {
+  write_txn(store, catalog, [&](Transaction& txn) {
     for (Definition one : catalog.all())
-      if (std::exchange(one.newest, std::nullopt)) ledger.tables.define(one.id, one.text());
-    ++ledger.head.revision;
-    ledger.changed = true;
+      if (std::exchange(one.newest, std::nullopt)) txn.tables.define(one.id, one.text());
+    ++txn.head.revision;
+    txn.changed = true;
   });
 }
 
-Ids coming_events(Ledger& ledger) {
+Ids coming_events(Transaction& txn) {
   constexpr std::size_t kMostSteps = 10;
   constexpr std::size_t kMost = kMostSteps * kScannedRows;
-  Ids ids = events_of(ledger.tables.queued(Tables::kChanged, {kMost}));
-  const Ids behind_tail = ledger.tables.event_ids({kMost, ledger.head.tail});
+  Ids ids = events_of(txn.tables.queued(Tables::kChanged, {kMost}));
+  const Ids behind_tail = txn.tables.event_ids({kMost, txn.head.tail});
   ids.insert(ids.end(), behind_tail.begin(), behind_tail.end());
   PendingScan scan;
-  for (std::size_t steps = 1; scan.step(ledger, ids) && steps < kMostSteps; ++steps) continue;
-  std::sort(ids.begin(), ids.end(), ledger.by_id());
+  for (std::size_t steps = 1; scan.step(txn, ids) && steps < kMostSteps; ++steps) continue;
+  std::sort(ids.begin(), ids.end(), txn.by_id());
   ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
   ids.resize(std::min(ids.size(), kMost));
   return ids;

@@ -1,17 +1,17 @@
 #pragma once
-// Searches for the ids that take_in() has to look at, where neither the tail nor the list of changed events has them.
+// Searches for the ids that fan_out() has to look at, where neither the tail nor the list of changed events has them.
 //
 // Each search reads a bounded part of the store with one step(), within a read transaction, and adds to `found`. It
 // returns false at its end, and then begins again.
 
-#include "ledger.hpp"
+#include "transaction.hpp"
 
 namespace waybill::subscribed {
 
 /// Finds pending events that were not offered, whatever their ids.
 class PendingScan {
  public:
-  bool step(Ledger& ledger, Ids& found);
+  bool step(Transaction& txn, Ids& found);
   [[nodiscard]] bool is_at_start() const noexcept { return !place_; }
 
  private:
@@ -22,7 +22,7 @@ class PendingScan {
 /// SQL. Those are the held ones, and all of a subscription that is paused or down.
 class DeliveryScan {
  public:
-  bool step(Ledger& ledger, Ids& found);
+  bool step(Transaction& txn, Ids& found);
 
  private:
   std::size_t subscription_{0};  ///< A place in the catalog.
@@ -34,7 +34,7 @@ class DeliveryScan {
 /// that another program has finished or deleted.
 class TableScan {
  public:
-  bool step(Ledger& ledger, Ids& found);
+  bool step(Transaction& txn, Ids& found);
 
  private:
   bool in_marks_{false};
@@ -48,21 +48,21 @@ bool scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& found
   Scan next;
   Ids ids;
   bool more = false;
-  const auto step = [&](Ledger& ledger) { more = (next = scan).step(ledger, ids = {}); };
-  read_ledger(store, catalog, step, first);
+  const auto step = [&](Transaction& txn) { more = (next = scan).step(txn, ids = {}); };
+  read_txn(store, catalog, step, first);
   scan = next;
   found.insert(found.end(), ids.begin(), ids.end());
   return more;
 }
 
 /// Offers all events that are there now, as a relay would, in short transactions.
-void take_in_all(IEventRepository& store, Catalog& catalog);
+void fan_out_all(IEventRepository& store, Catalog& catalog);
 /// Marks all events of a store that has no subscription yet, so that the first one can tell old events from new ones.
 void mark_existing(IEventRepository& store);
 /// Does the same for subscriptions that an earlier release has added (Definition::newest), if `catalog` has any.
 void upgrade(IEventRepository& store, Catalog& catalog);
 
 /// The events that were not offered yet, as far as a bounded search finds them: 10,000 at most.
-[[nodiscard]] Ids coming_events(Ledger& ledger);
+[[nodiscard]] Ids coming_events(Transaction& txn);
 
 }  // namespace waybill::subscribed

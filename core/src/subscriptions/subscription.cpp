@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <limits>
 
 #include "../ascii.hpp"
 #include "../json_object.hpp"
 #include "../utf8.hpp"
 #include "waybill/breaker.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/rate_limit.hpp"
@@ -20,7 +20,6 @@ constexpr std::size_t kLongestSubscriptionName = 64;
 constexpr std::size_t kMostConditions = 1000;
 constexpr std::size_t kLongestCondition = 1000;
 constexpr std::size_t kLongestDestination = 64U << 10;
-constexpr std::size_t kAllMembers = std::numeric_limits<std::size_t>::max();
 
 bool is_wanted(const std::vector<std::string>& globs, std::string_view text) noexcept {
   return globs.empty() ||
@@ -56,19 +55,13 @@ void require_parsed(std::string_view field, const std::string& text, Parse parse
 
 MemberMatch MemberMatch::parse(std::string_view text) {
   const std::size_t equals = text.find('=');
-  MemberMatch match;
-  std::string_view path = text.substr(0, equals);
-  for (std::size_t dot = 0; dot != std::string_view::npos; path.remove_prefix(std::min(dot + 1, path.size()))) {
-    dot = path.find('.');
-    match.path.emplace_back(path.substr(0, dot));
-  }
-  const std::string root = match.path.front();
-  match.path.erase(match.path.begin());
+  const std::vector<std::string_view> path = detail::split_at('.', text.substr(0, equals));
+  const std::string_view root = path.front();
+  MemberMatch match{root == "headers", {path.begin() + 1, path.end()}};
   if (equals == std::string_view::npos || (root != "payload" && root != "headers") || match.path.empty() ||
       std::find(match.path.begin(), match.path.end(), "") != match.path.end())
     throw ConfigError("'" + utf8::for_message(text) +
-                      "' is no condition such as payload.customer.tier=gold or headers.tenant=eu-*");
-  match.in_headers = root == "headers";
+                      "' is not a condition; write it like payload.customer.tier=gold or headers.tenant=eu-*");
   match.glob = text.substr(equals + 1);
   return match;
 }
@@ -83,13 +76,13 @@ bool MemberMatch::matches(const EventContent& event) const {
   if (in_headers && !event.event_headers) return false;
   std::string_view value = in_headers ? *event.event_headers : event.event_payload;
   for (const std::string& key : path) {
-    const JsonFields fields = json_fields(value, kAllMembers);
+    const JsonFields fields = json_fields(value, SIZE_MAX);
     const auto found = std::find_if(fields.rbegin(), fields.rend(), [&](const auto& one) { return one.first == key; });
     if (found == fields.rend()) return false;
     value = without_blanks(found->second);
   }
   if (!value.starts_with('[')) return is_scalar_like(glob, value);
-  const std::vector<std::string_view> elements = split_array(value, kAllMembers);
+  const std::vector<std::string_view> elements = split_array(value, SIZE_MAX);
   return std::any_of(elements.begin(), elements.end(), [&](std::string_view one) { return is_scalar_like(glob, one); });
 }
 
@@ -118,14 +111,14 @@ std::vector<std::string> Subscription::secrets(Timestamp now) const {
 
 void require_valid(const Subscription& subscription) {
   const std::string& name = subscription.name;
-  require_field(
-      !name.empty() && name.size() <= kLongestSubscriptionName &&
-          std::all_of(name.begin(), name.end(), is_name_character) && name.find_first_of("._-") != 0,
-      "name",
-      "'" + utf8::for_message(name) + "' is not 1 to 64 letters, digits, '.', '_' and '-', from a letter or digit on");
-  require_field(!subscription.to.empty(), "to", "where to? Say a URL");
+  require_field(!name.empty() && name.size() <= kLongestSubscriptionName &&
+                    std::all_of(name.begin(), name.end(), is_name_character) && name.find_first_of("._-") != 0,
+                "name",
+                "'" + utf8::for_message(name) +
+                    "' is not 1 to 64 letters, digits, '.', '_' and '-' that start with a letter or digit");
+  require_field(!subscription.to.empty(), "to", "a destination is needed; give its URL");
   require_text("to", subscription.to, kLongestDestination);
-  const Interest& wants = subscription.wants;
+  const SubscriptionFilter& wants = subscription.wants;
   std::vector<std::string> members;
   members.reserve(wants.members.size());
   for (const MemberMatch& member : wants.members) members.push_back(member.to_string());

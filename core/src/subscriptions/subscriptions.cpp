@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "deliveries.hpp"
+#include "fan_out.hpp"
 #include "history.hpp"
-#include "intake.hpp"
 #include "queue.hpp"
 #include "scans.hpp"
 #include "waybill/byte_budget.hpp"
@@ -15,17 +15,17 @@ namespace waybill::subscribed {
 namespace {
 
 const Definition& existing(IEventRepository& store, Catalog& catalog, std::string_view name) {
-  read_ledger(store, catalog, [](Ledger&) {});
+  read_txn(store, catalog, [](Transaction&) {});
   return catalog.get(name);
 }
 
 /// `change` gets the ids of deliveries that have one of the statuses and fit the filter, and returns how many
 /// it has changed. Returns the sum.
 std::size_t change_deliveries(IEventRepository& store, std::string_view name, EventFilter filter, StatusSet from,
-                              const std::function<std::size_t(Ledger&, Id, const Ids&)>& change) {
+                              const std::function<std::size_t(Transaction&, Id, const Ids&)>& change) {
   Catalog catalog;
   (void)existing(store, catalog, name);
-  take_in_all(store, catalog);  // so that deliveries which no relay has queued yet are among them
+  fan_out_all(store, catalog);  // so that deliveries which no relay has queued yet are among them
   std::optional<Ids> coming = Ids{};
   if (filter.statuses.empty()) filter.statuses.assign(kAllStatuses.begin(), kAllStatuses.end());
   std::erase_if(filter.statuses, [&](Status status) { return !from.contains(status); });
@@ -34,10 +34,10 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
   for (bool more = !filter.statuses.empty(); more;) {
     Found found;
     std::size_t changed = 0;
-    write_ledger(store, catalog, [&](Ledger& ledger) {
+    write_txn(store, catalog, [&](Transaction& txn) {
       const Definition& definition = catalog.get(name);
-      found = find_some(ledger, definition, filter, page, coming);
-      changed = change(ledger, definition.id, ids_in(found.events));
+      found = find_some(txn, definition, filter, page, coming);
+      changed = change(txn, definition.id, ids_in(found.events));
     });
     count += changed;
     page.after_id = found.next;
@@ -47,7 +47,7 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
 }
 
 // Nobody reads them any more. Marks go with the last subscription.
-void clear_away(Tables& tables, Id subscription) {
+void erase_leftovers(Tables& tables, Id subscription) {
   for (bool more = true; more;)
     tables.write([&] {
       const Ids queued = events_of(tables.queued(subscription, {kRowsAtOnce}));
@@ -72,7 +72,7 @@ bool Subscriptions::any() { return !store_.note(kSubscriptionsNote).value_or("")
 
 std::vector<Subscription> Subscriptions::all() {
   subscribed::Catalog catalog;
-  subscribed::read_ledger(store_, catalog, [](auto&) {});
+  subscribed::read_txn(store_, catalog, [](auto&) {});
   std::vector<Subscription> subscriptions;
   for (const subscribed::Definition& one : catalog.all()) subscriptions.push_back(one.subscription);
   return subscriptions;
@@ -80,7 +80,7 @@ std::vector<Subscription> Subscriptions::all() {
 
 std::optional<Subscription> Subscriptions::find(std::string_view name) {
   subscribed::Catalog catalog;
-  subscribed::read_ledger(store_, catalog, [](auto&) {});
+  subscribed::read_txn(store_, catalog, [](auto&) {});
   const subscribed::Definition* found = catalog.find(name);
   return found != nullptr ? std::optional(found->subscription) : std::nullopt;
 }
@@ -89,24 +89,24 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;
   Catalog catalog;
   std::vector<SubscriptionStats> all;
-  read_ledger(store_, catalog, [&](Ledger& ledger) {
+  read_txn(store_, catalog, [&](Transaction& txn) {
     all.clear();
-    const std::map<Id, Tables::Counts> coming = count_coming(ledger);
+    const std::map<Id, Tables::Counts> coming = count_coming(txn);
     for (const Definition& one : catalog.all()) {
-      Tables::Counts counts = ledger.tables.count(one.id);
+      Tables::Counts counts = txn.tables.count(one.id);
       if (const auto more = coming.find(one.id); more != coming.end()) {
         counts.waiting += more->second.waiting;
         if (!counts.oldest || more->second.oldest < counts.oldest) counts.oldest = more->second.oldest;
       }
       // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
       if (counts.oldest && *counts.oldest < kEarliestSetClock)
-        counts.oldest = ledger.head.age_start(*counts.oldest, ledger.now);
-      const Progress* progress = ledger.progress(one.id);
+        counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
+      const Progress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
       all.push_back({one.subscription, one.created, counts.waiting, counts.retrying, counts.dead, counts.oldest,
                      progress->delivered, progress->cancelled, progress->expired, progress->lost,
                      progress->last_delivery, progress->down_since, progress->error, progress->error_time,
-                     progress->is_leased(ledger.now) ? progress->owner : std::string{}});
+                     progress->is_leased(txn.now) ? progress->owner : std::string{}});
     }
   });
   if (all.empty()) return all;
@@ -125,35 +125,36 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
   tables_of(store_).create();
   Catalog catalog;
   // What is there now is decided here, once: whatever has no mark afterwards is new, whatever its id and its times.
-  if (!read_ledger(store_, catalog, [](Ledger&) {}))
+  if (!read_txn(store_, catalog, [](Transaction&) {}))
     mark_existing(store_);
   else if (catalog.find(subscription.name) == nullptr)
-    take_in_all(store_, catalog);
+    fan_out_all(store_, catalog);
   bool added = false;
-  const auto insert = [&](Ledger& ledger) {
+  const auto insert = [&](Transaction& txn) {
     added = catalog.find(subscription.name) == nullptr;
     if (!added) return;
-    const Id id = ledger.tables.insert({0, subscription.name, Definition{0, subscription, ledger.now, start}.text()});
-    Progress& progress = ledger.change_progress(id);
+    const Id id = txn.tables.insert({0, subscription.name, Definition{0, subscription, txn.now, start}.text()});
+    Progress& progress = txn.change_progress(id);
     // Until a store has a subscription, routes do not tell of the events that they finish without a mark.
-    if (std::exchange(ledger.emptied, false) || start.from != SubscriptionStart::From::now)
-      progress.catch_up_to = ledger.head.tail.value_or(0);
+    if (std::exchange(txn.emptied, false) || start.from != SubscriptionStart::From::now)
+      progress.catch_up_to = txn.head.tail.value_or(0);
     // A relay may still know a revision of subscriptions that were all removed; ids are not used twice.
-    ledger.head.revision = std::max(ledger.head.revision + 1, id << 32U);
+    txn.head.revision = std::max(txn.head.revision + 1, id << 32U);
   };
-  write_ledger(store_, catalog, insert, true);
+  write_txn(store_, catalog, insert, true);
   // Relays go on with it, should this be cut short.
-  if (added)
-    write_in_steps(store_, catalog, [&](Ledger& ledger) {
-      const Definition* definition = catalog.find(subscription.name);
-      return definition != nullptr && catch_up(ledger, *definition);
-    });
+  bool more = added;
+  const auto step = [&](Transaction& txn) {
+    const Definition* definition = catalog.find(subscription.name);
+    more = definition != nullptr && catch_up(txn, *definition);
+  };
+  while (more && write_txn(store_, catalog, step)) continue;
   return added;
 }
 
 void Subscriptions::update() {
   subscribed::Catalog catalog;
-  subscribed::take_in_all(store_, catalog);
+  subscribed::fan_out_all(store_, catalog);
 }
 
 bool Subscriptions::change(std::string_view name, const std::function<void(Subscription&)>& edit) {
@@ -161,7 +162,7 @@ bool Subscriptions::change(std::string_view name, const std::function<void(Subsc
   if (!any()) return false;
   Catalog catalog;
   bool found = false;
-  write_ledger(store_, catalog, [&](Ledger& ledger) {
+  write_txn(store_, catalog, [&](Transaction& txn) {
     const Definition* before = catalog.find(name);
     found = before != nullptr;
     if (!found) return;
@@ -170,9 +171,9 @@ bool Subscriptions::change(std::string_view name, const std::function<void(Subsc
     after.subscription.name = name;
     if (after.subscription == before->subscription) return;
     require_valid(after.subscription);
-    ledger.tables.define(after.id, after.text());
-    ++ledger.head.revision;
-    ledger.changed = true;
+    txn.tables.define(after.id, after.text());
+    ++txn.head.revision;
+    txn.changed = true;
   });
   return found;
 }
@@ -182,19 +183,19 @@ bool Subscriptions::remove(std::string_view name) {
   if (!any()) return false;
   Catalog catalog;
   std::optional<Id> removed;
-  write_ledger(store_, catalog, [&](Ledger& ledger) {
+  write_txn(store_, catalog, [&](Transaction& txn) {
     const Definition* definition = catalog.find(name);
     removed.reset();
     if (definition == nullptr) return;
-    ledger.tables.erase(removed.emplace(definition->id));
-    erase_history(ledger.tables, definition->id);
-    ++ledger.head.revision;
-    ledger.changed = true;
-    ledger.emptied = catalog.all().size() == 1;
+    txn.tables.erase(removed.emplace(definition->id));
+    erase_history(txn.tables, definition->id);
+    ++txn.head.revision;
+    txn.changed = true;
+    txn.emptied = catalog.all().size() == 1;
   });
   if (!removed) return false;
   forget_destination(store_, Outage::key_of_subscription(std::string(name)));
-  clear_away(tables_of(store_), *removed);
+  erase_leftovers(tables_of(store_), *removed);
   return true;
 }
 
@@ -212,11 +213,11 @@ std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
   Catalog catalog;
   std::vector<Delivery> deliveries;
   if (event.archived) return deliveries;
-  read_ledger(store_, catalog, [&](Ledger& ledger) {
+  read_txn(store_, catalog, [&](Transaction& txn) {
     deliveries.clear();
-    Marks marks = marks_among(ledger.tables, std::span(&event.id, 1));
+    Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
     for (const Definition& one : catalog.all()) {
-      auto known = deliveries_among(ledger, one, std::span(&event, 1), marks);
+      auto known = deliveries_among(txn, one, std::span(&event, 1), marks);
       if (known.empty()) continue;
       Delivery& delivery = deliveries.emplace_back(known[event.id]);
       delivery.subscription = one.subscription.name;
@@ -237,8 +238,8 @@ std::vector<Event> Subscriptions::query(std::string_view name, const EventFilter
   std::optional<Ids> coming;
   for (bool more = true; more && has_room();) {
     Found found;
-    read_ledger(store_, catalog,
-                [&](Ledger& ledger) { found = find_some(ledger, catalog.get(name), filter, rest, coming); });
+    read_txn(store_, catalog,
+             [&](Transaction& txn) { found = find_some(txn, catalog.get(name), filter, rest, coming); });
     for (auto event = found.events.begin(); event != found.events.end() && has_room(); ++event) {
       if (page.payloads) {
         EventFilter one;
@@ -261,10 +262,10 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
   (void)existing(store_, catalog, name);
   // What is new goes to all subscriptions first, and in order.
   std::optional<Id> last;
-  read_ledger(store_, catalog, [&](Ledger& ledger) {
-    for (const Id newest : ledger.tables.event_ids({1, std::nullopt, true})) last = newest;
+  read_txn(store_, catalog, [&](Transaction& txn) {
+    for (const Id newest : txn.tables.event_ids({1, std::nullopt, true})) last = newest;
   });
-  take_in_all(store_, catalog);
+  fan_out_all(store_, catalog);
   // Stores differ in whether ids with the highest bit set come first or last, so only those alike are compared.
   const auto is_newer = [&](const Event& event) { return (event.id < 0) == (last < 0) && event.id > last; };
   std::size_t count = 0;
@@ -278,18 +279,18 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
     more = is_full(page, events) && !is_newer(events.back());
     page.after_id = events.back().id;
     std::erase_if(events, is_newer);
-    write_ledger(store_, catalog, [&](Ledger& ledger) {
+    write_txn(store_, catalog, [&](Transaction& txn) {
       const Definition& definition = catalog.get(name);
       std::vector<Event> chosen = events;
-      Marks marks = marks_among(ledger.tables, ids_in(events));
-      const auto deliveries = deliveries_among(ledger, definition, events, marks);
+      Marks marks = marks_among(txn.tables, ids_in(events));
+      const auto deliveries = deliveries_among(txn, definition, events, marks);
       std::erase_if(chosen, [&](Event event) {
         const auto delivery = deliveries.find(event.id);
         if (delivery == deliveries.end()) return asks_for_state(filter);
         show_delivery(event, delivery->second, definition.subscription);
-        return !fits_state(filter, event, ledger.now);
+        return !fits_state(filter, event, txn.now);
       });
-      queued = queue_again(ledger, definition, std::move(chosen));
+      queued = queue_again(txn, definition, std::move(chosen));
     });
     count += queued;
   }
@@ -298,9 +299,9 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
 
 std::size_t Subscriptions::requeue(std::string_view name, const EventFilter& filter) {
   using namespace subscribed;
-  const auto revive = [](Ledger& ledger, Id id, const Ids& events) {
-    const std::vector<Held> held = ledger.tables.held_among(id, events);
-    Queue(ledger, id).revive(held);
+  const auto revive = [](Transaction& txn, Id id, const Ids& events) {
+    const std::vector<Held> held = txn.tables.held_among(id, events);
+    Queue(txn, id).revive(held);
     return held.size();
   };
   return change_deliveries(store_, name, filter, transition(Command::requeue).from, revive);
@@ -310,10 +311,10 @@ std::size_t Subscriptions::cancel(std::string_view name, const EventFilter& filt
 
 std::size_t Subscriptions::cancel(std::string_view name, const EventFilter& filter, std::string_view reason) {
   using namespace subscribed;
-  const auto give_up = [&](Ledger& ledger, Id id, const Ids& events) {
-    const Ids queued = ledger.tables.queued_among(id, events);
-    const std::vector<Held> held = ledger.tables.held_among(id, events);
-    Queue(ledger, id).give_up(queued, held, Takers::Fate::cancelled, reason);
+  const auto give_up = [&](Transaction& txn, Id id, const Ids& events) {
+    const Ids queued = txn.tables.queued_among(id, events);
+    const std::vector<Held> held = txn.tables.held_among(id, events);
+    Queue(txn, id).give_up(queued, held, Takers::Fate::cancelled, reason);
     return queued.size() + held.size();
   };
   return change_deliveries(store_, name, filter, transition(Command::cancel).from, give_up);

@@ -11,7 +11,7 @@ import sys
 from dataclasses import dataclass, field
 
 RELAY = "core/src/relay.cpp"
-COURIER = "core/src/courier.cpp"
+DISPATCHER = "core/src/dispatcher.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
@@ -58,7 +58,7 @@ MUTANTS = [
     Mutant("the budget is one attempt too long", "books claim", "memory sqlite",
            [(LIFECYCLE, "state.retry_count >= state.max_retry_count ?",
              "state.retry_count >= state.max_retry_count + MUTANT ?"),
-            (COURIER, "if (!is_fatal(event, outcome))", "if (MUTANT || !is_fatal(event, outcome))")],
+            (DISPATCHER, "if (!is_fatal(event, outcome))", "if (MUTANT || !is_fatal(event, outcome))")],
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),
     Mutant("a claim takes events that are not due", "claim", "memory sqlite",
@@ -120,21 +120,21 @@ MUTANTS = [
     Mutant("the heartbeat extends one lease only", "heartbeat",
            code=[(RELAY, "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")]),
     Mutant("an event that is given back loses its due time", "outcome",
-           code=[(COURIER, "Command::release, event.next_retry_time,",
+           code=[(DISPATCHER, "Command::release, event.next_retry_time,",
                   "Command::release, MUTANT ? std::optional<Timestamp>{} : event.next_retry_time,")]),
     Mutant("an exception of the transport counts as delivered", "outcome",
-           code=[(COURIER,
+           code=[(DISPATCHER,
                   "outcomes.push_back(Outcome::retry(std::string(\"the transport failed: \") + error.what()));",
                   "outcomes.push_back(MUTANT ? Outcome::delivered() : Outcome::retry(error.what()));")]),
     Mutant("events go on behind one that made the transport throw", "delivery order",
-           code=[(COURIER, "outcomes = deliver_in_order(events, alone);",
+           code=[(DISPATCHER, "outcomes = deliver_in_order(events, alone);",
                   "outcomes = deliver_in_order(events.first(MUTANT ? 0 : events.size()), alone); "
                   "for (const Event& event : events.subspan(outcomes.size())) outcomes.push_back(alone(event));")],
            seed=92),
     Mutant("destinations do not wait for each other", "delivery order",
-           code=[(COURIER, "if (first != route) first", "if (!MUTANT && first != route) first")]),
+           code=[(DISPATCHER, "if (first != route) first", "if (!MUTANT && first != route) first")]),
     Mutant("critical events are cancelled when dead", "outcome",
-           code=[(COURIER, "!any_glob_matches(options_.critical, event_type)",
+           code=[(DISPATCHER, "!any_glob_matches(options_.critical, event_type)",
                   "(MUTANT || !any_glob_matches(options_.critical, event_type))")]),
     Mutant("outcomes are forgotten when the store fails", "drain shutdown",
            code=[(RELAY, "exchanged = repository_.exchange(outcomes, request);", """{

@@ -6,7 +6,6 @@
 #include <map>
 
 #include "amqp/amqp_connection.hpp"
-#include "amqp/amqp_consumer.hpp"
 #include "amqp/watchdog.hpp"
 #include "broker/client_support.hpp"
 

@@ -100,4 +100,7 @@ class AmqpConnection {
                                                                                      api_.amqp_destroy_connection};
 };
 
+/// Throws TransportError.
+[[nodiscard]] std::unique_ptr<IConsumer> connect_amqp_consumer(const Settings& settings);
+
 }  // namespace waybill::brokers

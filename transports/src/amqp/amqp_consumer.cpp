@@ -1,4 +1,3 @@
-#include "amqp/amqp_consumer.hpp"
 
 #include <algorithm>
 #include <deque>

@@ -1,13 +1,11 @@
 #include "broker/binding.hpp"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "broker/message_template.hpp"
-#include "common/header_text.hpp"
+#include "common/http_text.hpp"
 #include "shaping/json_text.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
@@ -22,7 +20,7 @@ constexpr std::size_t kMostOwnHeaders = 64;
 constexpr std::size_t kLongestOwnName = 128;
 
 bool begins_like(std::string_view text, std::string_view front) {
-  return front.empty() || (text.size() >= front.size() && ::strncasecmp(text.data(), front.data(), front.size()) == 0);
+  return same_header_name(text.substr(0, front.size()), front);
 }
 
 auto header_named(std::vector<Attribute>& headers, std::string_view name) {
@@ -62,8 +60,6 @@ std::string key_template_of(const Broker& broker, const Settings& settings) {
   if (!text.empty() && !settings.options.given(broker.key_option)) text += broker.default_key_suffix;
   return text;
 }
-
-std::string quoted_as_json(std::string_view text) { return '"' + transports::json_escaped(text) + '"'; }
 
 /// A column's text that is no JSON has become a JSON string. One whose characters are JSON can't have come about so,
 /// and was in the column with its quotes.
@@ -138,8 +134,8 @@ void MessageWriter::put_as_debezium(const Event& event, Message& message) const 
   message.body = binary ? std::move(binary->bytes) : column_text_of(event.event_payload);
   if (mode_ != Mode::debezium_json) return;
   if (binary || message.body != "null")
-    message.body = quoted_as_json(binary ? base64_encode(message.body) : message.body);
-  if (!message.key.empty()) message.key = quoted_as_json(message.key);
+    message.body = transports::json_literal(binary ? base64_encode(message.body) : message.body);
+  if (!message.key.empty()) message.key = transports::json_literal(message.key);
 }
 
 void MessageWriter::put_content_type(std::string type, Message& message) const {

@@ -1,7 +1,5 @@
 #include "broker/log_place.hpp"
 
-#include <charconv>
-
 #include "broker/checkpoint_text.hpp"
 
 namespace waybill::brokers {
@@ -11,9 +9,9 @@ constexpr std::string_view kPlaceSign = "waybill";
 
 template <class Number>
 bool cut_decimal(std::string_view& text, Number& number) {
-  const std::string_view field = cut_word(text, ' ');
-  const auto [end, error] = std::from_chars(field.data(), field.data() + field.size(), number);
-  return error == std::errc{} && end == field.data() + field.size();
+  const auto parsed = detail::parse_number<Number>(cut_word(text));
+  number = parsed.value_or(number);
+  return parsed.has_value();
 }
 
 }  // namespace

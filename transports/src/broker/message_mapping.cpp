@@ -56,10 +56,10 @@ std::string payload_of_body(std::string_view type, std::string_view body) {
 /// Kafka Connect's JsonConverter quotes a text, and with schemas.enable wraps it as {"schema":…,"payload":…}.
 std::string without_converter(const std::string& bytes, bool is_body) {
   if (json_fault(bytes)) return bytes;
-  std::string_view json = transports::json_trimmed(bytes);
+  std::string_view json = detail::trim(bytes);
   const JsonFields fields = json_fields(json, 3);
   if (fields.size() == 2 && fields[0].first == "schema" && fields[1].first == "payload")
-    json = transports::json_trimmed(fields[1].second);
+    json = detail::trim(fields[1].second);
   if (!json.starts_with('"')) return std::string{json};
   std::string text = json_unquote(json);
   return is_body && json_fault(text) ? std::string{json} : text;
@@ -72,7 +72,7 @@ Message as_debezium_routed_it(Message message) {
   return message;
 }
 
-std::string json_quoted(std::string_view bytes) { return '"' + transports::json_escaped(as_text(bytes)) + '"'; }
+std::string json_quoted(std::string_view bytes) { return transports::json_literal(as_text(bytes)); }
 
 /// The members of event_headers. A name that comes several times has an array.
 class HeaderObject {
@@ -97,7 +97,7 @@ class HeaderObject {
 std::optional<std::string> address_column(std::string_view bytes) {
   if (bytes.empty()) return std::nullopt;
   std::string text = as_text(bytes);
-  return utf8_length(text) > kTopicCharacters ? fitted(std::move(text)) : text;
+  return utf8_length(text) > kTopicCharacters ? truncate_with_hash(std::move(text)) : text;
 }
 
 /// The message's own headers, and what of it the columns do not hold whole.
@@ -139,7 +139,7 @@ MessageMapping::MessageMapping(const Broker& broker, const Url& url) {
     rules.given.push_back(!text.empty());
     if (text.empty()) continue;
     if (options.given("accept") && options.text("accept") == "events")
-      throw ConfigError(std::string{mapped.option} + " is for messages that are no events; write accept=any");
+      throw ConfigError(std::string{mapped.option} + " is for messages that are not events; write accept=any");
     if (mapped.column == &EventContent::event_no && text.find('{') == std::string_view::npos)
       throw ConfigError("number would be the same for all messages; write a placeholder, as in number={header.id}");
     rules.takes_any = true;
@@ -156,7 +156,7 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
   const std::optional<Message> routed = rules.debezium ? std::optional{as_debezium_routed_it(message)} : std::nullopt;
   const Message& plain = routed ? *routed : message;
   NewEvent event;
-  event.event_source = fitted(std::string{rules.broker.scheme});
+  event.event_source = truncate_with_hash(std::string{rules.broker.scheme});
   event.event_payload = payload_of_body(content_type_of(rules.broker.binding, plain), plain.body);
   event.topic = address_column(plain.topic);
   event.routing_key = address_column(plain.routing_key);
@@ -171,7 +171,7 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
     if (rules.debezium && !rules.given[at] && value == plain.topic && value.starts_with(kDebeziumTopics) &&
         value.size() > kDebeziumTopics.size())
       value.erase(0, kDebeziumTopics.size());
-    event.*mapped.column = fitted(std::move(value));
+    event.*mapped.column = truncate_with_hash(std::move(value));
   }
   event.event_headers = headers_for(event, plain, rules.broker.binding);
   return event;
@@ -186,7 +186,7 @@ bool add_address(NewEvent& cloudevent, const Message& message) {
   if (!cloudevent.routing_key) cloudevent.routing_key = address_column(message.routing_key);
   const bool is_own_aggregate =
       cloudevent.aggregate_id == cloudevent.event_no && cloudevent.aggregate_type == cloudevent.event_source;
-  if (is_own_aggregate && !message.key.empty()) cloudevent.aggregate_id = fitted(as_text(message.key));
+  if (is_own_aggregate && !message.key.empty()) cloudevent.aggregate_id = truncate_with_hash(as_text(message.key));
   return address() != before;
 }
 

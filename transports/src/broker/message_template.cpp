@@ -4,8 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <limits>
 #include <optional>
 
 #include "broker/checkpoint_text.hpp"
@@ -17,8 +15,6 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::size_t kAllOfThem = std::numeric_limits<std::size_t>::max();
-
 constexpr std::array<std::pair<std::string_view, std::string Message::*>, 5> kMessageFields{{
     {"topic", &Message::topic},
     {"routing_key", &Message::routing_key},
@@ -27,34 +23,29 @@ constexpr std::array<std::pair<std::string_view, std::string Message::*>, 5> kMe
     {"position", &Message::position},
 }};
 
-std::optional<std::size_t> index_in(std::string_view text) {
-  std::size_t index = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), index);
-  return error == std::errc{} && end == text.data() + text.size() ? std::optional{index} : std::nullopt;
-}
-
 bool is_message_placeholder(std::string_view name) {
   const bool has_path = name.find('.') != std::string_view::npos;
   const std::string_view field = cut_word(name, '.');
   if (field == "header" || field == "body") return !name.empty();
-  if (has_path) return (field == "topic" || field == "routing_key") && index_in(name).has_value();
+  if (has_path)
+    return (field == "topic" || field == "routing_key") && detail::parse_number<std::size_t>(name).has_value();
   return std::any_of(kMessageFields.begin(), kMessageFields.end(), [&](const auto& one) { return one.first == field; });
 }
 
 std::string_view json_child(std::string_view json, std::string_view name) {
-  if (const auto index = index_in(name); index && json.starts_with('[')) {
-    const std::vector<std::string_view> elements = split_array(json, kAllOfThem);
+  if (const auto index = detail::parse_number<std::size_t>(name); index && json.starts_with('[')) {
+    const std::vector<std::string_view> elements = split_array(json, SIZE_MAX);
     return *index < elements.size() ? elements[*index] : std::string_view{};
   }
   std::string_view found;
-  for (const auto& [key, value] : json_fields(json, kAllOfThem))
+  for (const auto& [key, value] : json_fields(json, SIZE_MAX))
     if (key == name) found = value;
   return found;
 }
 
 std::string scalar_at(std::string_view json, std::string_view path) {
-  json = transports::json_trimmed(json);
-  while (!path.empty()) json = transports::json_trimmed(json_child(json, cut_word(path, '.')));
+  json = detail::trim(json);
+  while (!path.empty()) json = detail::trim(json_child(json, cut_word(path, '.')));
   if (json.starts_with('"')) return json_unquote(json);
   return std::string{json == "null" || json.starts_with('{') || json.starts_with('[') ? "" : json};
 }
@@ -71,7 +62,8 @@ std::string value_named(std::string_view name, const Message& message, std::stri
   if (field == "body") return scalar_at(json, name);
   for (const auto& [known, member] : kMessageFields)
     if (known == field)
-      return name.empty() ? message.*member : std::string{level_of(message.*member, index_in(name).value_or(0))};
+      return name.empty() ? message.*member
+                          : std::string{level_of(message.*member, detail::parse_number<std::size_t>(name).value_or(0))};
   const auto last = std::find_if(message.headers.rbegin(), message.headers.rend(),
                                  [&](const auto& header) { return same_header_name(header.first, name); });
   return last == message.headers.rend() ? std::string{} : last->second;
@@ -95,7 +87,7 @@ MessageTemplate::MessageTemplate(std::string_view option, std::string_view text)
     std::string_view names = text.substr(open + 1, close - open - 1);
     do {
       if (!is_message_placeholder(part.names.emplace_back(cut_word(names, '|'))))
-        throw refusal("{" + printable_line(part.names.back()) + "} is no part of a message");
+        throw refusal("{" + printable_line(part.names.back()) + "} is not a part of a message");
     } while (!names.empty());
     text.remove_prefix(close + 1);
   }

@@ -38,7 +38,7 @@ NameTemplate::NameTemplate(std::string_view text) {
     const std::string_view name = text.substr(brace, std::min(text.find('}'), text.size()) - brace + 1);
     const auto* found = std::find(kPlaceholders.begin(), kPlaceholders.end(), name);
     if (found == kPlaceholders.end()) {
-      std::string message = "'" + std::string{name} + "' in the address is none of";
+      std::string message = "'" + std::string{name} + "' in the address is not one of";
       for (const std::string_view known : kPlaceholders) message.append(" ").append(known);
       throw ConfigError(message);
     }

@@ -5,6 +5,7 @@
 #include <map>
 #include <mutex>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/text_file.hpp"
 #include "waybill/transports/broker.hpp"
 
@@ -44,7 +45,7 @@ constexpr std::array<OptionSpec, 5> kBrokerTlsOptions{{
 std::string pem_file(const Options& given, const std::string& option) {
   const std::string& path = given.text(option);
   if (!path.empty() && read_text_file(path, option).find("-----BEGIN ") == std::string::npos)
-    throw ConfigError(option + ": '" + path + "' is no PEM file");
+    throw ConfigError(option + ": '" + path + "' is not a PEM file");
   return path;
 }
 
@@ -63,9 +64,8 @@ Tls read_tls(const Options& given, bool by_scheme) {
 std::vector<Host> read_host_list(const Url& url, std::uint16_t port) {
   if (url.host.find(',') == std::string::npos) return {{url.host, url.port.value_or(port)}};
   std::vector<Host> hosts;
-  for (std::size_t at = 0, end = 0; at < url.host.size(); at = end + 1) {
-    end = std::min(url.host.find(',', at), url.host.size());
-    const Url one = Url::parse("tcp://" + url.host.substr(at, end - at));
+  for (std::string_view rest = url.host; !rest.empty();) {
+    const Url one = Url::parse("tcp://" + std::string{detail::cut_word(rest, ',')});
     hosts.push_back({one.host, one.port.value_or(port)});
   }
   return hosts;

@@ -1,11 +1,9 @@
 #include "common/store_origin.hpp"
 
-#include <array>
-#include <cstdio>
 #include <mutex>
 #include <optional>
-#include <random>
 
+#include "waybill/detail/hash.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/transports/store_origin.hpp"
 
@@ -14,13 +12,11 @@ namespace {
 
 /// Of relays that do so at once, the first one counts.
 void give_origin(IEventRepository& store) {
-  std::random_device chance;
-  std::array<char, 17> name{};
-  std::snprintf(name.data(), name.size(), "%08x%08x", chance(), chance());
-  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->add_note(kOriginNote, name.data());
+  const std::string name = detail::random_hex(16);
+  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->add_note(kOriginNote, name);
   static std::mutex workers;
   const std::lock_guard lock(workers);
-  if (!store.note(kOriginNote)) store.set_note(kOriginNote, name.data());
+  if (!store.note(kOriginNote)) store.set_note(kOriginNote, name);
 }
 
 }  // namespace
@@ -39,7 +35,7 @@ std::function<std::string()> origin_of_store(const OpenContext& context) {
     try {
       if (!known) known = store_origin(*open());
     } catch (const StorageError& error) {
-      const std::string why = std::string{"the store's origin can't be had: "} + error.what();
+      const std::string why = std::string{"the store's origin can't be read or created: "} + error.what();
       // Waiting mends neither, and it is delivery that makes room.
       if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw TransportError(why);
       if (log) log(LogLevel::warning, why + "; events go out without it");

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/climbing_path.hpp"
+#include "common/http_text.hpp"
 #include "confined/ip_address.hpp"
 #include "confined/web_scheme.hpp"
 #include "waybill/quoting.hpp"
@@ -151,7 +151,7 @@ std::string AllowedDestinations::refusal(const Url& url) const {
 std::string AllowedDestinations::refusal(const Url& url, std::string_view address) const {
   if (std::string why = refusal(url); !why.empty()) return why;
   const auto real = transports::parse_ip_address(address);
-  if (!real) return url.host + " leads to something that is no IP address";
+  if (!real) return url.host + " leads to something that is not an IP address";
   const Url place = place_of(url);
   Url direct = place;
   direct.host = real->text;

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <utility>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
@@ -30,12 +31,7 @@ bool is_alnum(char c) { return is_digit(c) || (lower(c) >= 'a' && lower(c) <= 'z
 /// The number that so many hexadecimal digits at `at` stand for; -1: they are not there.
 int hex_at(std::string_view text, std::size_t at, std::size_t digits) {
   if (at + digits > text.size()) return -1;
-  int value = 0;
-  for (const char c : text.substr(at, digits)) {
-    if (!is_digit(c) && (lower(c) < 'a' || lower(c) > 'f')) return -1;
-    value = value * 16 + (is_digit(c) ? c - '0' : lower(c) - 'a' + 10);
-  }
-  return value;
+  return static_cast<int>(detail::parse_number<unsigned>(text.substr(at, digits), 16).value_or(-1U));
 }
 
 struct Escape {

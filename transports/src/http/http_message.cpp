@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "common/body_type.hpp"
-#include "common/climbing_path.hpp"
-#include "common/header_text.hpp"
+#include "common/http_text.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/error.hpp"

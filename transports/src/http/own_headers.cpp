@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "common/header_text.hpp"
+#include "common/http_text.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/routing.hpp"
 
@@ -75,7 +76,7 @@ std::string fault_of_header(std::string_view line, const HttpOptions& options) {
   if (same("Authorization") && (!options.token.empty() || !options.target.user.empty()))
     return name + " is set by the " + (options.token.empty() ? "URL's user" : "bearer token") + "; leave one out";
   if (!has_unknown_placeholder(value)) return {};
-  std::string fault = name + " has a name in braces that is none of";
+  std::string fault = name + " has a name in braces that is not one of";
   for (const HttpPlaceholder& one : kHttpPlaceholders) fault.append(" ").append(one.name);
   return fault;
 }
@@ -85,7 +86,7 @@ std::string fault_of_header(std::string_view line, const HttpOptions& options) {
 OwnHeaders::OwnHeaders(const HttpOptions& options) {
   for (std::string_view line : options.headers) {
     const std::string which = "further header " + std::to_string(lines_.size() + 1);
-    if (!is_header_line(line)) throw ConfigError(which + " is no 'Name: value'");
+    if (!is_header_line(line)) throw ConfigError(which + " is not of the form 'Name: value'");
     // With a wrong one, the rest of a body would be read as the next request.
     if (lower_name_in(line) == "content-length") throw ConfigError(which + ": " + conflict_of_header(line));
     std::vector<Part>& parts = lines_.emplace_back(1);
@@ -134,9 +135,7 @@ std::string conflict_of_header(std::string_view line) {
 }
 
 void add_checked_headers(std::string_view lines, HttpOptions& options) {
-  for (std::size_t begin = 0, end = 0; begin <= lines.size(); begin = end + 1) {
-    end = std::min(lines.find('\n', begin), lines.size());
-    const std::string_view line = lines.substr(begin, end - begin);
+  for (const std::string_view line : detail::split_at('\n', lines)) {
     if (const std::string fault = fault_of_header(line, options); !fault.empty()) throw ConfigError("header: " + fault);
     options.headers.emplace_back(line);
   }

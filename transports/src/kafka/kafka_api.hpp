@@ -5,8 +5,12 @@
 
 #include <memory>
 #include <span>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "broker/shared_library.hpp"
+#include "waybill/transports/broker_client.hpp"
 
 namespace waybill::brokers {
 
@@ -99,5 +103,11 @@ template <class Element>
 [[nodiscard]] std::span<Element> elements(Element* first, int count) {
   return {first, static_cast<std::size_t>(count)};
 }
+
+using KafkaProperties = std::vector<std::pair<std::string, std::string>>;
+
+/// Those of `librdkafka_file`, then those of `librdkafka`. Throws ConfigError, which holds no value, for one that would
+/// lose events or their order, or that an option of the URL stands for.
+[[nodiscard]] KafkaProperties passed_properties(const Settings& settings);
 
 }  // namespace waybill::brokers

@@ -7,7 +7,6 @@
 
 #include "kafka/bearer_token.hpp"
 #include "kafka/kafka_api.hpp"
-#include "kafka/kafka_settings.hpp"
 #include "waybill/transports/broker_client.hpp"
 
 namespace waybill::brokers {

@@ -12,6 +12,7 @@
 #include "kafka/kafka_client.hpp"
 #include "kafka/kafka_group.hpp"
 #include "kafka/partition_reader.hpp"
+#include "waybill/detail/hash.hpp"
 
 namespace waybill::brokers {
 namespace {
@@ -29,9 +30,9 @@ std::string bytes_at(const void* data, std::size_t size) {
 
 /// FNV-1a, since it must be the same in every build.
 std::string digest_of(const Message& message) {
-  std::uint32_t hash = 2166136261U;
-  for (const std::string* part : {&message.key, &message.body})
-    for (const char byte : *part) hash = (hash ^ static_cast<unsigned char>(byte)) * 16777619U;
+  constexpr std::uint32_t kBasis = 2166136261U, kPrime = 16777619U;
+  const auto hash =
+      static_cast<std::uint32_t>(detail::fnv1a(message.body, detail::fnv1a(message.key, kBasis, kPrime), kPrime));
   std::array<char, 8> digits{};
   return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), hash, 16).ptr};
 }

@@ -1,9 +1,8 @@
-#include "kafka/kafka_settings.hpp"
-
 #include <algorithm>
 #include <array>
-#include <sstream>
 
+#include "kafka/kafka_api.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/routing.hpp"
 #include "waybill/text_file.hpp"
 
@@ -51,15 +50,9 @@ constexpr std::array<GuardedProperty, 25> kGuardedProperties{{
 }};
 
 bool is_among(std::string_view word, std::string_view globs) {
-  std::istringstream each{std::string{globs}};
-  for (std::string glob; each >> glob;)
-    if (glob_match(glob, word)) return true;
+  while (!globs.empty())
+    if (glob_match(detail::cut_word(globs), word)) return true;
   return false;
-}
-
-std::string without_blanks(const std::string& text) {
-  const std::size_t first = text.find_first_not_of(" \t");
-  return first == std::string::npos ? "" : text.substr(first, text.find_last_not_of(" \t") + 1 - first);
 }
 
 /// Empty: it may be passed on.
@@ -74,15 +67,13 @@ std::string_view objection_to(std::string_view name, std::string_view value, con
 
 void read_properties(const std::string& text, bool of_file, const Settings& settings, KafkaProperties& properties) {
   const std::string option = of_file ? "librdkafka_file" : "librdkafka";
-  std::istringstream entries{text};
   std::size_t number = 0;
-  for (std::string entry; std::getline(entries, entry, of_file ? '\n' : ';');) {
+  for (const std::string_view line : detail::split_at(of_file ? '\n' : ';', text)) {
     ++number;
-    entry = without_blanks(entry);
+    std::string_view entry = detail::trim(line, " \t");
     if (entry.empty() || entry.starts_with('#')) continue;
-    const std::size_t equals = entry.find('=');
-    const std::string name = without_blanks(entry.substr(0, equals));
-    const std::string value = equals == std::string::npos ? "" : without_blanks(entry.substr(equals + 1));
+    const std::string name{detail::trim(detail::cut_word(entry, '='), " \t")};
+    const std::string_view value = detail::trim(entry, " \t");
     // It is not shown, since it may be the rest of a secret.
     if (name.empty() || value.empty() ||
         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._") != std::string::npos)

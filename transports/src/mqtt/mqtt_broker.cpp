@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
-#include "mqtt/mqtt_consumer.hpp"
 #include "mqtt/mqtt_session.hpp"
 
 namespace waybill::brokers {
@@ -71,7 +70,7 @@ class MqttProducer final : public IProducer {
         api_.mosquitto_publish_v5(session_.handle(), &id, message.topic.c_str(), static_cast<int>(message.body.size()),
                                   message.body.data(), 1, retain_, properties.list);
     if (status == MOSQ_ERR_INVAL || status == MOSQ_ERR_MALFORMED_UTF8)
-      return refuse("'" + message.topic + "' is no topic: it has +, # or a control character");
+      return refuse("'" + message.topic + "' is not a topic: it has +, # or a control character");
     session_.require(status);
     pending_[id] = {tag, &message};
   }
@@ -146,7 +145,7 @@ void check_mqtt_producer(const Settings& settings) {
 
 void check_mqtt_consumer(const Settings& settings) {
   if (libmosquitto().mosquitto_sub_topic_check(settings.path.c_str()) != MOSQ_ERR_SUCCESS)
-    throw ConfigError("mqtt: '" + settings.path + "' is no topic filter; write orders/+/paid or orders/%23");
+    throw ConfigError("mqtt: '" + settings.path + "' is not a topic filter; write it like orders/+/paid or orders/%23");
   if (settings.options.given("client_id") && settings.options.text("client_id").empty())
     throw ConfigError("mqtt: a consumer's client_id can't be empty; name one, or leave the option out");
 }

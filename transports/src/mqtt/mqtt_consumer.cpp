@@ -1,4 +1,3 @@
-#include "mqtt/mqtt_consumer.hpp"
 
 #include <algorithm>
 

@@ -58,7 +58,7 @@ const MosquittoApi& libmosquitto() {
 MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id)
     : sends_(role == Role::producer), version_3_(speaks_mqtt_3(settings)) {
   handle_.reset(api_.mosquitto_new(null_if_empty(client_id), sends_, &heard_));
-  if (!handle_) throw TransportError("client_id is no name that MQTT takes");
+  if (!handle_) throw TransportError("client_id is not a name that MQTT accepts");
   listen();
   require(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION,
                                     version_3_ ? MQTT_PROTOCOL_V311 : MQTT_PROTOCOL_V5));

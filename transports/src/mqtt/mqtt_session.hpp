@@ -133,4 +133,7 @@ class MqttSession {
   std::unique_ptr<mosquitto, void (*)(mosquitto*)> handle_{nullptr, api_.mosquitto_destroy};
 };
 
+/// Throws TransportError.
+[[nodiscard]] std::unique_ptr<IConsumer> connect_mqtt_consumer(const Settings& settings);
+
 }  // namespace waybill::brokers

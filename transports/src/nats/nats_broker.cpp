@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
-#include "common/header_text.hpp"
-#include "nats/nats_consumer.hpp"
+#include "common/http_text.hpp"
+#include "nats/nats_connection.hpp"
 #include "nats/nats_inbox.hpp"
 #include "waybill/json.hpp"
 #include "waybill/text_file.hpp"
@@ -137,7 +137,7 @@ template <bool Consumes>
 void check_nats(const Settings& settings) {
   static_cast<void>(libnats());
   if (!is_nats_subject(settings.path, Consumes))
-    throw ConfigError("nats: '" + settings.path + "' is no subject; write orders.paid or " +
+    throw ConfigError("nats: '" + settings.path + "' is not a subject; write it like orders.paid or " +
                       (Consumes ? "orders.>" : "{topic}"));
   if (const std::string& file = settings.options.text("creds_file"); !file.empty())
     static_cast<void>(read_text_file(file, "creds_file"));

@@ -98,4 +98,7 @@ template <class Thing, class Create, class... Arguments>
 /// The JSON text of a member of an answer; empty: it has none.
 [[nodiscard]] std::string_view nats_member(std::string_view object, std::string_view key);
 
+/// Throws TransportError.
+[[nodiscard]] std::unique_ptr<IConsumer> connect_nats_consumer(const Settings& settings);
+
 }  // namespace waybill::brokers

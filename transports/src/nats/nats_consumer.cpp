@@ -1,10 +1,9 @@
-#include "nats/nats_consumer.hpp"
-
 #include <algorithm>
 #include <thread>
 
 #include "broker/checkpoint_text.hpp"
 #include "broker/client_support.hpp"
+#include "nats/nats_connection.hpp"
 #include "nats/nats_place.hpp"
 
 namespace waybill::brokers {
@@ -31,10 +30,7 @@ std::string_view nats_header_text(natsMsg* received, std::string_view reply) {
 /// By name, with the first value of each.
 std::vector<std::pair<std::string, std::string>> nats_headers(std::string_view text) {
   std::vector<std::pair<std::string, std::string>> headers;
-  const auto trimmed = [](std::string_view part) {
-    part.remove_prefix(std::min(part.size(), part.find_first_not_of(" \t\r")));
-    return std::string{part.substr(0, part.find_last_not_of(" \t\r") + 1)};
-  };
+  const auto trimmed = [](std::string_view part) { return std::string{detail::trim(part, " \t\r")}; };
   for (cut_word(text, '\n'); !text.empty();) {
     std::string_view line = cut_word(text, '\n');
     if ((line.starts_with(' ') || line.starts_with('\t')) && !headers.empty()) {

@@ -11,6 +11,8 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
+#include "waybill/binary_body.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill::brokers::rocketmq {
@@ -45,12 +47,6 @@ Number cut_number(std::string_view& bytes) {
 template <class Size>
 std::string_view cut_sized(std::string_view& bytes) {
   return cut(bytes, cut_number<Size>(bytes));
-}
-
-std::string_view cut_until(std::string_view& bytes, char end) {
-  const std::string_view front = bytes.substr(0, bytes.find(end));
-  bytes.remove_prefix(std::min(front.size() + 1, bytes.size()));
-  return front;
 }
 
 template <class Number>
@@ -168,9 +164,7 @@ void sign(Request& request, const std::string& access_key, std::string_view secr
   if (::HMAC(::EVP_sha1(), secret_key.data(), static_cast<int>(secret_key.size()),
              reinterpret_cast<const unsigned char*>(content.data()), content.size(), digest.data(), nullptr) == nullptr)
     throw TransportError("OpenSSL offers no HMAC-SHA1 to log in with");
-  std::array<unsigned char, 29> base64{};
-  ::EVP_EncodeBlock(base64.data(), digest.data(), static_cast<int>(digest.size()));
-  request.fields["Signature"] = reinterpret_cast<const char*>(base64.data());
+  request.fields["Signature"] = base64_encode({reinterpret_cast<const char*>(digest.data()), digest.size()});
 }
 
 void append_frame(const Request& request, std::uint32_t id, std::string& out) {
@@ -278,8 +272,8 @@ Pulled take_message(std::string_view& bytes) {
   message.body = (flags & kCompressed) != 0 ? unpacked(body) : std::string{body};
   message.topic = magic == kMagic ? cut_sized<std::uint8_t>(record) : cut_sized<std::uint16_t>(record);
   for (std::string_view properties = cut_sized<std::uint16_t>(record); !properties.empty();) {
-    std::string_view value = cut_until(properties, kAfterValue);
-    const std::string_view name = cut_until(value, kAfterName);
+    std::string_view value = detail::cut_word(properties, kAfterValue);
+    const std::string_view name = detail::cut_word(value, kAfterName);
     if (name == "TAGS") message.routing_key = value;
     // The key that chose the queue, where the producer tells it; else the one by which the message is looked up.
     if (name == "__SHARDINGKEY" || (name == "KEYS" && message.key.empty())) message.key = value;

@@ -122,7 +122,7 @@ class TemplateReader {
   }
 
   void check_characters() const {
-    if (json_trimmed(text_).empty()) fail(0, "it is empty");
+    if (detail::trim(text_).empty()) fail(0, "it is empty");
     if (!utf8_length(text_)) fail(0, "it is not UTF-8");
     if (text_.size() > kLongestTemplate) fail(kLongestTemplate, "a template has at most 16 KiB");
     for (std::size_t at = 0; at < text_.size(); ++at)
@@ -165,7 +165,7 @@ class TemplateReader {
     const std::string& name = node.tag.name;
     std::vector<std::string> parts = parts_of_name(name);
     if ((parts.empty() && name != ".") || name.find_first_of("{}") != std::string::npos)
-      fail(node.position, "'" + name + "' is no name");
+      fail(node.position, "'" + name + "' is not a name");
     const std::string first = parts.empty() ? name : parts.front();
     if (!in_value && std::find(kTemplateNames.begin(), kTemplateNames.end(), first) == kTemplateNames.end()) {
       const std::vector<std::string> known(kTemplateNames.begin(), kTemplateNames.end());
@@ -223,7 +223,7 @@ class EventValues final : public mustache::basic_context<std::string> {
       const std::string name = column == "event_headers" ? "headers" : column;
       if (std::find(kTemplateNames.begin(), kTemplateNames.end(), name) != kTemplateNames.end()) root[name] = value;
     }
-    root["payload"] = json_trimmed(event.event_payload);
+    root["payload"] = detail::trim(event.event_payload);
     frames_.push_back({columns_, {}});
   }
 
@@ -282,7 +282,7 @@ class EventValues final : public mustache::basic_context<std::string> {
     const auto [members, is_new] = objects_.try_emplace(object.data());
     if (is_new) {
       spend(object.size());
-      for (const auto& [key, value] : json_fields(object, object.size())) members->second[key] = json_trimmed(value);
+      for (const auto& [key, value] : json_fields(object, object.size())) members->second[key] = detail::trim(value);
     }
     const auto found = members->second.find(name);
     return found == members->second.end() ? std::string_view{} : found->second;
@@ -305,7 +305,7 @@ class EventValues final : public mustache::basic_context<std::string> {
     rounds.values = value.starts_with('[') ? split_array(value, value.size()) : std::vector{value};
     spend(value.size() + kStepCost * rounds.values.size());
     for (std::string_view& element : rounds.values) {
-      element = json_trimmed(element);
+      element = detail::trim(element);
       rounds.list.push_back(yes_);
     }
     return rounds;
@@ -357,7 +357,7 @@ std::string BodyTemplate::render(const Event& event) {
   if (rendered.size() > kLongestBody) throw InvalidEvent("", "template: the body has more than 4 MiB");
   if (compiled_->type != BodyType::json) {
     if (!utf8_length(rendered)) throw InvalidEvent("", "template: a value holds half of a surrogate pair");
-    return '"' + json_escaped(rendered) + '"';
+    return json_literal(rendered);
   }
   std::string body;
   std::size_t copied = 0;

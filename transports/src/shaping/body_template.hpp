@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "common/body_type.hpp"
+#include "common/http_text.hpp"
 #include "waybill/event.hpp"
 
 namespace waybill::transports {

@@ -10,28 +10,19 @@
 namespace waybill::transports {
 namespace {
 
-std::vector<std::string> pieces_between(char mark, std::string_view text) {
-  std::vector<std::string> pieces;
-  for (std::size_t at = 0, end = 0; at <= text.size(); at = end + 1) {
-    end = std::min(text.find(mark, at), text.size());
-    pieces.emplace_back(text.substr(at, end - at));
-  }
-  return pieces;
-}
-
 bool has_members(std::string_view value) { return value.starts_with('{') || value.starts_with('['); }
 
 }  // namespace
 
 std::vector<std::string> parts_of_name(std::string_view name) {
-  std::vector<std::string> parts = pieces_between('.', name);
-  if (parts.size() > kDeepestShape || std::find(parts.begin(), parts.end(), "") != parts.end()) parts.clear();
-  return parts;
+  const std::vector<std::string_view> parts = detail::split_at('.', name);
+  if (parts.size() > kDeepestShape || std::find(parts.begin(), parts.end(), "") != parts.end()) return {};
+  return {parts.begin(), parts.end()};
 }
 
 FieldPicker::FieldPicker(std::string_view list) {
-  for (const std::string& name : pieces_between(',', list)) {
-    const std::vector<std::string> parts = parts_of_name(json_trimmed(name));
+  for (const std::string_view name : detail::split_at(',', list)) {
+    const std::vector<std::string> parts = parts_of_name(detail::trim(name));
     if (parts.empty())
       throw ConfigError("fields: '" + printable_line(name) + "' names no member; write fields=id,customer.name, with " +
                         "at most " + std::to_string(kDeepestShape) + " parts a name");
@@ -47,7 +38,7 @@ FieldPicker::FieldPicker(std::string_view list) {
 }
 
 std::string FieldPicker::pick(std::string_view payload) const {
-  const std::string_view value = json_trimmed(payload);
+  const std::string_view value = detail::trim(payload);
   if (!has_members(value)) throw InvalidEvent("event_payload", "fields: the payload is neither an object nor an array");
   std::string picked;
   put(root_, value, picked);
@@ -60,14 +51,14 @@ void FieldPicker::put(const Member& wanted, std::string_view value, std::string&
   const std::size_t empty = out.size();
   if (value.front() == '[')
     for (const std::string_view element : split_array(value, value.size())) {
-      if (!json_trimmed(element).starts_with('{')) continue;
+      if (!detail::trim(element).starts_with('{')) continue;
       if (out.size() > empty) out += ',';
-      put(wanted, json_trimmed(element), out);
+      put(wanted, detail::trim(element), out);
     }
   for (const auto& field : json_fields(value, value.size())) {
     const auto member = std::lower_bound(wanted.members.begin(), wanted.members.end(), field.first);
     if (member == wanted.members.end() || member->name != field.first) continue;
-    const std::string_view text = json_trimmed(field.second);
+    const std::string_view text = detail::trim(field.second);
     if (!member->whole && !has_members(text)) continue;
     out.append(out.size() > empty ? ",\"" : "\"").append(json_escaped(field.first)).append("\":");
     if (member->whole)

@@ -1,20 +1,15 @@
 #pragma once
 // Pieces of JSON text. Values are passed on as they were written, so no number is rounded and no text re-encoded.
 
-#include <algorithm>
 #include <string>
 #include <string_view>
+
+#include "waybill/detail/text.hpp"
 
 namespace waybill::transports {
 
 /// Names with more parts, and sections within more others, are refused.
 inline constexpr std::size_t kDeepestShape = 16;
-
-[[nodiscard]] inline std::string_view json_trimmed(std::string_view text) {
-  constexpr std::string_view kJsonBlanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(kJsonBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kJsonBlanks) + 1);
-}
 
 /// The text as it stands between the quotes of a JSON string.
 [[nodiscard]] inline std::string json_escaped(std::string_view text) {
@@ -29,6 +24,8 @@ inline constexpr std::size_t kDeepestShape = 16;
   }
   return escaped;
 }
+
+[[nodiscard]] inline std::string json_literal(std::string_view text) { return '"' + json_escaped(text) + '"'; }
 
 /// Follows JSON text character by character, to tell what stands within a string.
 class JsonStringState {

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <exception>
-#include <iomanip>
 #include <iterator>
 #include <sstream>
 
+#include "waybill/detail/hash.hpp"
 #include "zmq/wire.hpp"
 
 namespace waybill::transports {
@@ -15,11 +15,7 @@ constexpr std::size_t kMostEpochs = 100;
 
 /// A note's name has up to 64 bytes, an endpoint more.
 std::string note_name(const std::string& publisher) {
-  std::uint64_t hash = 0xCBF29CE484222325;  // FNV-1a: the same in every build
-  for (const char c : publisher) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001B3;
-  std::ostringstream name;
-  name << "zmq epochs " << std::hex << std::setfill('0') << std::setw(16) << hash;
-  return name.str();
+  return "zmq epochs " + detail::hex_digits(detail::fnv1a(publisher));
 }
 
 }  // namespace

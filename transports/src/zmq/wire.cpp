@@ -3,13 +3,11 @@
 #include <simdjson.h>
 
 #include <algorithm>
-#include <array>
-#include <cstdio>
 #include <nlohmann/json.hpp>
-#include <random>
 
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/hash.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -202,11 +200,6 @@ std::string join_cloudevent(std::string_view attributes, std::string_view payloa
   return line;
 }
 
-std::string new_epoch() {
-  std::random_device chance;
-  std::array<char, 17> text{};
-  std::snprintf(text.data(), text.size(), "%08x%08x", chance(), chance());
-  return text.data();
-}
+std::string new_epoch() { return detail::random_hex(16); }
 
 }  // namespace waybill::transports

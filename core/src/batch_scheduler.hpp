@@ -20,10 +20,10 @@ namespace waybill {
 
 /// A transport holds back what stands behind a failure. Where the store would hand those events out again at once,
 /// they are offered again under the same claim, which saves two writes for each. Thread-confined.
-class Rounds {
+class BatchScheduler {
  public:
   /// `held`: places of events that are not to be offered. Events and request must outlive it.
-  Rounds(std::span<const Event> events, const ClaimRequest& request, std::span<const std::size_t> held);
+  BatchScheduler(std::span<const Event> events, const ClaimRequest& request, std::span<const std::size_t> held);
 
   /// What to offer now, in the order given; valid until the next call. Empty: it is over.
   [[nodiscard]] std::span<const Event> next();
@@ -33,7 +33,7 @@ class Rounds {
   /// One for each event.
   [[nodiscard]] std::vector<Outcome>& outcomes() noexcept { return outcomes_; }
   /// How many events wait for a destination or endpoint that takes nothing now.
-  [[nodiscard]] std::size_t shut_out() const;
+  [[nodiscard]] std::size_t blocked() const;
 
  private:
   [[nodiscard]] bool is_paused(const Event& event) const;

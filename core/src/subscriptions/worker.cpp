@@ -1,4 +1,4 @@
-#include "lane.hpp"
+#include "worker.hpp"
 
 #include <algorithm>
 
@@ -9,7 +9,7 @@ namespace waybill::subscribed {
 namespace {
 
 // Hundreds may be under way at once.
-constexpr std::size_t kLaneClaimBytes = 1U << 20;
+constexpr std::size_t kWorkerClaimBytes = 1U << 20;
 
 /// Opened by the thread that delivers: a destination that is slow to open, or can't be, holds up no other.
 class OpenedOnDemand final : public ITransport {
@@ -61,12 +61,12 @@ void store_configured(IEventRepository& store, const Subscription& subscription,
                                "': the configuration replaces the stored one of that name, and takes over its backlog");
 }
 
-Lane::~Lane() {
+Worker::~Worker() {
   if (gate_ != nullptr) gate_->set_paused(true);
 }
 
-void Lane::follow(const Subscription& stored, Timestamp now) {
-  const auto& configured = setting_.options.configured;
+void Worker::follow(const Subscription& stored, Timestamp now) {
+  const auto& configured = context_.options.configured;
   const auto own = std::find_if(configured.begin(), configured.end(),
                                 [&](const auto& one) { return one.first.name == stored.name; });
   const bool is_own = own != configured.end() && stored.configured;
@@ -78,7 +78,7 @@ void Lane::follow(const Subscription& stored, Timestamp now) {
     if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
     gate_ = std::make_shared<Gate>(next.breaker.empty() ? BreakerOptions{} : BreakerOptions::parse(next.breaker),
                                    next.rate.empty() ? RateLimit{} : RateLimit::parse(next.rate));
-    courier_.reset();
+    dispatcher_.reset();
     subscription_ = std::move(next);
     work_at = Timestamp{};
   } else if (served_ && !was_served) {
@@ -88,48 +88,48 @@ void Lane::follow(const Subscription& stored, Timestamp now) {
   gate_->set_paused(!served_);
 }
 
-OutageWatch::Destination Lane::destination() const {
+OutageWatch::Destination Worker::destination() const {
   const std::string key = Outage::key_of_subscription(subscription_.name);
   return {key, key, gate_, subscription_.pause_after};
 }
 
-void Lane::open(Timestamp now) { make_courier(setting_.options.open(subscription_, now), now); }
+void Worker::open(Timestamp now) { make_dispatcher(context_.options.open(subscription_, now), now); }
 
-void Lane::close_if_unused() {
-  if (!std::exchange(used_, false) && !subscription_.configured) courier_.reset();
+void Worker::close_if_unused() {
+  if (!std::exchange(used_, false) && !subscription_.configured) dispatcher_.reset();
 }
 
-const std::shared_ptr<Courier>& Lane::courier(Timestamp now) {
+const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
   used_ = true;
   const bool has_lost_secret = secrets_ > 1 && now >= subscription_.old_secret_until;
-  if (courier_ == nullptr || has_lost_secret)
-    make_courier(std::make_unique<OpenedOnDemand>(
-                     [open = setting_.options.open, one = subscription_, now] { return open(one, now); }),
-                 now);
-  return courier_;
+  if (dispatcher_ == nullptr || has_lost_secret)
+    make_dispatcher(std::make_unique<OpenedOnDemand>(
+                        [open = context_.options.open, one = subscription_, now] { return open(one, now); }),
+                    now);
+  return dispatcher_;
 }
 
-void Lane::make_courier(std::unique_ptr<ITransport> transport, Timestamp now) {
+void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now) {
   const Subscription& one = subscription_;
-  RelayOptions options = setting_.options.relay;
+  RelayOptions options = context_.options.relay;
   options.claim.ordering = one.order.value_or(options.claim.ordering);
   options.claim.dead_head = one.dead_head.value_or(options.claim.dead_head);
-  if (options.claim.max_bytes == 0) options.claim.max_bytes = kLaneClaimBytes;
+  if (options.claim.max_bytes == 0) options.claim.max_bytes = kWorkerClaimBytes;
   std::vector<Route> routes(1);
   Route& route = routes.front();
   route.name = "subscription:" + one.name;
   route.transport = std::move(transport);
   route.retry = !one.retry.empty() ? RetryPolicy::parse(one.retry)
                 : one.is_webhook() ? RetryPolicy::parse(kWebhookRetry)
-                                   : setting_.options.retry;
+                                   : context_.options.retry;
   route.gate = gate_;
   if (one.deadline) route.budget = std::min(*one.deadline, options.delivery_budget);
   route.cancel_dead = one.cancel_dead;
   route.advice = "`waybill retry --subscription " + one.name + " --status dead` gives dead deliveries a fresh start";
   secrets_ = one.secrets(now).size();
-  courier_ = std::make_shared<Courier>(std::move(routes), std::move(options), setting_.random, setting_.telemetry,
-                                       setting_.log);
-  courier_->let_pause_end_batch();
+  dispatcher_ = std::make_shared<Dispatcher>(std::move(routes), std::move(options), context_.random, context_.telemetry,
+                                             context_.log);
+  dispatcher_->let_pause_end_batch();
 }
 
 }  // namespace waybill::subscribed

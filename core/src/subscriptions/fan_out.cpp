@@ -1,4 +1,4 @@
-#include "intake.hpp"
+#include "fan_out.hpp"
 
 #include <algorithm>
 #include <unordered_set>
@@ -10,21 +10,21 @@ namespace waybill::subscribed {
 namespace {
 
 // The bounds of one transaction, for which other writers may have to wait.
-constexpr std::size_t kIntakeEvents = 1000;
-constexpr std::size_t kIntakeBytes = 4U << 20;
-constexpr std::size_t kIntakeDeliveries = 10'000;
+constexpr std::size_t kFanOutEvents = 1000;
+constexpr std::size_t kFanOutBytes = 4U << 20;
+constexpr std::size_t kFanOutDeliveries = 10'000;
 // Ids beyond so many are forgotten, and found again later.
 constexpr std::size_t kMostFound = 100'000;
 
 /// Collects the marks and the queued deliveries of one transaction, to write them with few statements.
 class Offer {
  public:
-  explicit Offer(Ledger& ledger) : ledger_(ledger) {}
+  explicit Offer(Transaction& txn) : txn_(txn) {}
 
   void mark(Id event, std::string takers) { marks_.push_back({event, std::move(takers)}); }
   /// The age of a delayed event's delivery counts from its time.
   void queue(Id subscription, const Event& event) {
-    queues_[{subscription, scheduled_for(event, ledger_.now).value_or(ledger_.now)}].push_back(event.id);
+    queues_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
   }
   /// For an event that was offered before.
   void give(Id subscription, const Event& event, std::string takers) {
@@ -35,40 +35,40 @@ class Offer {
 
   void save() {
     if (marks_.empty()) return;
-    ledger_.changed = true;
-    ledger_.tables.put_marks(marks_);
+    txn_.changed = true;
+    txn_.tables.put_marks(marks_);
     for (const auto& [key, events] : queues_) {
-      ledger_.tables.enqueue(key.first, events, key.second);
-      ledger_.given.insert(key.first);
+      txn_.tables.enqueue(key.first, events, key.second);
+      txn_.given.insert(key.first);
     }
   }
 
  private:
-  Ledger& ledger_;
+  Transaction& txn_;
   std::vector<Tables::Mark> marks_;
   std::map<std::pair<Id, Timestamp>, Ids> queues_;
 };
 
-/// One call of take_in().
-class Intake {
+/// One call of fan_out().
+class FanOut {
  public:
-  Intake(Ledger& ledger, Ids& ids) : ledger_(ledger), tables_(ledger.tables), ids_(ids) {}
+  FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), ids_(ids) {}
 
   bool run() {
-    std::vector<Event> behind_tail = tables_.events({}, {kIntakeEvents, false, ledger_.head.tail, false});
+    std::vector<Event> behind_tail = tables_.events({}, {kFanOutEvents, false, txn_.head.tail, false});
     const Ids tail = ids_in(behind_tail);
-    if (!ledger_.catalog.looks_into_events())
+    if (!txn_.catalog.looks_into_events())
       for (Event& event : behind_tail) read_.emplace(event.id, std::move(event));
     add(tail);
     read_changed();
     if (ids_.empty()) return false;
     std::size_t count = choose();
-    while ((ledger_.head.ordered || ledger_.catalog.has_ordered()) && add_predecessors(count)) count = choose();
+    while ((txn_.head.ordered || txn_.catalog.has_ordered()) && add_predecessors(count)) count = choose();
     const Tables::IdList done(ids_.data(), count);
     apply(done);
     move_on(done, tail);
     ids_.erase(ids_.begin(), ids_.begin() + static_cast<std::ptrdiff_t>(count));
-    return !ids_.empty() || tail.size() == kIntakeEvents || changed_.size() == kIntakeEvents;
+    return !ids_.empty() || tail.size() == kFanOutEvents || changed_.size() == kFanOutEvents;
   }
 
  private:
@@ -88,24 +88,24 @@ class Intake {
 
   void add(const Ids& ids) {
     ids_.insert(ids_.end(), ids.begin(), ids.end());
-    std::sort(ids_.begin(), ids_.end(), ledger_.by_id());
+    std::sort(ids_.begin(), ids_.end(), txn_.by_id());
     ids_.erase(std::unique(ids_.begin(), ids_.end()), ids_.end());
     ids_.resize(std::min(ids_.size(), kMostFound));
   }
 
   void read_changed() {
-    changed_ = events_of(tables_.queued(Tables::kChanged, {kIntakeEvents}));
+    changed_ = events_of(tables_.queued(Tables::kChanged, {kFanOutEvents}));
     if (!changed_.empty()) add(changed_);
   }
 
   /// Returns how many of the first ids fit into this transaction, and reads those.
   std::size_t choose() {
     constexpr std::size_t kFirstPart = 32;
-    const std::size_t most = std::min(ids_.size(), kIntakeEvents);
+    const std::size_t most = std::min(ids_.size(), kFanOutEvents);
     std::size_t count = 0;
-    for (std::size_t deliveries = 0, bytes = 0; count < most && deliveries < kIntakeDeliveries && bytes < kIntakeBytes;
+    for (std::size_t deliveries = 0, bytes = 0; count < most && deliveries < kFanOutDeliveries && bytes < kFanOutBytes;
          ++count) {
-      const std::size_t part = ledger_.catalog.looks_into_events() ? kFirstPart : std::max(kFirstPart, 4 * count);
+      const std::size_t part = txn_.catalog.looks_into_events() ? kFirstPart : std::max(kFirstPart, 4 * count);
       if (!items_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
       const Item& item = items_.at(ids_[count]);
       deliveries += item.takers.size() + item.losers.size() + item.cancellers.size();
@@ -118,7 +118,7 @@ class Intake {
     Ids unread;
     for (const Id id : ids)
       if (!read_.contains(id) && !items_.contains(id)) unread.push_back(id);
-    for (Event& event : events_among(tables_, {}, unread, ledger_.catalog.looks_into_events()))
+    for (Event& event : events_among(tables_, {}, unread, txn_.catalog.looks_into_events()))
       read_.emplace(event.id, std::move(event));
     Marks marks = marks_among(tables_, ids);
     for (const Id id : ids) {
@@ -133,7 +133,7 @@ class Intake {
       if (event != read_.end())
         compare(std::move(event->second), mark == marks.end() || item.has_old_mark ? nullptr : &mark->second, item);
       else if (mark == marks.end())  // A delivery may have outlived its mark, so every subscription is asked.
-        for (const Definition& one : ledger_.catalog.all()) item.losers.push_back(one.id);
+        for (const Definition& one : txn_.catalog.all()) item.losers.push_back(one.id);
     }
   }
 
@@ -142,7 +142,7 @@ class Intake {
     item.is_restored = !item.is_new && !is_offered(*mark, event, with_time_);
     if (item.is_new) {
       item.mark = new_mark(event, with_time_);
-      ledger_.catalog.takers_of(event, item.takers);
+      txn_.catalog.takers_of(event, item.takers);
       for (const Id subscription : item.takers) Takers(item.mark).add(subscription);
     } else if (item.is_restored) {
       item.mark = std::move(*mark);
@@ -172,7 +172,7 @@ class Intake {
     Ids old_marks;
     std::map<Id, Ids> lost;  // by subscription
     std::map<Id, Ids> withdrawn;
-    Offer offer(ledger_);
+    Offer offer(txn_);
     for (const Id id : ids) {
       Item& item = items_.at(id);
       if (item.has_old_mark) old_marks.push_back(id);
@@ -180,23 +180,23 @@ class Intake {
       for (const Id subscription : item.cancellers) withdrawn[subscription].push_back(id);
       if (!item.event) continue;
       if (item.is_new || item.is_restored) offer.mark(id, std::move(item.mark));
-      if (item.is_new && item.takers.empty()) ++ledger_.unwanted;
+      if (item.is_new && item.takers.empty()) ++txn_.unwanted;
       for (const Id subscription : item.takers) {
         if (item.is_restored && !uncount_cancelled(subscription)) continue;
         offer.queue(subscription, *item.event);
       }
     }
-    for (const auto& [subscription, events] : lost) Queue(ledger_, subscription).lose(events);
+    for (const auto& [subscription, events] : lost) Queue(txn_, subscription).lose(events);
     tables_.erase_marks(old_marks);
     offer.save();
-    for (const auto& [subscription, events] : withdrawn) Queue(ledger_, subscription).withdraw(events);
-    ledger_.changed = ledger_.changed || !old_marks.empty();
+    for (const auto& [subscription, events] : withdrawn) Queue(txn_, subscription).withdraw(events);
+    txn_.changed = txn_.changed || !old_marks.empty();
   }
 
   /// Returns false when the subscription was removed.
   bool uncount_cancelled(Id subscription) {
-    if (ledger_.progress(subscription) == nullptr) return false;
-    std::uint64_t& cancelled = ledger_.change_progress(subscription).cancelled;
+    if (txn_.progress(subscription) == nullptr) return false;
+    std::uint64_t& cancelled = txn_.change_progress(subscription).cancelled;
     cancelled -= std::min<std::uint64_t>(cancelled, 1);
     return true;
   }
@@ -204,13 +204,13 @@ class Intake {
   void move_on(Tables::IdList done, const Ids& tail) {
     const auto is_left = [&](Id id) { return tables_.is_before(done.back(), id); };
     const auto first_left = std::find_if(tail.begin(), tail.end(), is_left);
-    if (first_left != tail.begin()) ledger_.head.tail = *std::prev(first_left);
+    if (first_left != tail.begin()) txn_.head.tail = *std::prev(first_left);
     const Tables::IdList followed(changed_.begin(), std::find_if(changed_.begin(), changed_.end(), is_left));
     tables_.dequeue(Tables::kChanged, followed);
-    ledger_.changed = ledger_.changed || first_left != tail.begin() || !followed.empty();
+    txn_.changed = txn_.changed || first_left != tail.begin() || !followed.empty();
   }
 
-  Ledger& ledger_;
+  Transaction& txn_;
   Tables& tables_;
   Ids& ids_;  ///< In order, and each once.
   bool with_time_{tables_.has_fixed_create_time()};
@@ -234,37 +234,37 @@ Marks marks_of_offered(Tables& tables, const std::vector<Event>& events, Ids& un
 
 }  // namespace
 
-bool has_news(Ledger& ledger) {
-  return !ledger.tables.events({}, {1, false, ledger.head.tail, false}).empty() ||
-         !ledger.tables.queued(Tables::kChanged, {1}).empty();
+bool has_news(Transaction& txn) {
+  return !txn.tables.events({}, {1, false, txn.head.tail, false}).empty() ||
+         !txn.tables.queued(Tables::kChanged, {1}).empty();
 }
 
-bool take_in(Ledger& ledger, Ids& found) { return Intake(ledger, found).run(); }
+bool fan_out(Transaction& txn, Ids& found) { return FanOut(txn, found).run(); }
 
-void note_changed(Ledger& ledger, Ids events) {
+void note_changed(Transaction& txn, Ids events) {
   if (events.empty()) return;
-  for (const Id listed : ledger.tables.queued_among(Tables::kChanged, events)) std::erase(events, listed);
-  ledger.tables.enqueue(Tables::kChanged, events, ledger.now);
-  ledger.changed = ledger.has_noted_changes = true;
+  for (const Id listed : txn.tables.queued_among(Tables::kChanged, events)) std::erase(events, listed);
+  txn.tables.enqueue(Tables::kChanged, events, txn.now);
+  txn.changed = txn.has_noted_changes = true;
 }
 
-bool catch_up(Ledger& ledger, const Definition& definition) {
-  const Progress* before = ledger.progress(definition.id);
+bool catch_up(Transaction& txn, const Definition& definition) {
+  const Progress* before = txn.progress(definition.id);
   if (before == nullptr || !before->catch_up_to) return false;
-  ledger.given.insert(definition.id);
+  txn.given.insert(definition.id);
   EventFilter filter;
   if (definition.start.from == SubscriptionStart::From::time) filter.created_from = definition.start.time;
   const bool payloads =
       definition.start.from != SubscriptionStart::From::now && !definition.subscription.wants.members.empty();
-  const Page page{kIntakeEvents, false, before->caught, payloads, kIntakeBytes};
-  const std::vector<Event> events = ledger.tables.events(filter, page);
+  const Page page{kFanOutEvents, false, before->caught, payloads, kFanOutBytes};
+  const std::vector<Event> events = txn.tables.events(filter, page);
   Ids unoffered;
-  Marks marks = marks_of_offered(ledger.tables, events, unoffered);
+  Marks marks = marks_of_offered(txn.tables, events, unoffered);
   if (!unoffered.empty()) {  // These go to all subscriptions first. The next call reads the page again.
-    (void)take_in(ledger, unoffered);
+    (void)fan_out(txn, unoffered);
     return true;
   }
-  Offer offer(ledger);
+  Offer offer(txn);
   for (const Event& event : events) {
     std::string& mark = marks.at(event.id);
     if (definition.starts_before(event) && !is_withdrawn(event) && !Takers(mark).find(definition.id) &&
@@ -272,28 +272,28 @@ bool catch_up(Ledger& ledger, const Definition& definition) {
       offer.give(definition.id, event, std::move(mark));
   }
   offer.save();
-  Progress& progress = ledger.change_progress(definition.id);
+  Progress& progress = txn.change_progress(definition.id);
   const bool more = is_full(page, events);
   progress.caught = more ? std::optional(events.back().id) : std::nullopt;
   if (!more) progress.catch_up_to.reset();
   return more;
 }
 
-std::size_t queue_again(Ledger& ledger, const Definition& definition, std::vector<Event> events) {
+std::size_t queue_again(Transaction& txn, const Definition& definition, std::vector<Event> events) {
   // They were read before the lock was taken, so upkeep may have removed some.
-  const Ids ids = ids_in(events_among(ledger.tables, {}, ids_in(events), false));
+  const Ids ids = ids_in(events_among(txn.tables, {}, ids_in(events), false));
   const std::unordered_set<Id> remaining(ids.begin(), ids.end());
   std::erase_if(events, [&](const Event& event) { return !remaining.contains(event.id); });
-  const Ids queued = ledger.tables.queued_among(definition.id, ids);
+  const Ids queued = txn.tables.queued_among(definition.id, ids);
   std::unordered_set<Id> unfinished(queued.begin(), queued.end());
-  std::vector<Held> dead = ledger.tables.held_among(definition.id, ids);
+  std::vector<Held> dead = txn.tables.held_among(definition.id, ids);
   for (const Held& one : dead) unfinished.insert(one.event);
   std::erase_if(dead, [](const Held& one) { return !one.dead; });
-  Queue(ledger, definition.id).revive(dead);
+  Queue(txn, definition.id).revive(dead);
   Ids unoffered;
-  Marks marks = marks_of_offered(ledger.tables, events, unoffered);
-  note_changed(ledger, unoffered);
-  Offer offer(ledger);
+  Marks marks = marks_of_offered(txn.tables, events, unoffered);
+  note_changed(txn, unoffered);
+  Offer offer(txn);
   std::size_t count = 0;
   for (const Event& event : events) {
     const bool is_finished = !unfinished.contains(event.id);

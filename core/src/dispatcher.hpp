@@ -5,9 +5,9 @@
 
 namespace waybill {
 
-class Rounds;
+class BatchScheduler;
 
-/// The reason of the attempt that Courier::expire() counts.
+/// The reason of the attempt that Dispatcher::expire() counts.
 inline constexpr std::string_view kLeaseExpired = "lease expired";
 
 /// What became of events, for the store.
@@ -22,25 +22,25 @@ struct Outcomes {
   std::vector<std::vector<Event>> events{};
   StepResult counts{};  ///< delivered, retried, rejected and released
   /// If set, it is shown the events of each route with their outcomes, when their batch ended and how long it took.
-  std::function<void(std::span<const Event>, std::span<const Outcome>, Timestamp, Duration)> witness{};
+  std::function<void(std::span<const Event>, std::span<const Outcome>, Timestamp, Duration)> observer{};
 
   void add(Settlement settlement, std::size_t route, const std::string& event_type);
 };
 
 /// Knows no store. Thread-compatible; request_stop(), and what is const, may be called beside deliver().
-class Courier {
+class Dispatcher {
  public:
   using Passes = std::vector<Gate::Pass>;    ///< by route
   using Clock = std::function<Timestamp()>;  ///< the store's time
 
   /// Throws ConfigError for options that contradict each other.
-  Courier(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
-          LogSink log);
+  Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
+             LogSink log);
 
   /// Narrows a claim to the routes that take events now, and to as many as one of them takes.
   [[nodiscard]] Passes admit(ClaimRequest& request, Timestamp now);
   /// Whether a route that these were given for has gone down or was paused.
-  [[nodiscard]] bool is_any_shut(const Passes& passes) const;
+  [[nodiscard]] bool is_any_blocked(const Passes& passes) const;
   /// One settlement for each event; `done` is empty before.
   void deliver(std::vector<Event> claimed, Passes& passes, Clock clock, Outcomes& done);
   /// Gives it back untried.
@@ -49,7 +49,7 @@ class Courier {
   /// Otherwise it is due at once, so that a crash costs one lease and no more.
   void expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const;
   /// Whether a destination is gone for good, and when one that takes nothing now may be tried again.
-  void say_when(StepResult& result, Timestamp now) const;
+  void set_next_due(StepResult& result, Timestamp now) const;
   /// From now on a batch begins no further event once its gate is paused. Otherwise it finishes, as a route's does.
   void let_pause_end_batch() noexcept { pause_ends_batch_ = true; }
   void request_stop() noexcept { stop_.store(true, std::memory_order_relaxed); }
@@ -72,15 +72,15 @@ class Courier {
   /// Not below 0, whatever the clock does.
   [[nodiscard]] Duration since(Timestamp time) { return std::max(Duration{0}, read_clock() - time); }
   [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done) const;
-  /// Returns Rounds::shut_out().
+  /// Returns BatchScheduler::blocked().
   [[nodiscard]] std::size_t deliver_route(std::size_t route, std::span<const Event> events, Gate::Pass& pass,
                                           Duration budget, Outcomes& done);
-  void go_through(Rounds& rounds, std::size_t at, Timestamp started, Duration budget);
-  void adapt_claims(const StepResult& result, std::size_t shut_out);
+  void run_batch(BatchScheduler& scheduler, std::size_t at, Timestamp started, Duration budget);
+  void adapt_claims(const StepResult& result, std::size_t blocked);
   void keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   void measure(const Route& route, std::span<const Event> events, std::span<const Outcome> outcomes,
                Timestamp now) const;
-  void tell(const Route& route, const Gate::Report& report) const;
+  void log_report(const Route& route, const Gate::Report& report) const;
   [[nodiscard]] std::vector<Outcome> attempt(std::size_t at, std::span<const Event> events, Timestamp started,
                                              Duration budget);
   [[nodiscard]] std::optional<std::vector<Outcome>> offer(Route& route, std::span<const Event> events,
@@ -88,8 +88,8 @@ class Courier {
   void log(LogLevel level, const std::string& line) const;
 
   std::vector<Route> routes_;
-  std::vector<bool> one_by_one_;   ///< by route: whether a batch has made its transport throw
-  std::vector<DeathRuns> deaths_;  ///< by route
+  std::vector<bool> one_by_one_;                ///< by route: whether a batch has made its transport throw
+  std::vector<ConsecutiveDeadLetters> deaths_;  ///< by route
   RelayOptions options_;
   double credit_;  ///< a claim takes no more events than this: see adapt_claims()
   std::function<double()> random_;

@@ -1,30 +1,30 @@
 #pragma once
 // A relay's way to one subscription's destination, and what it knows of work there.
 
-#include "../courier.hpp"
+#include "../dispatcher.hpp"
 #include "records.hpp"
 #include "waybill/subscription_relay.hpp"
 
 namespace waybill::subscribed {
 
-/// What all lanes of a relay share.
-struct LaneSetting {
+/// What all workers of a relay share.
+struct WorkerContext {
   SubscriptionOptions options;
   std::function<double()> random;  ///< thread-safe
   ITelemetry& telemetry;
   LogSink log;
 };
 
-/// Confined to the relay's thread; its courier is lent to one delivery at a time.
-class Lane {
+/// Confined to the relay's thread; its dispatcher is lent to one delivery at a time.
+class Worker {
  public:
-  explicit Lane(const LaneSetting& setting) : setting_(setting) {}
+  explicit Worker(const WorkerContext& context) : context_(context) {}
   /// A batch that is under way begins no further event.
-  ~Lane();
-  Lane(const Lane&) = delete;
-  Lane& operator=(const Lane&) = delete;
+  ~Worker();
+  Worker(const Worker&) = delete;
+  Worker& operator=(const Worker&) = delete;
 
-  /// The courier is made anew when more has changed than the pause.
+  /// The dispatcher is made anew when more has changed than the pause.
   void follow(const Subscription& stored, Timestamp now);
   /// Now, and not with the first delivery. Throws as SubscriptionOptions::open.
   void open(Timestamp now);
@@ -36,7 +36,7 @@ class Lane {
   [[nodiscard]] const Subscription& subscription() const noexcept { return subscription_; }
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
   [[nodiscard]] OutageWatch::Destination destination() const;
-  [[nodiscard]] const std::shared_ptr<Courier>& courier(Timestamp now);
+  [[nodiscard]] const std::shared_ptr<Dispatcher>& dispatcher(Timestamp now);
 
   static constexpr Timestamp kNoWork = Timestamp::max();
   Timestamp work_at{};  ///< no claim is worth it before
@@ -44,15 +44,15 @@ class Lane {
   std::uint64_t turn{0};
 
  private:
-  void make_courier(std::unique_ptr<ITransport> transport, Timestamp now);
+  void make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now);
 
-  const LaneSetting& setting_;
+  const WorkerContext& context_;
   Subscription subscription_;  ///< without its pause
   bool served_{false};
   bool used_{false};
-  std::size_t secrets_{0};  ///< that the courier signs with
+  std::size_t secrets_{0};  ///< that the dispatcher signs with
   std::shared_ptr<Gate> gate_;
-  std::shared_ptr<Courier> courier_;
+  std::shared_ptr<Dispatcher> dispatcher_;
 };
 
 /// Puts a subscription of the relay's configuration into the store, without its secrets. Throws ConfigError when the

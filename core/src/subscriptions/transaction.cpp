@@ -1,4 +1,4 @@
-#include "ledger.hpp"
+#include "transaction.hpp"
 
 #include <algorithm>
 
@@ -45,12 +45,12 @@ void Catalog::takers_of(const Event& event, Ids& takers) {
   takers.clear();
   for (const std::size_t at : kind->second) {
     const Definition& one = all_[at];
-    const Interest& wants = one.subscription.wants;
+    const SubscriptionFilter& wants = one.subscription.wants;
     if (one.reaches(event) && (wants.members.empty() || wants.wants(event))) takers.push_back(one.id);
   }
 }
 
-const Progress* Ledger::progress(Id subscription) {
+const Progress* Transaction::progress(Id subscription) {
   const auto [place, is_new] = progresses.try_emplace(subscription);
   std::optional<Progress>& known = place->second;
   if (is_new)
@@ -58,7 +58,7 @@ const Progress* Ledger::progress(Id subscription) {
   return known ? &*known : nullptr;
 }
 
-Progress& Ledger::change_progress(Id subscription) {
+Progress& Transaction::change_progress(Id subscription) {
   (void)progress(subscription);
   std::optional<Progress>& known = progresses[subscription];
   progressed.insert(subscription);
@@ -74,7 +74,7 @@ Tables& tables_of(IEventRepository& store) {
 namespace {
 
 /// Empty when the store has no subscription, unless `first` is set.
-std::optional<Ledger> open_ledger(Tables& tables, Catalog& catalog, Timestamp now, bool first) {
+std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp now, bool first) {
   std::optional<Head> head = Head::parse(tables.head());
   const bool is_empty = !head;
   if (is_empty && !first) return std::nullopt;
@@ -84,46 +84,41 @@ std::optional<Ledger> open_ledger(Tables& tables, Catalog& catalog, Timestamp no
   }
   catalog.refresh(tables, *head);
   head->see(now);
-  return Ledger{.tables = tables, .catalog = catalog, .head = *head, .now = now, .emptied = is_empty};
+  return Transaction{.tables = tables, .catalog = catalog, .head = *head, .now = now, .emptied = is_empty};
 }
 
 }  // namespace
 
-bool read_ledger(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
+bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
   Tables* tables = store.subscription_tables();
   if (tables == nullptr) return false;
   const Timestamp now = store.now();
   bool any = false;
   tables->read([&] {
-    std::optional<Ledger> ledger = open_ledger(*tables, catalog, now, first);
-    any = ledger.has_value();
-    if (ledger) work(*ledger);
+    std::optional<Transaction> txn = open_txn(*tables, catalog, now, first);
+    any = txn.has_value();
+    if (txn) work(*txn);
   });
   return any;
 }
 
-bool write_ledger(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
+bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
   Tables& tables = tables_of(store);
   const Timestamp now = store.now();
   bool any = false;
   tables.write([&] {
     // The wait for the lock may have been longer than a lease.
-    std::optional<Ledger> opened = open_ledger(tables, catalog, tables.now().value_or(now), first);
+    std::optional<Transaction> opened = open_txn(tables, catalog, tables.now().value_or(now), first);
     any = opened.has_value();
     if (!opened) return;
-    Ledger& ledger = *opened;
-    work(ledger);
-    if (!ledger.changed) return;
-    for (const Id one : ledger.progressed) ledger.change_progress(one).save(tables, one);
-    ++ledger.head.turn;
-    tables.set_head(ledger.emptied ? std::string{} : ledger.head.text());
+    Transaction& txn = *opened;
+    work(txn);
+    if (!txn.changed) return;
+    for (const Id one : txn.progressed) txn.change_progress(one).save(tables, one);
+    ++txn.head.turn;
+    tables.set_head(txn.emptied ? std::string{} : txn.head.text());
   });
   return any;
-}
-
-void write_in_steps(IEventRepository& store, Catalog& catalog, const std::function<bool(Ledger&)>& step) {
-  for (bool more = true; more;)
-    if (!write_ledger(store, catalog, [&](Ledger& ledger) { more = step(ledger); })) return;
 }
 
 }  // namespace waybill::subscribed

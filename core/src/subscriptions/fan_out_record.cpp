@@ -1,4 +1,4 @@
-#include "marks.hpp"
+#include "fan_out_record.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,10 +1,11 @@
-#include "rounds.hpp"
+#include "batch_scheduler.hpp"
 
 #include <numeric>
 
 namespace waybill {
 
-Rounds::Rounds(std::span<const Event> events, const ClaimRequest& request, std::span<const std::size_t> held)
+BatchScheduler::BatchScheduler(std::span<const Event> events, const ClaimRequest& request,
+                               std::span<const std::size_t> held)
     : events_(events),
       request_(request),
       outcomes_(events.size()),
@@ -16,11 +17,11 @@ Rounds::Rounds(std::span<const Event> events, const ClaimRequest& request, std::
   for (const std::size_t at : held) outcomes_[at].claim_again = true;
 }
 
-bool Rounds::is_paused(const Event& event) const {
+bool BatchScheduler::is_paused(const Event& event) const {
   return down_ || (!paused_.empty() && paused_.contains(Endpoint::of(fields_, event)));
 }
 
-std::span<const Event> Rounds::next() {
+std::span<const Event> BatchScheduler::next() {
   offered_.clear();
   for (; !waiting_.empty() && offered_.size() < width_; waiting_.pop_back()) {
     const Event& event = events_[waiting_.back()];
@@ -36,7 +37,7 @@ std::span<const Event> Rounds::next() {
   return copies_;
 }
 
-void Rounds::record(std::vector<Outcome> outcomes) {
+void BatchScheduler::record(std::vector<Outcome> outcomes) {
   std::size_t answered = 0;
   bool failed = false;
   for (std::size_t place = offered_.size(); place-- > 0;) {
@@ -62,7 +63,7 @@ void Rounds::record(std::vector<Outcome> outcomes) {
   width_ = failed || answered == offered_.size() ? 2 * answered : 0;
 }
 
-std::size_t Rounds::shut_out() const {
+std::size_t BatchScheduler::blocked() const {
   std::size_t count = held_;
   for (std::size_t at = 0; !paused_.empty() && at < events_.size(); ++at) {
     const Outcome::Kind kind = outcomes_[at].kind;

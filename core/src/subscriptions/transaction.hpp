@@ -35,7 +35,7 @@ class Catalog {
   std::string kind_;
 };
 
-struct Ledger {
+struct Transaction {
   Tables& tables;
   Catalog& catalog;
   Head head;
@@ -43,7 +43,7 @@ struct Ledger {
   bool changed{false};            ///< whoever writes says so
   std::set<Id> given{};           ///< subscriptions that have got something to deliver
   std::size_t unwanted{0};        ///< new events that none took
-  bool has_noted_changes{false};  ///< The list of changed events has grown, so take_in() has work.
+  bool has_noted_changes{false};  ///< The list of changed events has grown, so fan_out() has work.
 
   /// A comparison of event ids, in the order of the queues.
   [[nodiscard]] auto by_id() const {
@@ -62,12 +62,10 @@ struct Ledger {
 /// Throws StorageError `invalid` for a store that can keep no subscriptions.
 [[nodiscard]] Tables& tables_of(IEventRepository& store);
 
-using Work = std::function<void(Ledger&)>;
+using Work = std::function<void(Transaction&)>;
 /// False, and `work` is not called: the store has no subscription. It may be called more than once.
 /// With `first`, it is called for such a store too.
-bool read_ledger(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
-bool write_ledger(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
-/// Runs `step` in one write transaction after the other, until it returns false.
-void write_in_steps(IEventRepository& store, Catalog& catalog, const std::function<bool(Ledger&)>& step);
+bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
+bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
 
 }  // namespace waybill::subscribed

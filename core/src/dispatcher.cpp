@@ -1,10 +1,10 @@
-#include "courier.hpp"
+#include "dispatcher.hpp"
 
 #include <algorithm>
 #include <map>
 #include <utility>
 
-#include "rounds.hpp"
+#include "batch_scheduler.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {
@@ -84,8 +84,8 @@ void Outcomes::add(Settlement settlement, std::size_t route, const std::string& 
   origins.push_back({route, event_type});
 }
 
-Courier::Courier(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
-                 LogSink log)
+Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random,
+                       ITelemetry& telemetry, LogSink log)
     : routes_(std::move(routes)),
       one_by_one_(routes_.size()),
       deaths_(routes_.size()),
@@ -106,13 +106,13 @@ Courier::Courier(std::vector<Route> routes, RelayOptions options, std::function<
   if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kRelayClaimBytes;
 }
 
-bool Courier::is_any_shut(const Passes& passes) const {
+bool Dispatcher::is_any_blocked(const Passes& passes) const {
   for (std::size_t at = 0; at < passes.size(); ++at)
     if (passes[at].events() > 0 && (routes_[at].gate->is_down() || routes_[at].gate->is_paused())) return true;
   return false;
 }
 
-void Courier::say_when(StepResult& result, Timestamp now) const {
+void Dispatcher::set_next_due(StepResult& result, Timestamp now) const {
   for (const Route& route : routes_) {
     if (!route.transport) continue;
     if (result.finished.empty()) result.finished = route.transport->finished();
@@ -124,7 +124,7 @@ void Courier::say_when(StepResult& result, Timestamp now) const {
   }
 }
 
-Courier::Passes Courier::admit(ClaimRequest& request, Timestamp now) {
+Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
   if (credit_ < static_cast<double>(request.limit)) request.limit = static_cast<std::size_t>(credit_);
@@ -141,13 +141,13 @@ Courier::Passes Courier::admit(ClaimRequest& request, Timestamp now) {
   return passes;
 }
 
-std::string_view Courier::name_of(std::size_t route) const {
+std::string_view Dispatcher::name_of(std::size_t route) const {
   return route < routes_.size() ? std::string_view{routes_[route].name} : std::string_view{};
 }
 
 // With order by aggregate, an event behind one that goes elsewhere waits until that is settled: the rest of its
 // aggregate is for another claim.
-std::vector<std::vector<Event>> Courier::split(std::vector<Event> claimed, Outcomes& done) const {
+std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Outcomes& done) const {
   const std::size_t nowhere = routes_.size();
   std::vector<std::vector<Event>> by_route(routes_.size());
   if (routes_.size() == 1 && routes_.front().pattern == RoutePattern{}) {
@@ -169,7 +169,7 @@ std::vector<std::vector<Event>> Courier::split(std::vector<Event> claimed, Outco
   return by_route;
 }
 
-void Courier::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, Outcomes& done) {
+void Dispatcher::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, Outcomes& done) {
   if (claimed.empty()) return;
   clock_ = std::move(clock);
   done.settlements.reserve(claimed.size());
@@ -179,7 +179,7 @@ void Courier::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, O
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::vector<std::vector<Event>>& by_route = done.events = split(std::move(claimed), done);
   for (std::size_t at = 0; at < routes_.size(); ++at) passes[at].reduce(by_route[at].size());
-  std::size_t shut_out = 0;
+  std::size_t blocked = 0;
   const std::size_t first = turn_++;  // a slow route must not always be the first
   for (std::size_t place = 0; place < routes_.size(); ++place) {
     const std::size_t at = (first + place) % routes_.size();
@@ -188,45 +188,46 @@ void Courier::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, O
     if (stop_.load(std::memory_order_relaxed) || left <= Duration{0} || routes_[at].gate->is_paused())
       for (const Event& event : by_route[at]) release(event, done);
     else
-      shut_out += deliver_route(at, by_route[at], passes[at], budget_of(routes_[at], left), done);
+      blocked += deliver_route(at, by_route[at], passes[at], budget_of(routes_[at], left), done);
   }
-  adapt_claims(done.counts, shut_out);
+  adapt_claims(done.counts, blocked);
 }
 
 // An event that is given back untried (for order, time or a rate) is written twice for nothing, and the next claim
 // would often do the same. Each costs one credit, each attempt earns half of one: so claims exceed one and a half times
 // the attempts by a batch at most. Outages cost none: their breakers keep claims small.
-void Courier::adapt_claims(const StepResult& result, std::size_t shut_out) {
+void Dispatcher::adapt_claims(const StepResult& result, std::size_t blocked) {
   const auto attempts = static_cast<double>(result.delivered + result.retried + result.rejected);
-  const auto wasted = static_cast<double>(result.released - std::min(result.released, shut_out));
+  const auto wasted = static_cast<double>(result.released - std::min(result.released, blocked));
   credit_ = std::clamp(credit_ + attempts / 2 - wasted, 1.0, 2 * static_cast<double>(options_.claim.limit));
 }
 
-std::size_t Courier::deliver_route(std::size_t at, std::span<const Event> events, Gate::Pass& pass, Duration budget,
-                                   Outcomes& done) {
+std::size_t Dispatcher::deliver_route(std::size_t at, std::span<const Event> events, Gate::Pass& pass, Duration budget,
+                                      Outcomes& done) {
   Route& route = routes_[at];
   const Timestamp started = read_clock();
   // A claim for several routes may bring one of them more than it takes.
   const std::span<const Event> admitted = events.first(std::min(events.size(), pass.events()));
-  Rounds rounds(admitted, options_.claim, route.gate->screen(admitted, started));
-  go_through(rounds, at, started, budget);
-  std::vector<Outcome>& outcomes = rounds.outcomes();
+  BatchScheduler scheduler(admitted, options_.claim, route.gate->screen(admitted, started));
+  run_batch(scheduler, at, started, budget);
+  std::vector<Outcome>& outcomes = scheduler.outcomes();
   const Timestamp now = read_clock();
   const Attempted attempted{at, now, std::max(Duration{0}, now - started), pass.endpoints().get()};
   telemetry_.observe("delivery_seconds", {route.name}, {&attempted.took, 1});
-  tell(route, route.gate->report(pass, admitted, outcomes, now));
+  log_report(route, route.gate->report(pass, admitted, outcomes, now));
   outcomes.resize(events.size(), Outcome::not_attempted("waits until its destination takes more"));
   measure(route, events, outcomes, now);
-  if (done.witness) done.witness(events, outcomes, now, attempted.took);
+  if (done.observer) done.observer(events, outcomes, now, attempted.took);
   for (std::size_t event = 0; event < events.size(); ++event) keep(attempted, events[event], outcomes[event], done);
-  return rounds.shut_out();
+  return scheduler.blocked();
 }
 
-void Courier::go_through(Rounds& rounds, std::size_t at, Timestamp started, Duration budget) {
+void Dispatcher::run_batch(BatchScheduler& scheduler, std::size_t at, Timestamp started, Duration budget) {
   const DeliveringThrough through(pause_ends_batch_ ? routes_[at].gate.get() : nullptr);
-  std::span<const Event> events = rounds.next();
-  if (!events.empty()) rounds.record(attempt(at, events, started, budget));
-  for (events = rounds.next(); !events.empty() && !stop_.load(std::memory_order_relaxed); events = rounds.next()) {
+  std::span<const Event> events = scheduler.next();
+  if (!events.empty()) scheduler.record(attempt(at, events, started, budget));
+  for (events = scheduler.next(); !events.empty() && !stop_.load(std::memory_order_relaxed);
+       events = scheduler.next()) {
     const Duration left = budget - since(started);
     if (left <= budget / 2 || (!routes_[at].budget && left <= routes_[at].timeout) || is_delivery_paused()) return;
     const Timestamp begun = last_time_;
@@ -236,14 +237,14 @@ void Courier::go_through(Rounds& rounds, std::size_t at, Timestamp started, Dura
     for (Outcome& outcome : outcomes)
       if (cut_short && outcome.kind == Outcome::Kind::retry && !outcome.retry_after)
         outcome = Outcome::not_attempted("the batch's time was up");
-    rounds.record(std::move(outcomes));
+    scheduler.record(std::move(outcomes));
     if (cut_short) return;
   }
 }
 
 // Neighbours of one type and outcome are counted at once.
-void Courier::measure(const Route& route, std::span<const Event> events, std::span<const Outcome> outcomes,
-                      Timestamp now) const {
+void Dispatcher::measure(const Route& route, std::span<const Event> events, std::span<const Outcome> outcomes,
+                         Timestamp now) const {
   std::vector<Duration> ages;
   for (std::size_t first = 0, at = 0; first < events.size(); first = at) {
     const Outcome::Kind kind = outcomes[first].kind;
@@ -255,7 +256,7 @@ void Courier::measure(const Route& route, std::span<const Event> events, std::sp
   if (!ages.empty()) telemetry_.observe("event_age_at_delivery_seconds", {route.name}, ages);
 }
 
-void Courier::tell(const Route& route, const Gate::Report& report) const {
+void Dispatcher::log_report(const Route& route, const Gate::Report& report) const {
   const Gate::News news = report.destination;
   // Any answer closes the breaker, but only a delivery ends the pause of an outage, which is then logged.
   if (news == Gate::News::back && route.gate->probe_interval() == Duration{0})
@@ -274,7 +275,8 @@ void Courier::tell(const Route& route, const Gate::Report& report) const {
 }
 
 // Nothing when a batch made the transport throw something else than TransportError: one of its events may be the cause.
-std::optional<std::vector<Outcome>> Courier::offer(Route& route, std::span<const Event> events, Duration budget) const {
+std::optional<std::vector<Outcome>> Dispatcher::offer(Route& route, std::span<const Event> events,
+                                                      Duration budget) const {
   std::vector<Outcome> outcomes;
   try {
     outcomes = route.transport->deliver(events, budget);
@@ -294,8 +296,8 @@ std::optional<std::vector<Outcome>> Courier::offer(Route& route, std::span<const
 
 // After a batch that made the transport throw, its events go one by one, so that only the one that is the cause pays:
 // also those of the next batches, until there was time for all of one.
-std::vector<Outcome> Courier::attempt(std::size_t at, std::span<const Event> events, Timestamp started,
-                                      Duration budget) {
+std::vector<Outcome> Dispatcher::attempt(std::size_t at, std::span<const Event> events, Timestamp started,
+                                         Duration budget) {
   Route& route = routes_[at];
   if (!one_by_one_[at])
     if (std::optional<std::vector<Outcome>> outcomes = offer(route, events, budget)) return std::move(*outcomes);
@@ -310,7 +312,7 @@ std::vector<Outcome> Courier::attempt(std::size_t at, std::span<const Event> eve
   return outcomes;
 }
 
-void Courier::keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+void Dispatcher::keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
   const Route& route = routes_[attempted.route];
   Settlement settlement{token_of(event), Command::succeed, std::nullopt, outcome.reason,
                         cancels_dead(event.event_type, attempted.route)};
@@ -348,13 +350,13 @@ void Courier::keep(const Attempted& attempted, const Event& event, const Outcome
 }
 
 // Due as it was: a scheduled or retried event keeps its place among those.
-void Courier::release(const Event& event, Outcomes& done) const {
+void Dispatcher::release(const Event& event, Outcomes& done) const {
   done.add(Settlement{token_of(event), Command::release, event.next_retry_time, {}, false}, routes_.size(),
            event.event_type);
   ++done.counts.released;
 }
 
-void Courier::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {
+void Dispatcher::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {
   const std::size_t route = first_match(routes_, lease.publish_channel, lease.topic);
   Settlement settlement{lease.token, Command::expire, now, std::string(kLeaseExpired),
                         cancels_dead(lease.event_type, route)};
@@ -362,13 +364,13 @@ void Courier::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) c
   done.add(std::move(settlement), route, lease.event_type);
 }
 
-bool Courier::cancels_dead(std::string_view event_type, std::size_t route) const {
+bool Dispatcher::cancels_dead(std::string_view event_type, std::size_t route) const {
   return ((route < routes_.size() && routes_[route].cancel_dead) ||
           any_glob_matches(options_.cancel_dead, event_type)) &&
          !any_glob_matches(options_.critical, event_type);
 }
 
-void Courier::log(LogLevel level, const std::string& line) const {
+void Dispatcher::log(LogLevel level, const std::string& line) const {
   if (log_) log_(level, line);
 }
 

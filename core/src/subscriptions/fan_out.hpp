@@ -10,22 +10,22 @@
 // event is found by its status (scans.hpp), and one that a route has claimed is in the list of changed events. The tail
 // only makes the usual case quick.
 
-#include "ledger.hpp"
+#include "transaction.hpp"
 
 namespace waybill::subscribed {
 
-/// Whether take_in() has work without being given any ids.
-[[nodiscard]] bool has_news(Ledger& ledger);
+/// Whether fan_out() has work without being given any ids.
+[[nodiscard]] bool has_news(Transaction& txn);
 /// Applies the rule to a bounded number of events: those behind the tail, the changed ones, and `found`, which keeps
 /// the ids that are left for the next call. Returns true when there may be more to do.
-bool take_in(Ledger& ledger, Ids& found);
+bool fan_out(Transaction& txn, Ids& found);
 /// Puts events into the list of changed ones.
-void note_changed(Ledger& ledger, Ids events);
+void note_changed(Transaction& txn, Ids events);
 
 /// Queues some of the existing events for a new subscription. Returns true when there are more.
-bool catch_up(Ledger& ledger, const Definition& definition);
+bool catch_up(Transaction& txn, const Definition& definition);
 
 /// Queues those of the events that the subscription wants, whether it had them or not. Returns how many.
-std::size_t queue_again(Ledger& ledger, const Definition& definition, std::vector<Event> events);
+std::size_t queue_again(Transaction& txn, const Definition& definition, std::vector<Event> events);
 
 }  // namespace waybill::subscribed
