@@ -1,12 +1,11 @@
 #pragma once
-// How long the backlog has waited, for checks and alerts.
 
 #include "waybill/event_repository.hpp"
 
 namespace waybill {
 
-/// backlog(), for those who watch its age: `oldest` is the earliest create_time among its first 1,000 events. Where
-/// producers bring their own ids, the smallest id may be a new event, which would hide older ones that do not move.
+/// Returns backlog() with `oldest` set to the earliest create_time among its first 1,000 events, for checks and alerts.
+/// Where producers choose ids, the smallest may be a new event and hide older, stuck ones. Throws StorageError.
 [[nodiscard]] Backlog aged_backlog(IEventQueries& store);
 
 }  // namespace waybill

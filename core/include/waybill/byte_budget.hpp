@@ -1,6 +1,6 @@
 #pragma once
-// Bounds in bytes on what a store hands out at a time. Each ends with the event that reaches it, so that no event is
-// too large to be handed out. A bound of 0 is none.
+// These limits bound the bytes that a store returns at a time. The event that reaches a limit is still included, so
+// none is too large to be returned. A limit of 0 means no limit. This header is internal and not meant for users.
 
 #include <algorithm>
 #include <cstddef>
@@ -11,12 +11,12 @@
 
 namespace waybill {
 
-/// What counts of an event: the fields that may be long.
+/// Returns the size that counts against a limit: that of the payload and the headers, which alone can be long.
 [[nodiscard]] inline std::size_t content_bytes(const EventContent& event) noexcept {
   return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0);
 }
 
-/// Counts events against a bound.
+/// Counts the bytes of events against one limit.
 class ByteBudget {
  public:
   explicit ByteBudget(std::size_t most = 0) noexcept : left_(most != 0 ? most : kUnbounded) {}
@@ -24,7 +24,7 @@ class ByteBudget {
   void take(const EventContent& event) noexcept { left_ -= std::min(left_, content_bytes(event)); }
   [[nodiscard]] bool spent() const noexcept { return left_ == 0; }
   [[nodiscard]] std::size_t left() const noexcept { return left_; }
-  /// How many events of this size it still takes.
+  /// Returns how many more events of `each` bytes fit.
   [[nodiscard]] std::size_t room_for(std::size_t each) const noexcept {
     return spent() ? 0 : (left_ - 1) / std::max<std::size_t>(each, 1) + 1;
   }
@@ -34,22 +34,22 @@ class ByteBudget {
   std::size_t left_;
 };
 
-/// Whether query() stopped at one of the page's bounds: there may be more events behind these.
+/// Returns true if query() stopped at the page's limit of events or bytes, so that more events may follow.
 [[nodiscard]] inline bool is_full(const Page& page, std::span<const Event> events) noexcept {
   ByteBudget budget(page.max_bytes);
   for (const Event& event : events) budget.take(event);
   return events.size() >= page.limit || budget.spent();
 }
 
-/// The bytes of a claim, shared as its places are (ClaimShares). Retries, scheduled events and new ones each get one
-/// event however large the others' are: so none starves, and a claim is above its bound by three events at most.
+/// Divides the bytes of a claim as ClaimShares divides its events. Retries, scheduled and new events each get one event
+/// however large the others are, so none starves and a claim exceeds its limit by three events at most.
 class ClaimBudget {
  public:
   ClaimBudget() = default;
   explicit ClaimBudget(const ClaimRequest& request) noexcept
       : whole_(request.max_bytes), per_place_(request.max_bytes == 0 ? 0 : request.max_bytes / request.limit + 1) {}
 
-  // Each begins a pass of the claim:
+  // Each of these three starts one pass of the claim, and sets what pass() allows.
   void begin_share(std::size_t places) noexcept { pass_ = ByteBudget(places * per_place_); }
   void begin_new() noexcept { pass_ = whole_.spent() ? ByteBudget(1) : whole_; }
   void begin_lending() noexcept { pass_ = whole_; }

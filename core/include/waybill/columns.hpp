@@ -1,5 +1,5 @@
 #pragma once
-// The keys that parse_event() knows, for whoever reads events from other forms than JSON.
+// This lists the keys of parse_event() for readers of other formats than JSON. It is internal and not meant for users.
 
 #include <span>
 #include <string_view>
@@ -7,7 +7,7 @@
 namespace waybill {
 
 struct EventColumn {
-  /// `id`: a text that may be given as a whole number.
+  /// A column of the kind `id` holds text, which may also be given as a whole number.
   enum class Kind { text, id, number, time, json };
 
   std::string_view name;
@@ -15,7 +15,7 @@ struct EventColumn {
   bool required;
 };
 
-/// In the table's order.
+/// Returns the columns in the order of the table.
 [[nodiscard]] std::span<const EventColumn> event_columns();
 
 }  // namespace waybill

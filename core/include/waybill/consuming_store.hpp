@@ -1,5 +1,5 @@
 #pragma once
-// What a consumer of a broker needs of a store.
+// This header is internal to Waybill and not meant for users.
 
 #include <cstdint>
 #include <span>
@@ -10,19 +10,19 @@
 
 namespace waybill {
 
-/// SQL stores offer it beside IEventRepository, with the same rules.
+/// A broker's consumer needs these operations. SQL stores offer them, with IEventRepository's thread rule and errors.
 class IConsumingStore {
  public:
   virtual ~IConsumingStore() = default;
-  /// Appends events that are dead, each for its reason, before any relay can take them. A number that is there stays
-  /// as it is.
+  /// Appends the events as dead, each with its reason, so no relay can claim them. An existing number is left
+  /// unchanged.
   virtual void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) = 0;
-  /// Whether the inbox has this number for this consumer.
+  /// Returns whether the inbox records this event number for this consumer.
   [[nodiscard]] virtual bool is_consumed(std::string_view consumer, std::string_view event_no) = 0;
-  /// Adds to the inbox, in one transaction.
+  /// Records the event numbers in the inbox, in one transaction.
   virtual void mark_consumed(std::string_view consumer, std::span<const std::string> numbers) = 0;
-  /// About how many more events its bounds allow, if payload and headers have so many bytes. Never 0 while all its
-  /// events are finished.
+  /// Estimates how many more events with `payload_bytes` of payload and headers the store's limits allow. The result is
+  /// never 0 while all stored events are finished. By default there is no limit.
   [[nodiscard]] virtual std::size_t room(std::size_t /*payload_bytes*/) { return SIZE_MAX; }
 };
 

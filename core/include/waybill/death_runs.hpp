@@ -1,5 +1,5 @@
 #pragma once
-// When events die one after the other, the fault is likely the receiver's and not theirs.
+// When several events in a row become dead letters, the fault is probably the receiver's and not theirs.
 
 #include <cstddef>
 #include <map>
@@ -9,11 +9,12 @@
 
 namespace waybill {
 
-/// Counts deaths without a delivery in between, for one route and for each of its endpoints. Thread-compatible.
+/// Counts dead letters with no delivery in between, for one route and for each of its endpoints. Thread-compatible.
 class DeathRuns {
  public:
   void delivered(const Event& event);
-  /// What to warn of at the 5th, 50th, 500th, … of a run; else empty.
+  /// Counts a dead letter. Returns a warning for the 5th, 50th, 500th and so on in a row, and otherwise an empty
+  /// string.
   [[nodiscard]] std::string died(const Event& event, const Outcome& outcome);
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// A destination whose address is made from the event has many endpoints: paths of a host, topics of a broker.
+// A destination whose address is made from the event has many endpoints, such as a host's paths or a broker's topics.
 
 #include <compare>
 #include <cstddef>
@@ -14,7 +14,7 @@
 
 namespace waybill {
 
-/// The fields of an event that choose its endpoint. None: all events have the same.
+/// Says which fields of an event choose its endpoint. If none is set, all events have the same endpoint.
 struct EndpointFields {
   bool topic{false};
   bool event_type{false};
@@ -24,47 +24,47 @@ struct EndpointFields {
   bool operator==(const EndpointFields&) const = default;
 };
 
-/// The values of those fields; the others are empty.
+/// Identifies an endpoint by the values of the EndpointFields that are set. The other members are empty.
 struct Endpoint {
   std::string topic;
   std::string event_type;
   std::string routing_key;
 
   [[nodiscard]] static Endpoint of(EndpointFields fields, const EventContent& event);
-  /// `topic=order.paid routing_key=eu`, without control characters.
+  /// Returns a name for logs, such as `topic=order.paid routing_key=eu`, without control characters.
   [[nodiscard]] std::string name(EndpointFields fields) const;
   auto operator<=>(const Endpoint&) const = default;
 };
 
-/// How many events one claim may take for the endpoints of a route that are paused or just back.
+/// Limits how many events one claim may take for the endpoints of a route that are paused or have just recovered.
 struct EndpointLimits {
   EndpointFields fields;
-  std::map<Endpoint, std::size_t> most;  ///< 0: paused; 1: a probe; not listed: any number
-  std::size_t probes{1};                 ///< of all endpoints together: the rest of a claim is for those that are up
-  std::uint64_t recoveries{0};           ///< rises when an endpoint takes more: what was passed over may go now
+  std::map<Endpoint, std::size_t> most;  ///< 0 means paused and 1 a probe. Endpoints not listed have no limit.
+  std::size_t probes{1};                 ///< It limits the probes of all endpoints, to leave room for healthy ones.
+  std::uint64_t recoveries{0};           ///< It rises when a limit is raised, so that skipped events may go now.
 };
 
-/// Counts the events of one claim against the EndpointLimits of its routes; for implementing a store.
-/// Thread-confined. The routes must outlive its use.
+/// Counts the events of one claim against the EndpointLimits of its routes. It is meant for those who implement a
+/// store. Thread-confined. The routes must outlive its use.
 class EndpointQuota {
  public:
   /// Allows everything.
   EndpointQuota() = default;
   explicit EndpointQuota(const RouteFilter& routes);
 
-  /// False: everything is allowed, and nobody needs to ask.
+  /// Returns false if no route has limits, so that allows() need not be called.
   [[nodiscard]] bool limits() const noexcept { return routes_ != nullptr; }
-  /// Whether there is room for one more such event. What an event lacks is "".
+  /// Returns whether the claim may take one more such event. Pass "" for a routing key that the event lacks.
   [[nodiscard]] bool allows(std::string_view publish_channel, const std::optional<std::string>& topic,
                             std::string_view event_type, std::string_view routing_key);
   [[nodiscard]] bool allows(const EventContent& event);
-  /// The event that was allowed last is taken.
+  /// Counts the event that allows() has just accepted.
   void take();
 
  private:
   const RouteFilter* routes_{nullptr};
-  const std::size_t* asked_{nullptr};                ///< the limit of the event that was allowed last, if it has one
-  std::map<const std::size_t*, std::size_t> taken_;  ///< by limit
+  const std::size_t* asked_{nullptr};                ///< It points to the limit of the event allowed last, if any.
+  std::map<const std::size_t*, std::size_t> taken_;  ///< It counts the events taken under each limit.
   std::size_t probes_{0};
 };
 

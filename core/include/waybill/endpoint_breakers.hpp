@@ -1,5 +1,5 @@
 #pragma once
-// A breaker for each endpoint of a destination that has failed. A value driven by the caller's clock.
+// Each failing endpoint of a destination gets its own circuit breaker. The caller supplies the time.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,66 +16,67 @@
 namespace waybill {
 
 struct PausedEndpoint {
-  std::string name;  ///< Endpoint::name()
+  std::string name;  ///< It is the result of Endpoint::name().
   Timestamp since{};
-  Timestamp next_try{};  ///< at the earliest
+  Timestamp next_try{};  ///< The endpoint is not probed before this time.
   std::string error;
   bool operator==(const PausedEndpoint&) const = default;
 };
 
-/// What is known of a destination.
+/// Describes the health of a destination, as one relay has seen it.
 struct DestinationState {
-  /// Empty: it is up, as far as anybody knows. Also set while no endpoint has dealt with an event since one was paused.
+  /// It is empty if the destination is believed to be up. It is also set while endpoints are paused and no other has
+  /// delivered or refused an event since.
   std::optional<Timestamp> down_since;
-  std::optional<Timestamp> next_try;  ///< while it is down
-  std::string last_error;             ///< why an event was not delivered, the last time; empty: never
+  std::optional<Timestamp> next_try;  ///< It is set while the destination is down.
+  std::string last_error;             ///< It is the reason of the last failure, or empty if there was none.
   std::optional<Timestamp> last_error_time;
   std::size_t endpoints_paused{0};
-  std::vector<PausedEndpoint> endpoints{};  ///< the first 20 of them
+  std::vector<PausedEndpoint> endpoints{};  ///< It lists the first 20 paused endpoints.
   bool operator==(const DestinationState&) const = default;
 };
 
-/// Pauses, probes and ramps up each endpoint alone. Thread-compatible.
+/// Pauses, probes and ramps up each endpoint separately. Thread-compatible.
 ///
-/// Failures that may be the whole host's (Outcome::maybe_all) can't be told from an endpoint's until some endpoint
-/// answers. Until then those endpoints take turns at one probe.
+/// A failure that may be the whole host's (Outcome::maybe_all) can't be told from one endpoint's until some endpoint
+/// answers. Until then, those endpoints take turns at a single probe.
 class EndpointBreakers {
  public:
-  static constexpr std::size_t kMost = 10'000;  ///< endpoints that are remembered
+  static constexpr std::size_t kMost = 10'000;  ///< No more endpoints than this are remembered.
 
-  /// What a batch has shown.
+  /// Says what the outcomes of one batch have changed.
   struct News {
-    bool answered{false};                ///< the host is up
-    bool all_down{false};                ///< so many endpoints in a row were silent that it is the host
-    std::vector<PausedEndpoint> paused;  ///< they were up before
+    bool answered{false};                ///< The host is up.
+    bool all_down{false};                ///< So many endpoints in a row were silent that the host must be down.
+    std::vector<PausedEndpoint> paused;  ///< These endpoints were up before the batch.
     std::vector<std::string> back;
   };
 
   explicit EndpointBreakers(BreakerOptions options = {}) : options_(options), turns_(options) {}
 
-  /// For a claim of `batch` events; nullptr when all endpoints are up.
+  /// Returns the limits for a claim of `batch` events, or nullptr if all endpoints are up.
   [[nodiscard]] std::shared_ptr<const EndpointLimits> limits(std::size_t batch, Timestamp now);
-  /// The places of claimed events that may not go, for what other workers did since limits(). Probes among the others
-  /// count as under way until report().
+  /// Returns the indexes of claimed events that must not be sent because of what other workers have reported since
+  /// limits(). Probes among the other events count as under way until report().
   [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
-  /// Outcomes beyond the events speak of the host only.
+  /// Records one outcome per event. Any further outcomes tell only whether the host is up.
   [[nodiscard]] News report(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
-  /// Each endpoint may be probed now, without waiting for its turn.
+  /// Lets each endpoint be probed now, without waiting for its turn.
   void end_pauses(Timestamp now) noexcept;
 
   [[nodiscard]] bool remembers(const Event& event) const;
-  /// When the next pause ends.
+  /// Returns when the next pause ends, or nullopt if there is none.
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
   void describe(DestinationState& state) const;
 
  private:
   struct Entry {
     Breaker breaker;
-    std::optional<Timestamp> down_since{};  ///< empty: on its ramp
+    std::optional<Timestamp> down_since{};  ///< It is empty while the endpoint ramps up.
     std::string error{};
     bool maybe_all{false};
     Timestamp heard{};
-    std::optional<Timestamp> probed{};  ///< since when a probe is under way
+    std::optional<Timestamp> probed{};  ///< It is the start of the probe that is under way.
   };
   using Entries = std::map<Endpoint, Entry>;
 
@@ -90,12 +91,12 @@ class EndpointBreakers {
   EndpointFields fields_;
   Entries entries_;
   std::uint64_t recoveries_{0};
-  Breaker turns_;                           ///< closed while the host answers; else it says when the next turn begins
-  Endpoint turn_;                           ///< whose turn it is, or was last
-  bool turn_open_{false};                   ///< its probe has not failed yet
-  bool newcomer_next_{false};               ///< the next turn is left to an endpoint that is not paused
-  std::size_t silent_{0};                   ///< endpoints that fell silent since the host's last answer
-  std::optional<Timestamp> nothing_since_;  ///< the first pause since an event was last dealt with
+  Breaker turns_;                           ///< It is closed while the host answers, and else times the next turn.
+  Endpoint turn_;                           ///< This endpoint has the turn, or had it last.
+  bool turn_open_{false};                   ///< The probe of that turn has not failed yet.
+  bool newcomer_next_{false};               ///< The next turn is left to an endpoint that is not paused.
+  std::size_t silent_{0};                   ///< So many endpoints fell silent since the host's last answer.
+  std::optional<Timestamp> nothing_since_;  ///< It is the first pause since an event was delivered or refused.
 };
 
 }  // namespace waybill

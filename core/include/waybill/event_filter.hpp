@@ -1,5 +1,4 @@
 #pragma once
-// Which events a question or a command is about.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,12 +10,12 @@
 
 namespace waybill {
 
-/// Conditions are joined by "and"; what is not set does not matter. Deleted events never match.
+/// Selects the events of a query or a command. All conditions that are set must hold. Deleted events never match.
 struct EventFilter {
-  std::vector<Status> statuses;  ///< any of these; empty: all
+  std::vector<Status> statuses;  ///< An event must have one of these. An empty list allows all.
   std::optional<bool> dead;
-  bool due{false};            ///< failed or pending, due now, not dead
-  bool lease_expired{false};  ///< in progress, lease ran out
+  bool due{false};            ///< Selects failed or pending events that are due now and not dead.
+  bool lease_expired{false};  ///< Selects events in progress whose lease has run out.
   std::optional<std::string> event_no;
   std::optional<std::string> aggregate_type;
   std::optional<std::string> aggregate_id;
@@ -24,19 +23,19 @@ struct EventFilter {
   std::optional<std::string> topic;
   std::optional<std::string> publish_channel;
   std::optional<std::string> trace_id;
-  std::optional<Timestamp> created_from;   ///< inclusive
-  std::optional<Timestamp> created_until;  ///< exclusive
+  std::optional<Timestamp> created_from;   ///< This bound is inclusive.
+  std::optional<Timestamp> created_until;  ///< This bound is exclusive.
   std::optional<std::int32_t> min_retry_count;
-  std::optional<std::vector<std::int64_t>> ids{};  ///< any of these, a few hundred at most. Built-in stores heed it
+  std::optional<std::vector<std::int64_t>> ids{};  ///< List a few hundred at most. Custom stores may ignore it.
 };
 
-/// Keyset paging by id.
+/// Asks for one page of results, in the order of the ids.
 struct Page {
   std::size_t limit{100};
   bool newest_first{false};
-  std::optional<std::int64_t> after_id;  ///< the last id of the page before
-  bool payloads{true};                   ///< false: payloads are not needed, and may come back empty
-  std::size_t max_bytes{0};  ///< a page ends with the event that reaches them (is_full, byte_budget.hpp); 0: never
+  std::optional<std::int64_t> after_id;  ///< Give the last id of the previous page, if there was one.
+  bool payloads{true};                   ///< If it is false, the store may return empty payloads.
+  std::size_t max_bytes{0};  ///< A page ends with the event that reaches this size (see is_full()). 0 is no limit.
 };
 
 }  // namespace waybill

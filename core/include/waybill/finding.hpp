@@ -4,13 +4,13 @@
 
 namespace waybill {
 
-/// One line of `waybill doctor`.
+/// Holds the result of one check, which `waybill doctor` prints as one line.
 struct Finding {
-  enum class Level { ok, warning, error };  ///< in this order: the exit status of `doctor`
+  enum class Level { ok, warning, error };  ///< The values are the exit statuses of `doctor`: 0, 1 and 2.
   Level level{Level::ok};
-  std::string name;    ///< short and stable: `schema`, `claim-plan`
-  std::string detail;  ///< what was seen
-  std::string advice;  ///< what to do; empty when ok
+  std::string name;    ///< It is short and stable, such as `schema` or `claim-plan`.
+  std::string detail;  ///< It says what the check found.
+  std::string advice;  ///< It says what to do, and is empty when the level is `ok`.
 };
 
 }  // namespace waybill

@@ -1,12 +1,12 @@
 #pragma once
-// Names that are longer than their column.
+// This header is internal to Waybill and not meant for users.
 
 #include <string>
 #include <utility>
 
 namespace waybill {
 
-/// The text for a column of 64 characters: itself, or when it is longer its beginning and a digest of the whole.
+/// Fits text into a column of 64 characters. A longer text is cut, and ends in `~` and a hash of the whole.
 [[nodiscard]] std::string fitted(std::string text);
 /// Does the same as fitted(), and is the name to use in new code.
 [[nodiscard]] inline std::string truncate_with_hash(std::string text) { return fitted(std::move(text)); }

@@ -1,5 +1,4 @@
 #pragma once
-// As much of an event as a search through very many of them needs.
 
 #include <cstdint>
 #include <functional>
@@ -10,7 +9,7 @@
 
 namespace waybill {
 
-/// Its texts are borrowed; what is NULL in the row is empty.
+/// Summarizes an event for searches through very many. Its texts are borrowed, and empty where the row has NULL.
 struct Glance {
   std::int64_t id{0};
   std::string_view event_no{};
@@ -22,13 +21,13 @@ struct Glance {
   std::string_view trace_id{};
   std::string_view fail_reason{};
   bool dead{false};
-  Timestamp time{};  ///< of the last attempt; without one, of creation
+  Timestamp time{};  ///< It is the time of the last attempt, or of creation if there was none.
 
   bool operator==(const Glance&) const = default;
 };
 using EventSummary = Glance;  ///< This is the name to use in new code.
 
-/// The glance is valid during the call, which must not use the store. False: enough.
+/// Returns false to end the search. The summary is valid only during the call, which must not use the store.
 using GlanceVisitor = std::function<bool(const Glance&)>;
 
 [[nodiscard]] inline Glance glance_at(const Event& event) {

@@ -1,6 +1,6 @@
 #pragma once
-// ITransport's ordering rule, for those who implement it: after the first event of an aggregate that is not delivered,
-// the rest of that aggregate wait.
+// These functions help a transport to keep ITransport's ordering rule: once an event is not delivered, the later events
+// of its aggregate in the batch are not attempted.
 
 #include <cstddef>
 #include <span>
@@ -11,7 +11,7 @@
 
 namespace waybill {
 
-/// One step of deliver_in_order(), for a transport that walks its batch in an order of its own.
+/// Does one step of deliver_in_order(), for a transport that walks through its batch in an order of its own.
 template <class DeliverOne>
 [[nodiscard]] Outcome deliver_in_turn(StoppedAggregates& stopped, const Event& event, const DeliverOne& deliver_one) {
   if (stopped.contains(event)) return Outcome::not_attempted("an earlier event of its aggregate was not delivered");
@@ -20,7 +20,7 @@ template <class DeliverOne>
   return outcome;
 }
 
-/// One outcome per event: that of `Outcome deliver_one(const Event&)`, which is not called for those that wait.
+/// Calls `Outcome deliver_one(const Event&)` for each event whose turn has come, and returns one outcome per event.
 template <class DeliverOne>
 [[nodiscard]] std::vector<Outcome> deliver_in_order(std::span<const Event> events, const DeliverOne& deliver_one) {
   std::vector<Outcome> outcomes;
@@ -32,7 +32,7 @@ template <class DeliverOne>
   return outcomes;
 }
 
-/// Applies the rule afterwards, for a transport that sends many events before it hears of any. One outcome per event.
+/// Applies the rule afterwards, for a transport that sends many events before any answer. Pass one outcome per event.
 inline void hold_back_followers(std::span<const Event> events, std::span<Outcome> outcomes) {
   StoppedAggregates stopped;
   for (std::size_t at = 0; at < events.size(); ++at)

@@ -1,5 +1,5 @@
 #pragma once
-// Upkeep beside those who write and deliver: see docs/retention.md.
+// Retention runs beside the writers and relays of a store. See docs/retention.md.
 
 #include <cstddef>
 #include <functional>
@@ -12,7 +12,7 @@
 
 namespace waybill {
 
-/// How long finished events stay, counted from their last change. Not set: for ever.
+/// Says how long finished events stay, counted from their last change. A step whose age is not set is never done.
 struct Retention {
   std::optional<Duration> archive_after{};
   std::optional<Duration> purge_after{};
@@ -20,32 +20,33 @@ struct Retention {
 
 struct JanitorOptions {
   Retention retention{};
-  std::string owner{};                       ///< differs among the janitors of a store: unique_owner()
-  Duration every{std::chrono::minutes{10}};  ///< how often the caller means to call pass()
+  std::string owner{};                       ///< It must differ among a store's cleaners; see unique_owner().
+  Duration every{std::chrono::minutes{10}};  ///< It is how often the caller intends to call pass().
 };
 
 struct JanitorReport {
   std::size_t archived{0};
   std::size_t purged{0};
-  std::size_t days{0};                 ///< whose counts have changed
-  std::size_t pages{0};                ///< given back to the disk
-  std::vector<StorageError> errors{};  ///< each has ended one kind of work; the next pass tries again
+  std::size_t days{0};                 ///< The daily counts of so many days have changed.
+  std::size_t pages{0};                ///< So many pages were returned to the file system.
+  std::vector<StorageError> errors{};  ///< Each has ended one kind of work, which the next pass tries again.
 };
 
-/// Purges, archives, keeps the daily counts and gives space back, in short steps. Thread-confined.
+/// Purges and archives old events, updates the daily counts and frees disk space, in short steps. Thread-confined.
 ///
-/// Janitors with the same retention leave the work to the one that did it last, until that has been silent for two
-/// passes. That only saves effort: two at once do no harm. A pass that finds nothing to do writes nothing.
+/// Cleaners with the same retention leave the work to the one that did it last, until that one has been silent for two
+/// passes. That only saves effort, since two at once do no harm. A pass that finds nothing to do writes nothing.
 class Janitor {
  public:
-  /// Waits so long, for other writers. False: end the pass.
+  /// It is called between two steps, and should sleep so long to let other writers in. Returning false ends the pass.
   using Rest = std::function<bool(Duration)>;
 
-  /// `store` is for the janitor alone.
+  /// Nobody else may use the connection `store`, which must outlive the cleaner.
   Janitor(IEventRepository& store, JanitorOptions options, Rest rest);
 
+  /// Does the work that is due. A StorageError is not thrown but listed in the report.
   [[nodiscard]] JanitorReport pass();
-  /// Another one may take over at once. Throws StorageError.
+  /// Lets another cleaner take over at once. Throws StorageError.
   void resign();
 
  private:
@@ -61,8 +62,8 @@ class Janitor {
   JanitorOptions options_;
   Rest rest_;
   std::string note_;
-  std::string turn_{};  ///< what this one last wrote there
-  bool ended_{false};   ///< the running pass is
+  std::string turn_{};  ///< It is what this cleaner last wrote into the note.
+  bool ended_{false};   ///< The running pass has been ended.
   bool has_days_{true};
 };
 

@@ -1,12 +1,12 @@
 #pragma once
-// How many bytes of events may wait in one place.
+// This header is internal to Waybill and not meant for users.
 
 #include <cstddef>
 
 namespace waybill {
 
-/// `wanted`, or for 0 an eighth of the memory that this process may have: the least of the machine's, its control
-/// group's (version 2), and its limits of data and address space. Reads files; ask once for each queue.
+/// Returns how many bytes of events a queue may hold: `wanted`, or for 0 an eighth of the process's memory, which the
+/// machine, cgroup (version 2) and rlimits of data and address space bound. It reads files, so ask once per queue.
 [[nodiscard]] std::size_t queue_budget(std::size_t wanted = 0);
 
 }  // namespace waybill

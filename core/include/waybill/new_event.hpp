@@ -1,5 +1,4 @@
 #pragma once
-// An event in one expression.
 
 #include <string>
 #include <utility>
@@ -8,13 +7,13 @@
 
 namespace waybill {
 
-/// What an event is about; events with the same key can be kept in order.
+/// Names the aggregate that an event is about. Events with the same key can be delivered in order.
 struct OrderingKey {
   std::string aggregate_type;
   std::string aggregate_id;
 };
 
-/// An event with the fields that have no default. They are checked when it is appended.
+/// Makes an event from the fields that have no default. It checks nothing; that happens when the event is appended.
 [[nodiscard]] inline NewEvent new_event(std::string event_no, OrderingKey about, std::string event_type,
                                         std::string json_payload) {
   NewEvent event;

@@ -1,7 +1,7 @@
 #pragma once
-// Events of many stores in one. Each store numbers its own, so two may use one number for two events; what tells them
-// apart is their source and their origin, the name of the store that sent them first.
-// See docs/store-and-forward.md.
+// One store can receive the events of many. Each sender numbers its own events, so two may use the same number. Such
+// events are told apart by their source and their origin, which is the name of the store that sent them first. See
+// docs/store-and-forward.md.
 
 #include <memory>
 #include <optional>
@@ -14,40 +14,40 @@
 
 namespace waybill {
 
-/// The HTTP header in which a relay says the origin of its store.
+/// A relay sends the origin of its store in this HTTP header.
 inline constexpr std::string_view kOriginHeader = "Waybill-Origin";
-/// The note in which a store keeps it.
+/// A store keeps its origin in the note (metadata entry) of this name.
 inline constexpr std::string_view kOriginNote = "waybill.origin";
 
-/// What a store that several processes share offers beside IEventRepository, with the same rules. Of any other store
-/// find(), note() and set_note() are used instead.
+/// A store that several processes share offers these operations, with the thread rule and errors of IEventRepository.
+/// For any other store, find(), note() and set_note() are used instead.
 class IOriginStore {
  public:
   virtual ~IOriginStore() = default;
-  /// As find() of each number, in few statements and in no order. Not for adopted tables.
+  /// Returns the events with these numbers in any order, using few statements. Adopted tables do not support it.
   [[nodiscard]] virtual std::vector<Event> find_all(std::span<const std::string> numbers) = 0;
-  /// As set_note(), but a note that is there stays.
+  /// Works like set_note(), but leaves an existing note unchanged.
   virtual void add_note(std::string_view name, std::string_view value) = 0;
 };
 
-/// 1 to 64 ASCII letters, digits and `-._:/@`.
+/// Returns whether the name consists of 1 to 64 ASCII letters, digits and characters of `-._:/@`.
 [[nodiscard]] constexpr bool is_origin(std::string_view name) noexcept {
   for (const char c : name)
     if ((c < 'a' || c > 'z') && (c < '@' || c > 'Z') && (c < '-' || c > ':') && c != '_') return false;
   return !name.empty() && name.size() <= 64;
 }
 
-/// Says of an event of parse_cloudevent() that it came from elsewhere, in its remark. `origin` is that of the sender,
-/// or empty; one that the event has brought along wins.
+/// Records in the remark of an event from parse_cloudevent() that it was received. `origin` is the sender's, or empty
+/// if unknown. An origin that the event already carries is kept.
 void mark_received(NewEvent& event, std::string_view origin);
 
-/// The store with another append(): a received event whose number belongs to another sender's event gets a number of
-/// its own, the same each time: see renumbered_as(). A batch takes several transactions when it has a number twice, or
-/// another process takes one in the same moment: after an error its first part may be stored.
+/// Wraps a store so that append() gives a received event another number, the same each time, if its own belongs to
+/// another sender's event; see renumbered_as(). A batch takes several transactions if it has a number twice or another
+/// process takes one at the same moment, so after an error its first part may be stored.
 [[nodiscard]] std::unique_ptr<IEventRepository> receive_by_sender(std::unique_ptr<IEventRepository> store);
-/// The number that receive_by_sender() stored an event under, where that is not its own.
+/// Returns the number under which receive_by_sender() stored an event, or nullopt if the event kept its own.
 [[nodiscard]] std::optional<std::string> renumbered_as(const AppendResult& result);
-/// For adopted tables, which may have no column for what tells senders apart: the number alone counts.
+/// Wraps an adopted table, which may have no column to tell senders apart, so that the number alone counts.
 [[nodiscard]] std::unique_ptr<IEventRepository> receive_by_number(std::unique_ptr<IEventRepository> store);
 
 }  // namespace waybill

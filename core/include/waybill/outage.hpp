@@ -1,6 +1,6 @@
 #pragma once
-// A destination that stays down is paused, and events of Waybill's own say so and say when it is back. One rule serves
-// routes and subscriptions: see docs/retries.md.
+// A destination that stays down is paused, and Waybill appends an event when it is paused and when it is back. Routes
+// and subscriptions follow the same rule; see docs/retries.md.
 //
 // This pause is kept apart from an operator's, so neither lifts the other.
 
@@ -17,31 +17,31 @@
 
 namespace waybill {
 
-// The types of Waybill's own events, which are also their topics.
+// These are the types of those two events, and also their topics.
 inline constexpr std::string_view kPausedEventType = "waybill.destination.paused";
 inline constexpr std::string_view kResumedEventType = "waybill.destination.resumed";
 
-/// The longest time between two probes of a destination that is paused for being down.
+/// A destination that is paused for being down is probed at least this often.
 inline constexpr Duration kLongestProbeInterval = std::chrono::minutes{5};
 
-/// A time in which a destination has failed and nothing was delivered to it.
+/// Describes a period in which a destination has failed and nothing was delivered to it.
 struct Outage {
-  std::string key{};          ///< key_of_route() or key_of_subscription()
-  std::string destination{};  ///< Its name in logs and metrics.
+  std::string key{};          ///< It is the result of key_of_route() or key_of_subscription().
+  std::string destination{};  ///< It is the name in logs and metrics.
   Timestamp since{};
-  std::optional<Timestamp> paused{};  ///< When it was paused for that.
-  Duration probe_interval{0};         ///< While it is paused.
-  std::string error{};                ///< The last one before the pause.
+  std::optional<Timestamp> paused{};  ///< It is set once the outage has paused the destination.
+  Duration probe_interval{0};         ///< A paused destination is probed this often.
+  std::string error{};                ///< It is the last error before the pause.
 
   [[nodiscard]] static std::string key_of_route(const RoutePattern& pattern) { return "route:" + pattern.to_string(); }
   [[nodiscard]] static std::string key_of_subscription(const std::string& name) { return "subscription:" + name; }
   bool operator==(const Outage&) const = default;
 };
 
-/// The destinations of a store that are paused for being down. Throws StorageError.
+/// Returns the destinations of a store that are paused for being down. Throws StorageError.
 [[nodiscard]] std::vector<Outage> paused_destinations(IEventQueries& store);
-/// Lifts that pause in the name of `by`, and appends the event that says so; one that finds no room is left to the
-/// relays. The time until the next pause starts anew. Returns whether it was paused. Throws StorageError.
+/// Lifts that pause in the name of `by` and appends the event that says so; if the store refuses it, a relay appends it
+/// later. The time until the next pause starts anew. Returns whether it was paused. Throws StorageError.
 bool resume_destination(IEventRepository& store, const std::string& key, std::string_view by);
 /// Forgets the outage of a destination that is gone, without an event. Throws StorageError.
 void forget_destination(IEventQueries& store, const std::string& key);
@@ -53,10 +53,10 @@ void forget_destination(IEventQueries& store, const std::string& key);
 class OutageWatch {
  public:
   struct Destination {
-    std::string key;   ///< As Outage::key.
-    std::string name;  ///< As Outage::destination.
+    std::string key;   ///< It has the form of Outage::key.
+    std::string name;  ///< It becomes Outage::destination.
     std::shared_ptr<Gate> gate;
-    /// Not set: this relay never pauses it, but follows the pause of another relay and ends it with a delivery.
+    /// If unset, this relay never pauses it, but obeys another relay's pause and ends that with a delivery.
     std::optional<Duration> pause_after{};
   };
 
@@ -65,16 +65,16 @@ class OutageWatch {
   OutageWatch(const OutageWatch&) = delete;
   OutageWatch& operator=(const OutageWatch&) = delete;
 
-  /// Watches these from now on, and no others.
+  /// Replaces the list of destinations that are watched.
   void follow(std::vector<Destination> destinations);
-  /// Writes down what the gates have seen, sets them as the store says, and appends the events that are owed.
-  /// `stopwatch` is the time since any moment. The store is asked at once for news that matter, else once a second at
-  /// most, and not at all while nothing happens. An error of the store is logged, and delays no pause. Returns whether
+  /// Records what the gates have seen, pauses or resumes them as the store says, and appends the events still owed.
+  /// `stopwatch` is any monotonic time. The store is asked at once when an outage begins or ends, otherwise at most
+  /// once a second, and never while nothing happens. A StorageError is logged and delays no pause. Returns whether
   /// there may be new work.
   bool look(IEventRepository& store, Duration stopwatch);
-  /// As look(), however short a time ago the last one was. It is meant for the end of a run.
+  /// Works like look(), but does not wait for the second to pass. Call it at the end of a run.
   void last_look(IEventRepository& store);
-  /// When look() has something to do although no gate has news, by the stopwatch.
+  /// Returns the stopwatch time at which look() has work even if no gate changes, or nullopt if it has none.
   [[nodiscard]] std::optional<Duration> next_look() const;
 
  private:

@@ -1,11 +1,11 @@
 #pragma once
-// A relay's name in its leases.
+// This header is internal to Waybill and not meant for users.
 
 #include <string>
 
 namespace waybill {
 
-/// `host:pid:random`, for ClaimRequest::owner: a restarted relay is another owner, even with the same pid.
+/// Returns `host:pid:random` for ClaimRequest::owner, so a restarted relay is another owner even with the same pid.
 [[nodiscard]] std::string unique_owner();
 
 }  // namespace waybill

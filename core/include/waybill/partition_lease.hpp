@@ -1,5 +1,5 @@
 #pragma once
-// How relays share the partitions out among themselves: see docs/scale.md.
+// Relays divide the partitions among themselves (docs/scale.md). This header is internal and not meant for users.
 
 #include <atomic>
 #include <string>
@@ -9,21 +9,21 @@
 
 namespace waybill {
 
-/// One relay's lease on its share, kept in a note of the store. No clock and no thread of its own. Thread-compatible;
-/// held() may be asked from any thread.
+/// Keeps one relay's lease on its share of the partitions in a note of the store. It has no clock or thread of its own.
+/// Thread-compatible, but any thread may call held().
 ///
-/// A relay takes only partitions that are free: their holder has given them up, or its lease has run out. So none has
-/// two holders, and a newcomer waits until the others have renewed.
+/// A relay takes only partitions that their holder has given up or whose lease has run out. So no partition has two
+/// holders, and a new relay waits until the others have renewed.
 class PartitionLease {
  public:
-  /// Relays of one `group` must deliver the same events. `owner` differs among them.
+  /// All relays of one `group` must deliver the same events, and each must have its own `owner`.
   PartitionLease(std::string_view group, std::string owner, Duration length);
 
-  /// To be called several times within `length`; writes only when it has to. True: it holds its whole share.
+  /// Call it several times per `length`; it writes only if needed. Returns whether the relay holds its whole share.
   bool renew(IEventRepository& store);
   void resign(IEventRepository& store);
 
-  /// Good for half of `length` from the beginning of the last renew() that returned.
+  /// The result is valid for half of `length` from the start of the last renew() that succeeded.
   [[nodiscard]] Partitions held() const noexcept { return {held_.load()}; }
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// A store as a whole, where an IEventRepository is one thread's connection to it.
+// A Store stands for a store as a whole, whereas an IEventRepository is one thread's connection to it.
 
 #include <functional>
 #include <memory>
@@ -9,8 +9,7 @@
 
 namespace waybill {
 
-/// A connection factory for one store; waybill/backends/open.hpp makes it from a URL. Thread-safe; copies are the same
-/// store.
+/// Opens connections to one store; waybill/backends/open.hpp makes it from a URL. Thread-safe. Copies share the store.
 class Store {
  public:
   using Connect = std::function<std::unique_ptr<IEventRepository>()>;
@@ -18,7 +17,7 @@ class Store {
   /// `connect` must be thread-safe, and reach the same events each time.
   explicit Store(Connect connect) : connect_(std::move(connect)) {}
 
-  /// A new connection, for one thread. It may outlive this object. Throws StorageError.
+  /// Opens a new connection for one thread, which may outlive this object. Throws StorageError.
   [[nodiscard]] std::unique_ptr<IEventRepository> connect() const { return connect_(); }
 
  private:

@@ -1,5 +1,4 @@
 #pragma once
-// What the SQL stores offer for looking after them, beside IEventUpkeep and with its rules.
 
 #include <cstddef>
 #include <cstdint>
@@ -12,23 +11,24 @@ namespace waybill {
 
 enum class Removal { archive, purge };
 
-/// Of IEventUpkeep::care().
+/// Offers the maintenance that only SQL stores need. Get it from IEventUpkeep::care(); it lives as long as that
+/// connection, and has the same thread rule and errors.
 class IStoreCare {
  public:
   virtual ~IStoreCare() = default;
 
-  /// How many events archive() or purge() would take, up to `most`. Only reads. Throws as they do of a table that
-  /// can't be archived or purged.
+  /// Counts, up to `most`, the events that archive() or purge() would take. It only reads, but throws as they do if the
+  /// table can't be archived or purged.
   [[nodiscard]] virtual std::size_t count_due(Removal removal, Timestamp before, std::size_t most) = 0;
-  /// From now on this instance does upkeep beside writers that must not wait: its transactions are small, it makes no
-  /// index, and purge() leaves unused space to return_space().
+  /// Makes this connection yield to other writers from now on: it keeps its transactions small and creates no index,
+  /// and purge() leaves unused space to return_space().
   virtual void work_in_background() = 0;
-  /// Where much of a file is unused, gives up to `pages` back to the disk. Returns how many.
+  /// If much of the file is unused, returns up to `pages` pages to the file system. The result is their number.
   [[nodiscard]] virtual std::size_t return_space(std::size_t pages) = 0;
-  /// Whether events finished under a wrong clock wait for archive() or purge() to start their age.
+  /// Returns whether events that finished under a wrong clock wait for archive() or purge() to start their age.
   [[nodiscard]] virtual bool has_undated() = 0;
-  /// What other programs have done to the table, or write into it, that keeps events from being delivered as they
-  /// should be: warnings and errors only. It is quick at any size and only reads. diagnose() has these findings too.
+  /// Returns warnings and errors about changes or rows from other programs that keep events from being delivered
+  /// properly; by default none. It only reads and is quick at any size. diagnose() includes these findings.
   [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
 };
 using IStoreMaintenance = IStoreCare;  ///< This is the name to use in new code.

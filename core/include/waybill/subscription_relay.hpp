@@ -1,5 +1,5 @@
 #pragma once
-// The loop body of a relay for subscriptions. No thread, no clock, no sleep, no randomness of its own.
+// This is one step of a relay for subscriptions. It has no thread, clock, sleep or randomness of its own.
 
 #include <functional>
 #include <memory>
@@ -11,47 +11,47 @@
 namespace waybill {
 
 struct SubscriptionOptions {
-  /// For all subscriptions that don't say otherwise. `claim.owner` must be this relay's alone; `stopwatch` is needed.
+  /// These are the defaults of all subscriptions. `claim.owner` must be unique, and `stopwatch` must be set.
   RelayOptions relay{};
   RetryPolicy retry{};
-  /// Those of the relay's own configuration. They are put into the store without their secrets, from their start on.
+  /// These come from the relay's configuration. They are stored without their secrets, and begin at the given start.
   std::vector<std::pair<Subscription, SubscriptionStart>> configured{};
-  /// Opens a subscription's destination; called from delivering threads. One that is not `configured` is only what the
-  /// store says, and whoever can write there has chosen it. What this throws counts as a destination that is down.
+  /// Opens a subscription's destination, usually on a delivering thread. An exception counts as an outage. Trust one
+  /// that is not `configured` no further than whoever can write to the store, since they have chosen it.
   std::function<std::unique_ptr<ITransport>(const Subscription&, Timestamp now)> open{};
 };
 
-/// Serves all subscriptions of a store with one connection: a step takes in new events, records what was delivered and
-/// claims more, for all of them in one transaction. Thread-confined, but for the deliveries that it hands out.
+/// Serves all subscriptions of a store over one connection. A step queues new events, records outcomes and claims more,
+/// for all subscriptions in one transaction. Thread-confined, except for the deliveries that it hands out.
 ///
-/// A subscription has one batch under way at a time, in all relays: it is leased as a whole.
+/// A subscription is leased as a whole, so across all relays it has only one batch under way at a time.
 class SubscriptionRelay {
  public:
   struct Step {
-    /// Each is to be run once, on any thread; a later step records its outcome. It does not throw.
+    /// Run each once, on any thread. It does not throw, and a later step records its outcome.
     std::vector<std::function<void()>> deliveries{};
     StepResult result{};
   };
 
-  /// The repository must outlive it, and it all deliveries. Throws ConfigError.
+  /// The repository must outlive the relay, and the relay all its deliveries. Throws ConfigError for invalid options.
   SubscriptionRelay(IEventRepository& repository, SubscriptionOptions options, std::function<double()> random,
                     ITelemetry& telemetry, LogSink log = {});
   ~SubscriptionRelay();
   SubscriptionRelay(const SubscriptionRelay&) = delete;
   SubscriptionRelay& operator=(const SubscriptionRelay&) = delete;
 
-  /// Opens the configured subscriptions and puts them into the store. Throws as `open` does, and StorageError.
+  /// Stores the configured subscriptions and opens them. Throws StorageError, ConfigError and what `open` throws.
   void open();
   /// Hands out at most `room` deliveries. On a StorageError all outcomes are kept for the next step.
   [[nodiscard]] Step step(std::size_t room);
   /// Records outcomes and claims nothing.
   StepResult finish();
-  /// For a drain: the next steps look wherever an event may have been overlooked, and say `more` until they have.
+  /// Makes the next steps search everywhere for overlooked events, and report `more` until done. Use it to drain.
   void look_everywhere();
 
-  /// Handed out, and not recorded yet.
+  /// Returns how many deliveries were handed out and are not recorded yet.
   [[nodiscard]] std::size_t under_way() const noexcept;
-  /// Whether a destination was down when it was tried last.
+  /// Returns whether a destination that has work waiting was down at its last attempt.
   [[nodiscard]] bool is_any_down() const;
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// SubscriptionRelay::step() with threads, waiting, back-off and shutdown around it.
+// A SubscriptionRunner calls SubscriptionRelay::step() in a loop, and adds threads, waiting, back-off and shutdown.
 
 #include <memory>
 
@@ -9,15 +9,15 @@
 namespace waybill {
 
 struct SubscriptionRunnerOptions {
-  SubscriptionOptions subscriptions{};  ///< the stopwatch is filled in, and the owner is made unique
-  /// Subscriptions that are delivered to at once. A thread is started only when all others are busy, so that one that
-  /// is slow holds up no other until so many are.
+  SubscriptionOptions subscriptions{};  ///< The runner fills in the stopwatch and makes the owner unique.
+  /// At most so many subscriptions are delivered to at once. A thread is started only when all others are busy, so slow
+  /// subscriptions hold up no other until this many are slow.
   std::size_t most_threads{256};
-  Duration poll{std::chrono::seconds{1}};  ///< longest wait between two looks
+  Duration poll{std::chrono::seconds{1}};  ///< The store is checked for work at least this often.
   Duration shutdown_deadline{std::chrono::seconds{10}};
 };
 
-/// run() blocks, and uses the store on its thread alone. All else is thread-safe. After a run that is `stuck` the
+/// Only the thread in run() uses the store; all other methods are thread-safe. After a run that ended `stuck`, the
 /// destructor waits for the delivery, as RelayRunner's does.
 class SubscriptionRunner {
  public:
@@ -28,13 +28,13 @@ class SubscriptionRunner {
   SubscriptionRunner(const SubscriptionRunner&) = delete;
   SubscriptionRunner& operator=(const SubscriptionRunner&) = delete;
 
-  /// Until stop() or drain(). Errors of the store are waited out as RelayRunner::run() does it.
+  /// Blocks and delivers until stop() or drain(). It waits out errors of the store as RelayRunner::run() does.
   [[nodiscard]] RunSummary run();
-  /// End when nothing is left to do now.
+  /// Makes run() return once nothing is due any more.
   void drain() noexcept;
-  /// Claim no more, and record what ends within the shutdown deadline.
+  /// Makes run() claim no more, record the deliveries that end within `shutdown_deadline`, and return.
   void stop() noexcept;
-  /// As stop(), but deliveries under way get a moment only.
+  /// Works like stop(), but gives the deliveries under way only a moment.
   void stop_now() noexcept;
   [[nodiscard]] StepResult total() const;
 

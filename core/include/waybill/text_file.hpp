@@ -1,5 +1,5 @@
 #pragma once
-// Small files that people write in an editor: configuration, tokens, keys, passwords.
+// These read small hand-written files, such as configuration and keys. This header is internal, not meant for users.
 
 #include <string>
 #include <string_view>
@@ -7,13 +7,13 @@
 
 namespace waybill {
 
-/// The whole file with `\n` at the ends of its lines and without byte-order mark; UTF-16 and UTF-32 that have one
-/// become UTF-8. Throws ConfigError, which begins with `what` (the option that names the file) and holds none of its
-/// text, when it can't be read, is no text or has more than 16 MiB.
+/// Returns the file with `\n` line ends and no byte-order mark; UTF-16 and UTF-32 with such a mark become UTF-8. Throws
+/// ConfigError if it can't be read, is not text or exceeds 16 MiB. The message begins with `what`, the option that
+/// names the file, and never quotes the content.
 [[nodiscard]] std::string read_text_file(const std::string& path, std::string_view what);
 
-/// Its lines without the blanks around them; empty ones and those that begin with # are left out. Throws as
-/// read_text_file(), and when none is left.
+/// Returns the file's trimmed lines, except empty ones and those that begin with #. Throws as read_text_file() does,
+/// and also if no line is left.
 [[nodiscard]] std::vector<std::string> read_setting_lines(const std::string& path, std::string_view what);
 
 }  // namespace waybill

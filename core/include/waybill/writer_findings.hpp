@@ -1,5 +1,5 @@
 #pragma once
-// IStoreCare::writer_findings() of any store, for callers that have other work to do.
+// These call IStoreMaintenance::writer_findings() on any store, for callers to whom the check is a side matter.
 
 #include <vector>
 
@@ -8,11 +8,11 @@
 
 namespace waybill {
 
-/// None where the store can't tell, or where its user lacks the rights to ask. Throws other StorageErrors.
+/// Returns no findings if the store has no such check or its user lacks the rights. Throws any other StorageError.
 [[nodiscard]] std::vector<Finding> writer_findings(IEventUpkeep& store);
 
-/// One line for each, with its cure, as a relay logs them at its start. `log` may be empty. Throws no StorageError: a
-/// store that can't be asked shows that at its next use.
+/// Logs each finding with its advice, as a relay does at its start. `log` may be empty. It throws no StorageError,
+/// since a store that can't be reached shows that at its next use.
 void log_writer_findings(IEventUpkeep& store, const LogSink& log);
 
 }  // namespace waybill

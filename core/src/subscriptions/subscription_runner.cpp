@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "../running.hpp"
-#include "ledger.hpp"
+#include "transaction.hpp"
 #include "waybill/owner.hpp"
 
 namespace waybill {

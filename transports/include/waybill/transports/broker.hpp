@@ -1,6 +1,6 @@
 #pragma once
-// Message brokers (docs/brokers.md). register_builtin_transports() is all that a relay needs; this is for programs that
-// consume, or bring a client of their own.
+// This header is for programs that consume from a message broker (docs/brokers.md) or bring their own client. A relay
+// needs only register_builtin_transports().
 
 #include <memory>
 #include <optional>
@@ -13,32 +13,32 @@
 
 namespace waybill::brokers {
 
-/// Those of this build.
+/// Returns the brokers that this build supports.
 [[nodiscard]] std::span<const Broker* const> builtin_brokers();
-/// Among them; nullptr: none has that scheme.
+/// Returns the built-in broker with this scheme, or nullptr if there is none.
 [[nodiscard]] const Broker* find_broker(std::string_view scheme);
-/// Throws ConfigError instead.
+/// Returns the built-in broker for the URL's scheme. Throws ConfigError if there is none.
 [[nodiscard]] const Broker& broker_of(const Url& url);
-/// Adds its schemes. The broker must have static lifetime, here and below.
+/// Adds the broker's schemes to the registry. Here and in the functions below, it must have static lifetime.
 void register_broker(TransportRegistry& registry, const Broker& broker);
 
 enum class Role { producer, consumer };
 
-/// The common ones and the broker's own.
+/// Returns the URL options for this role: the broker's own, and those that all brokers share.
 [[nodiscard]] std::span<const OptionSpec> options_of(const Broker& broker, Role role);
-/// Reads the URL and its files, and loads the client's library. Throws ConfigError.
+/// Reads the URL and the files that it names, and loads the client library. Throws ConfigError.
 [[nodiscard]] Settings settings_of(const Broker& broker, Role role, const Url& url);
 
-/// A consumer that connects at its first receive(), and again at the one after a TransportError. Throws ConfigError.
+/// Makes a consumer that connects at its first receive(), and at the next after a TransportError. Throws ConfigError.
 [[nodiscard]] std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url);
-/// The same with Settings::reader and Settings::checkpoint.
+/// Does the same, and sets Settings::reader and Settings::checkpoint.
 [[nodiscard]] std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url, std::string reader,
                                                        std::string checkpoint);
 
-/// The messages that a relay would send for these events. Throws ConfigError and InvalidEvent.
+/// Returns the messages that a relay would send for these events. Throws ConfigError and InvalidEvent.
 [[nodiscard]] std::vector<Message> messages_of(const Broker& broker, const Url& url, std::span<const Event> events);
-/// The CloudEvent of a message in binary mode; nullopt: it is not in that mode, and its body says all.
-/// Throws as parse_cloudevent().
+/// Returns the CloudEvent of a message in binary mode, or nullopt for any other message, whose body then holds all
+/// there is. Throws as parse_cloudevent() does.
 [[nodiscard]] std::optional<NewEvent> binary_event(const Binding& binding, const Message& message);
 
 }  // namespace waybill::brokers

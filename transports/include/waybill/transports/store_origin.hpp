@@ -1,5 +1,5 @@
 #pragma once
-// The name by which others tell a store from the rest (waybill/origin.hpp).
+// A store's origin is the name by which receivers tell it from other stores (waybill/origin.hpp).
 
 #include <string>
 
@@ -7,8 +7,7 @@
 
 namespace waybill {
 
-/// The store's origin, which is chosen at random if it has none yet. Empty when its note holds no valid one.
-/// Throws StorageError.
+/// Returns the origin, after storing a random one if there is none, or "" if it is invalid. Throws StorageError.
 [[nodiscard]] std::string store_origin(IEventRepository& store);
 
 }  // namespace waybill
