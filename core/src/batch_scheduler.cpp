@@ -58,8 +58,8 @@ void BatchScheduler::record(std::vector<Outcome> outcomes) {
     down_ = down_ || !fields_.any();
     paused_.insert(Endpoint::of(fields_, event));
   }
-  // Not the whole rest each time: a transport may encode or send all that it is given. And what it held back though
-  // nothing failed, it would hold back again.
+  // The next round gets only part of the rest, because a transport may encode or send all that it is given. If it held
+  // events back although nothing failed, it would do so again, so no round follows.
   width_ = failed || answered == offered_.size() ? 2 * answered : 0;
 }
 

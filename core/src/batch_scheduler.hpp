@@ -1,5 +1,4 @@
 #pragma once
-// One route's batch, offered to its transport until nothing more of it may go.
 
 #include <cstddef>
 #include <cstdint>
@@ -12,27 +11,27 @@
 
 namespace waybill {
 
-/// True when the event is dead after this outcome.
+/// Returns whether the event is dead after this outcome.
 [[nodiscard]] inline bool is_fatal(const Event& event, const Outcome& outcome) {
   return outcome.kind == Outcome::Kind::rejected ||
          (outcome.kind == Outcome::Kind::retry && std::int64_t{event.retry_count} + 1 >= event.max_retry_count);
 }
 
-/// A transport holds back what stands behind a failure. Where the store would hand those events out again at once,
-/// they are offered again under the same claim, which saves two writes for each. Thread-confined.
+/// Offers a route's batch to its transport in rounds. A transport holds back the events behind a failure. Those that
+/// the store would hand out again at once are offered again under the same claim, saving two writes. Thread-confined.
 class BatchScheduler {
  public:
-  /// `held`: places of events that are not to be offered. Events and request must outlive it.
+  /// `held` lists the indexes of events that must not be offered. The events and the request must outlive it.
   BatchScheduler(std::span<const Event> events, const ClaimRequest& request, std::span<const std::size_t> held);
 
-  /// What to offer now, in the order given; valid until the next call. Empty: it is over.
+  /// Returns the next round in the batch's order, valid until the next call. An empty round ends the batch.
   [[nodiscard]] std::span<const Event> next();
-  /// One outcome for each of those.
+  /// Takes one outcome for each event of that round.
   void record(std::vector<Outcome> outcomes);
 
-  /// One for each event.
+  /// Returns one outcome for each event of the batch.
   [[nodiscard]] std::vector<Outcome>& outcomes() noexcept { return outcomes_; }
-  /// How many events wait for a destination or endpoint that takes nothing now.
+  /// Returns how many events wait for a destination or endpoint that accepts nothing now.
   [[nodiscard]] std::size_t blocked() const;
 
  private:
@@ -41,10 +40,10 @@ class BatchScheduler {
   std::span<const Event> events_;
   const ClaimRequest& request_;
   std::vector<Outcome> outcomes_;
-  std::vector<std::size_t> waiting_;  ///< places, the next one last
+  std::vector<std::size_t> waiting_;  ///< It holds indexes, with the next one last.
   std::vector<std::size_t> offered_;
   std::vector<Event> copies_;
-  std::size_t width_;  ///< of the next round
+  std::size_t width_;  ///< The next round has at most so many events.
   std::size_t held_;
   StoppedAggregates stopped_;
   bool down_{false};

@@ -24,7 +24,7 @@ constexpr auto kBase64Values = [] {
   return values;
 }();
 
-/// Every payload passes here, so an ordinary one must show by its first key. MySQL stores the members in its own order.
+/// Every payload passes here, so the first key must rule out an ordinary one. MySQL may store either member first.
 bool begins_like_binary_payload(std::string_view payload) {
   payload = without_blanks(payload);
   if (!payload.starts_with('{')) return false;
@@ -33,7 +33,7 @@ bool begins_like_binary_payload(std::string_view payload) {
          (payload.substr(1).starts_with(kTypeMember) || payload.substr(1).starts_with(kBytesMember));
 }
 
-/// The values of the two members; nullopt when the payload has other members, or fewer.
+/// Returns the JSON text of the two members, or nullopt if the payload has other members or fewer.
 std::optional<std::pair<std::string_view, std::string_view>> type_and_base64(std::string_view payload) {
   if (!begins_like_binary_payload(payload)) return std::nullopt;
   JsonFields fields = json_fields(payload, 3);
@@ -85,7 +85,7 @@ std::string payload_of(std::string_view content_type, std::string_view bytes) {
   return binary_payload(content_type, bytes);
 }
 
-// It becomes a header, where a type of CloudEvents' own would announce another mode.
+// The type becomes a header, where one of CloudEvents' own types would announce another content mode.
 bool is_content_type(std::string_view type) {
   const std::string_view name = type.substr(0, type.find(';'));
   const std::size_t slash = name.find('/');

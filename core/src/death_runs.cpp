@@ -5,7 +5,7 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kMostDeathRuns = 1000;  // beyond, all are counted anew
+constexpr std::size_t kMostDeathRuns = 1000;  // With more endpoints than this, all counts start again.
 constexpr std::size_t kReasonInWarning = 300;
 
 bool is_worth_a_warning(std::size_t run) {

@@ -21,7 +21,7 @@ bool any_glob_matches(const std::vector<std::string>& globs, std::string_view te
   return std::any_of(globs.begin(), globs.end(), [&](const std::string& glob) { return glob_match(glob, text); });
 }
 
-/// nullptr: an event that was neither delivered nor refused is not counted.
+/// Returns nullptr for an event that was neither delivered nor refused, which is not counted.
 const char* counter_of(Outcome::Kind kind) {
   switch (kind) {
     case Outcome::Kind::delivered:
@@ -42,14 +42,14 @@ std::optional<Timestamp> earlier(std::optional<Timestamp> a, std::optional<Times
   return std::min(*a, *b);
 }
 
-/// For a route's batch, when `left` is what remains of the relay's own budget. Tries begin in the first half of that,
-/// and the last of them may take the whole timeout.
+/// Returns the time for a route's batch, given what is `left` of the relay's budget. Attempts begin in the first half
+/// of that, and the last of them may take the route's whole timeout.
 Duration budget_of(const Route& route, Duration left) {
   return route.budget ? std::min(left, *route.budget) : std::max(left, left / 2 + route.timeout);
 }
 
-/// How long the store itself must keep an event of a paused endpoint away, as claims won't: there was no room to
-/// remember the endpoint, or the store does not heed EndpointLimits.
+/// Returns how long the store must delay an event of a paused endpoint when claims would not skip it, because there was
+/// no room to remember the endpoint or the store ignores EndpointLimits.
 std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* limits, const Event& event,
                                        const Outcome& outcome) {
   constexpr Duration kShortest = std::chrono::seconds{30};
@@ -145,8 +145,8 @@ std::string_view Dispatcher::name_of(std::size_t route) const {
   return route < routes_.size() ? std::string_view{routes_[route].name} : std::string_view{};
 }
 
-// With order by aggregate, an event behind one that goes elsewhere waits until that is settled: the rest of its
-// aggregate is for another claim.
+// With order by aggregate, an event that follows one for another route must wait until that one is settled, so the rest
+// of its aggregate is released for a later claim.
 std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Outcomes& done) const {
   const std::size_t nowhere = routes_.size();
   std::vector<std::vector<Event>> by_route(routes_.size());
@@ -174,7 +174,7 @@ void Dispatcher::deliver(std::vector<Event> claimed, Passes& passes, Clock clock
   clock_ = std::move(clock);
   done.settlements.reserve(claimed.size());
   done.origins.reserve(claimed.size());
-  // Since the claim this relay may have stood still for longer than its lease: then the events are others'.
+  // This relay may have stood still since the claim. If that outlasted the lease, the events belong to others now.
   const Timestamp now = read_clock();
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::vector<std::vector<Event>>& by_route = done.events = split(std::move(claimed), done);
@@ -193,9 +193,9 @@ void Dispatcher::deliver(std::vector<Event> claimed, Passes& passes, Clock clock
   adapt_claims(done.counts, blocked);
 }
 
-// An event that is given back untried (for order, time or a rate) is written twice for nothing, and the next claim
-// would often do the same. Each costs one credit, each attempt earns half of one: so claims exceed one and a half times
-// the attempts by a batch at most. Outages cost none: their breakers keep claims small.
+// An event that is released untried (for order, time or a rate limit) is written twice for nothing, and the next claim
+// would often do the same. Each costs one credit and each attempt earns half of one, so claims exceed 1.5 times the
+// attempts by one batch at most. Outages cost no credit, because their breakers keep claims small.
 void Dispatcher::adapt_claims(const StepResult& result, std::size_t blocked) {
   const auto attempts = static_cast<double>(result.delivered + result.retried + result.rejected);
   const auto wasted = static_cast<double>(result.released - std::min(result.released, blocked));
@@ -206,7 +206,7 @@ std::size_t Dispatcher::deliver_route(std::size_t at, std::span<const Event> eve
                                       Outcomes& done) {
   Route& route = routes_[at];
   const Timestamp started = read_clock();
-  // A claim for several routes may bring one of them more than it takes.
+  // A claim for several routes may bring one of them more events than its gate admits.
   const std::span<const Event> admitted = events.first(std::min(events.size(), pass.events()));
   BatchScheduler scheduler(admitted, options_.claim, route.gate->screen(admitted, started));
   run_batch(scheduler, at, started, budget);
@@ -232,7 +232,7 @@ void Dispatcher::run_batch(BatchScheduler& scheduler, std::size_t at, Timestamp 
     if (left <= budget / 2 || (!routes_[at].budget && left <= routes_[at].timeout) || is_delivery_paused()) return;
     const Timestamp begun = last_time_;
     std::vector<Outcome> outcomes = attempt(at, events, begun, left);
-    // Who may have failed for want of the time that earlier rounds took gets another chance, with all of it.
+    // An event that may have failed only because earlier rounds used up the time is released without losing an attempt.
     const bool cut_short = since(begun) >= left - left / 50;
     for (Outcome& outcome : outcomes)
       if (cut_short && outcome.kind == Outcome::Kind::retry && !outcome.retry_after)
@@ -242,7 +242,7 @@ void Dispatcher::run_batch(BatchScheduler& scheduler, std::size_t at, Timestamp 
   }
 }
 
-// Neighbours of one type and outcome are counted at once.
+// Adjacent events with the same type and outcome are counted in one call.
 void Dispatcher::measure(const Route& route, std::span<const Event> events, std::span<const Outcome> outcomes,
                          Timestamp now) const {
   std::vector<Duration> ages;
@@ -274,7 +274,7 @@ void Dispatcher::log_report(const Route& route, const Gate::Report& report) cons
                              (state.next_try ? "; next try at " + format_time(*state.next_try) : std::string{}));
 }
 
-// Nothing when a batch made the transport throw something else than TransportError: one of its events may be the cause.
+// Returns nullopt if a batch made the transport throw anything but TransportError, since one event may be the cause.
 std::optional<std::vector<Outcome>> Dispatcher::offer(Route& route, std::span<const Event> events,
                                                       Duration budget) const {
   std::vector<Outcome> outcomes;
@@ -294,8 +294,8 @@ std::optional<std::vector<Outcome>> Dispatcher::offer(Route& route, std::span<co
   return outcomes;
 }
 
-// After a batch that made the transport throw, its events go one by one, so that only the one that is the cause pays:
-// also those of the next batches, until there was time for all of one.
+// After a batch has made the transport throw, events are sent one by one, so that only the guilty one loses an attempt.
+// Later batches are sent the same way, until one of them is finished within its time.
 std::vector<Outcome> Dispatcher::attempt(std::size_t at, std::span<const Event> events, Timestamp started,
                                          Duration budget) {
   Route& route = routes_[at];
@@ -349,7 +349,7 @@ void Dispatcher::keep(const Attempted& attempted, const Event& event, const Outc
   done.add(std::move(settlement), attempted.route, event.event_type);
 }
 
-// Due as it was: a scheduled or retried event keeps its place among those.
+// The due time stays, so that a scheduled or retried event keeps its place in the order.
 void Dispatcher::release(const Event& event, Outcomes& done) const {
   done.add(Settlement{token_of(event), Command::release, event.next_retry_time, {}, false}, routes_.size(),
            event.event_type);

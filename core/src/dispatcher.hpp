@@ -1,5 +1,5 @@
 #pragma once
-// The delivering half of a relay: it takes claimed events to their routes, and says what is to be recorded of them.
+// The dispatcher is the delivering half of a relay: it sends claimed events to their routes and returns settlements.
 
 #include "waybill/relay.hpp"
 
@@ -7,50 +7,50 @@ namespace waybill {
 
 class BatchScheduler;
 
-/// The reason of the attempt that Dispatcher::expire() counts.
+/// This reason is recorded for the attempt that Dispatcher::expire() counts.
 inline constexpr std::string_view kLeaseExpired = "lease expired";
 
-/// What became of events, for the store.
+/// Collects what has to be recorded in the store about a batch.
 struct Outcomes {
   struct Origin {
     std::size_t route;
     std::string event_type;
   };
   std::vector<Settlement> settlements{};
-  std::vector<Origin> origins{};  ///< of each of them
-  /// Freeing them takes the lock of the allocator that the store is using: the caller says when.
+  std::vector<Origin> origins{};  ///< There is one for each settlement.
+  /// The caller chooses when to free the events, because that takes the allocator's lock, which the store uses too.
   std::vector<std::vector<Event>> events{};
-  StepResult counts{};  ///< delivered, retried, rejected and released
-  /// If set, it is shown the events of each route with their outcomes, when their batch ended and how long it took.
+  StepResult counts{};  ///< Only delivered, retried, rejected and released are set.
+  /// If set, it is called with each route's events and outcomes, the time when their batch ended, and its length.
   std::function<void(std::span<const Event>, std::span<const Outcome>, Timestamp, Duration)> observer{};
 
   void add(Settlement settlement, std::size_t route, const std::string& event_type);
 };
 
-/// Knows no store. Thread-compatible; request_stop(), and what is const, may be called beside deliver().
+/// It never uses the store. Thread-compatible, but request_stop() and const methods may be called during deliver().
 class Dispatcher {
  public:
-  using Passes = std::vector<Gate::Pass>;    ///< by route
-  using Clock = std::function<Timestamp()>;  ///< the store's time
+  using Passes = std::vector<Gate::Pass>;    ///< It has one element for each route.
+  using Clock = std::function<Timestamp()>;  ///< It returns the store's time.
 
   /// Throws ConfigError for options that contradict each other.
   Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
              LogSink log);
 
-  /// Narrows a claim to the routes that take events now, and to as many as one of them takes.
+  /// Narrows a claim to the routes that accept events now, and its limit to the most that one of them accepts.
   [[nodiscard]] Passes admit(ClaimRequest& request, Timestamp now);
-  /// Whether a route that these were given for has gone down or was paused.
+  /// Returns whether a route that admitted these passes has since gone down or been paused.
   [[nodiscard]] bool is_any_blocked(const Passes& passes) const;
-  /// One settlement for each event; `done` is empty before.
+  /// Adds one settlement for each event to `done`, which must be empty.
   void deliver(std::vector<Event> claimed, Passes& passes, Clock clock, Outcomes& done);
-  /// Gives it back untried.
+  /// Releases the event without an attempt.
   void release(const Event& event, Outcomes& done) const;
-  /// Counts an attempt against an event whose lease has run out, so that one which kills its relay is dead in the end.
-  /// Otherwise it is due at once, so that a crash costs one lease and no more.
+  /// Counts an attempt against an event whose lease has run out, so that one which crashes its relay ends up dead. If
+  /// it has attempts left it is due at once, so that a crash costs no more than one lease.
   void expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const;
-  /// Whether a destination is gone for good, and when one that takes nothing now may be tried again.
+  /// Notes in `result` whether a destination is gone for good, and when a blocked one may be tried again.
   void set_next_due(StepResult& result, Timestamp now) const;
-  /// From now on a batch begins no further event once its gate is paused. Otherwise it finishes, as a route's does.
+  /// Makes a batch start no further event once its gate is paused. By default it finishes, as a route's batch does.
   void let_pause_end_batch() noexcept { pause_ends_batch_ = true; }
   void request_stop() noexcept { stop_.store(true, std::memory_order_relaxed); }
 
@@ -60,16 +60,15 @@ class Dispatcher {
   [[nodiscard]] bool cancels_dead(std::string_view event_type, std::size_t route) const;
 
  private:
-  /// A batch that was given to its route.
   struct Attempted {
     std::size_t route;
     Timestamp now;
     Duration took;
-    const EndpointLimits* limits;  ///< of its claim; may be none
+    const EndpointLimits* limits;  ///< These are the limits of its claim, or nullptr.
   };
 
   Timestamp read_clock() { return last_time_ = clock_(); }
-  /// Not below 0, whatever the clock does.
+  /// The result is never negative, whatever the clock does.
   [[nodiscard]] Duration since(Timestamp time) { return std::max(Duration{0}, read_clock() - time); }
   [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done) const;
   /// Returns BatchScheduler::blocked().
@@ -88,16 +87,16 @@ class Dispatcher {
   void log(LogLevel level, const std::string& line) const;
 
   std::vector<Route> routes_;
-  std::vector<bool> one_by_one_;                ///< by route: whether a batch has made its transport throw
-  std::vector<ConsecutiveDeadLetters> deaths_;  ///< by route
+  std::vector<bool> one_by_one_;  ///< It says for each route whether a batch made its transport throw.
+  std::vector<ConsecutiveDeadLetters> deaths_;
   RelayOptions options_;
-  double credit_;  ///< a claim takes no more events than this: see adapt_claims()
+  double credit_;  ///< A claim takes no more events than this; see adapt_claims().
   std::function<double()> random_;
   ITelemetry& telemetry_;
   LogSink log_;
-  Clock clock_;  ///< of the running delivery
+  Clock clock_;  ///< It is the clock of the delivery that is running.
   Timestamp last_time_{};
-  std::size_t turn_{0};  ///< which route's batch goes first
+  std::size_t turn_{0};  ///< It decides which route's batch goes first.
   bool pause_ends_batch_{false};
   std::atomic<bool> stop_{false};
 };

@@ -10,7 +10,7 @@ namespace {
 constexpr std::size_t kEndpointsShown = 20;
 constexpr std::size_t kSilentForHost = 16;
 constexpr Duration kLongestProbe = std::chrono::minutes{1};  // a worker that hangs must not keep the others out
-constexpr Duration kForgetAfter = std::chrono::minutes{10};  // without an event for it, though one might have gone
+constexpr Duration kForgetAfter = std::chrono::minutes{10};  // if no event came for it while it could have had one
 
 bool pauses_endpoint(const Outcome& outcome) {
   return outcome.endpoint.any() && (outcome.kind == Outcome::Kind::unavailable || outcome.maybe_all);
@@ -30,7 +30,7 @@ std::shared_ptr<const EndpointLimits> EndpointBreakers::limits(std::size_t batch
            std::chrono::abs(now - std::max(entry.heard, entry.breaker.probe_time())) > kForgetAfter;
   });
   if (entries_.empty()) return nullptr;
-  // The host's one probe goes to endpoints that were never asked every other time: their events are not the oldest.
+  // Every other probe of the host is left to endpoints that were never tried, since their events are not the oldest.
   if (turns_.state(now) == Breaker::State::probing) {
     if (std::exchange(newcomer_next_, false))
       turns_.unavailable(now);
@@ -42,7 +42,7 @@ std::shared_ptr<const EndpointLimits> EndpointBreakers::limits(std::size_t batch
   return std::make_shared<const EndpointLimits>(std::move(listed));
 }
 
-// A turn ends by time, not by its probe: there may be no event left for that endpoint.
+// A turn ends by time and not by its probe, because no event may be left for that endpoint.
 void EndpointBreakers::pass_turn(Timestamp now) {
   const auto waits = [&](const auto& one) {
     return one.second.maybe_all && one.second.breaker.state(now) == Breaker::State::probing;

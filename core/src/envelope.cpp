@@ -19,7 +19,7 @@ constexpr std::size_t kColumnWidth = 64;
 constexpr std::string_view kReceiptOrigin = "waybill:origin=";
 constexpr std::string_view kReceiptNumber = " id=";
 
-/// How many characters in front hold no colon but a scheme's: there, RFC 3986 allows none.
+/// Returns the length of the prefix in which RFC 3986 allows no colon, which is 0 if the text has a scheme.
 std::size_t colon_free_prefix(std::string_view text) {
   const std::size_t end = std::min(text.find_first_of("/?#"), text.size());
   const std::string_view scheme = text.substr(0, text.find(':'));
@@ -37,8 +37,8 @@ bool is_own_content_type(std::string_view type) {
   return type != kJsonType && is_json_type(type) && is_content_type(type);
 }
 
-/// Where the header goes if it stands for a core attribute, else nullptr. Id, source and type must be what their column
-/// was made of, so that no header makes an event pass for another.
+/// Returns the member for a header that stands for a core attribute, or else nullptr. Id, source and type count only if
+/// their column was made from them, so that no header can make an event pass for another.
 std::optional<std::string>* core_place(const JsonMember& header, const EventContent& event, Envelope& envelope) {
   const std::string& text = header.text;
   if (header.kind != JsonKind::string || !utf8_length(text)) return nullptr;
@@ -61,7 +61,7 @@ bool may_be_extension(const JsonMember& header, const std::string& source) {
   return name == "dataschema" ? !header.text.empty() : header.kind != JsonKind::null;
 }
 
-/// Gives the header one of CloudEvents' types. False when that has changed it.
+/// Converts the header to one of CloudEvents' types. Returns false if that has changed its value.
 bool give_type(JsonMember& header) {
   if (header.kind == JsonKind::string) {
     if (utf8_length(header.text)) return true;
@@ -141,7 +141,7 @@ Envelope envelope_of(const EventContent& event) {
   Envelope envelope;
   if (!event.event_headers) return envelope;
   auto headers = stored_members(*event.event_headers);
-  if (!headers) return envelope;  // a foreign writer's; nothing to take out of it
+  if (!headers) return envelope;  // Another program has written something that is not an object.
   std::set<std::string> names;
   for (JsonMember& header : *headers) {
     if (auto* place = core_place(header, event, envelope)) *place = header.text;

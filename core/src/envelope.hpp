@@ -1,5 +1,5 @@
 #pragma once
-// Where an event keeps the attributes of its CloudEvent that have no column: what reading and writing agree on.
+// Reading and writing CloudEvents share these rules for where an event keeps the attributes that have no column.
 
 #include <cstdint>
 #include <optional>
@@ -15,46 +15,46 @@
 namespace waybill {
 
 inline constexpr std::string_view kJsonType = "application/json";
-/// Of MySQL's DATETIME.
+/// MySQL's DATETIME holds no earlier time.
 inline constexpr Timestamp kFirstStorableTime = std::chrono::sys_days{std::chrono::year{1000} / 1 / 1};
-/// In front of a header's name: the attribute as it came, where the columns would say another.
+/// A header with this prefix keeps an attribute as it was received, where the columns would give another value.
 inline constexpr std::string_view kKept = "waybill:";
 
-/// The text as URI-reference (RFC 3986): unchanged when it is one, else with percent escapes.
+/// Returns the text as a URI reference (RFC 3986), adding percent escapes only if it is not one already.
 [[nodiscard]] std::string uri_reference(std::string_view text);
-/// Whether the text has the two members of a binary payload and no others, whatever their values.
+/// Returns whether the text has the two members of a binary payload and no others, whatever their values.
 [[nodiscard]] bool looks_like_binary_payload(std::string_view json);
 /// Throws InvalidEvent unless is_content_type() holds.
 void require_content_type(std::string_view type);
 [[nodiscard]] std::optional<std::int32_t> parse_int(std::string_view text);
-/// True when the aggregate does not say it. That there was none is kept where the source stands in for the aggregate.
+/// Returns true if the subject does not follow from the aggregate. An empty one counts if the aggregate is the source.
 [[nodiscard]] bool is_own_subject(const std::string& subject, const EventContent& event);
-/// True for the attributes that columns stand for.
+/// Returns whether the attribute is stored in a column.
 [[nodiscard]] bool has_column(std::string_view attribute);
 
-/// The head of the text, `~` and a digest of `whole`: 64 characters at most. Stores hold these, so it must not change.
+/// Returns the text's start, `~` and a hash of `whole`, in at most 64 characters. It is stored, so it must not change.
 [[nodiscard]] std::string with_digest(std::string_view text, const std::string& whole);
 
-/// What the remark of a received event says.
+/// The remark of a received event holds this receipt.
 struct Receipt {
-  std::string_view origin{};    ///< empty: not known
-  std::string_view first_no{};  ///< the number it had there; empty: it has it still
+  std::string_view origin{};    ///< It is empty if the origin is unknown.
+  std::string_view first_no{};  ///< It is the number at the origin, or empty if the event has kept that.
 };
-/// Refers to the remark; nullopt when that is no receipt.
+/// Returns views into the event's remark, or nullopt if that is not a receipt.
 [[nodiscard]] std::optional<Receipt> receipt_of(const EventContent& event);
 [[nodiscard]] std::string remark_of(const Receipt& receipt);
 
-/// An event's headers as attributes. Refers to the headers.
+/// Presents an event's headers as CloudEvents attributes. The headers must outlive it.
 struct Envelope {
-  // Instead of what the columns say:
+  // Where these are set, they replace the values from the columns.
   std::optional<std::string> id;
   std::optional<std::string> source;
   std::optional<std::string> type;
-  std::optional<std::string> subject;  ///< empty: none
+  std::optional<std::string> subject;  ///< An empty string means that there is no subject.
   std::optional<std::string> time;
   std::optional<std::string> datacontenttype;
-  std::vector<JsonMember> extensions;  ///< strings, integers and booleans, each with its `text`
-  bool exact{true};                    ///< the headers can be read back from all this
+  std::vector<JsonMember> extensions;  ///< They are strings, integers and booleans, each with its `text`.
+  bool exact{true};                    ///< It is true if the headers can be restored from all this.
 };
 [[nodiscard]] Envelope envelope_of(const EventContent& event);
 

@@ -8,11 +8,11 @@
 namespace waybill {
 namespace {
 
-// Events or pages of a step. Fewer than the least save nothing: then it is the commit or the search that takes long.
+// These bound the events or pages of a step. Smaller steps save nothing, as the commit or the search then dominates.
 constexpr std::size_t kLeastOfAStep = 32;
 constexpr std::size_t kMostOfAStep = 200;
 constexpr Duration kWantedStep = std::chrono::milliseconds{5};
-/// Longer than SQLite's own busy handler sleeps when it has waited for a step.
+/// This is longer than SQLite's busy handler sleeps after it has waited for one step.
 constexpr Duration kLeastRestOfAStep = std::chrono::milliseconds{12};
 constexpr Duration kMostRestOfAStep = std::chrono::seconds{1};
 constexpr Duration kLongestTurn = std::chrono::minutes{20};
@@ -71,7 +71,7 @@ void Janitor::resign() {
   if (!turn_.empty()) (void)store_.replace_note(note_, std::exchange(turn_, {}), "");
 }
 
-// One that ends later than any turn can was written by another clock.
+// A turn that ends later than any turn can last was written under a wrong clock, and is ignored.
 bool Janitor::is_anothers(const std::string& turn) {
   const Timestamp now = store_.now();
   return turn != turn_ && end_of_turn(turn) > now && !is_ahead(end_of_turn(turn), now + kLongestTurn);
@@ -92,7 +92,7 @@ bool Janitor::hold_turn() {
   return true;
 }
 
-// A quarter of the time at most: beyond a third, all of waybill's writers on a SQLite file rest for other programs.
+// It works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause for others.
 bool Janitor::go_on_after(Duration took) {
   ended_ = !rest_(std::clamp(3 * took, kLeastRestOfAStep, kMostRestOfAStep)) || !hold_turn();
   return !ended_;
@@ -135,7 +135,7 @@ void Janitor::count_days(std::size_t& total) {
     }
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::invalid) throw;
-    has_days_ = false;  // a table of the user's
+    has_days_ = false;  // An adopted table has no daily counts.
   }
 }
 

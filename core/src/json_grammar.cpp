@@ -1,5 +1,5 @@
-// JSON as RFC 8259's grammar has it, and as the tables take it: numbers of any size, and escapes for half of a
-// surrogate pair. Both libraries refuse those, since they want a value of each; a payload is only handed on.
+// This checks JSON by RFC 8259's grammar, as the tables do: it allows numbers of any size and escapes for half a
+// surrogate pair. Both JSON libraries refuse those because they need each value, but a payload is only passed on.
 
 #include "ascii.hpp"
 #include "quick_json.hpp"
@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view kEscapeLetters = "\"\\/bfnrt";
 constexpr std::string_view kEscapedCharacters = "\"\\/\b\f\n\r\t";
 
-/// Of the \uXXXX that the text begins with.
+/// Returns the value of the \uXXXX escape with which the text begins, if it does.
 std::optional<unsigned> code_unit(std::string_view text) {
   if (text.size() < 6 || !text.starts_with("\\u")) return std::nullopt;
   return detail::parse_number<unsigned>(text.substr(2, 4), 16);
@@ -26,7 +26,7 @@ void put_code_point(std::string& text, unsigned point) {
   while (more-- > 0) text += static_cast<char>(0x80U | ((point >> (6 * more)) & 0x3FU));
 }
 
-/// One walk through one text, without recursion. Each step is false when it has found a fault.
+/// Checks one text without recursion. Each step returns false when it has found a fault.
 class GrammarWalk {
  public:
   GrammarWalk(std::string_view text, std::size_t deepest) : text_(text), deepest_(deepest) {}
@@ -54,7 +54,7 @@ class GrammarWalk {
     return false;
   }
 
-  /// Up to the end of the first scalar, or of the first array or object that is empty.
+  /// Reads to the end of the first scalar, or of the first empty array or object.
   bool value() {
     for (blanks(); next() == '[' || next() == '{'; blanks()) {
       if (closers_.size() == deepest_) return wrong("deeper than " + std::to_string(kMaxJsonDepth) + " levels");
@@ -75,7 +75,7 @@ class GrammarWalk {
                                                 : "a value is expected");
   }
 
-  /// Up to the next value, or the end.
+  /// Reads to the next value or to the end of the text.
   bool behind_value() {
     for (blanks(); !closers_.empty() && skip(closers_.back()); blanks()) closers_.pop_back();
     if (closers_.empty()) return at_ == text_.size() || wrong("there is more text after the value");
@@ -122,7 +122,7 @@ class GrammarWalk {
   std::string_view text_;
   std::size_t deepest_;
   std::size_t at_{0};
-  std::string closers_;  ///< of the arrays and objects that are open
+  std::string closers_;  ///< It holds the closing bracket of each open array and object.
   std::string cause_;
 };
 

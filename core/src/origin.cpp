@@ -12,23 +12,23 @@ namespace {
 
 std::string_view origin_of(const NewEvent& event) { return receipt_of(event).value_or(Receipt{}).origin; }
 
-/// The default is that of every store, and so says nothing of the sender.
+/// Every store has the same default source, so that says nothing about the sender.
 bool has_own_source(const NewEvent& event) {
   static const std::string kDefault = EventContent{}.event_source;
   return event.event_source != kDefault;
 }
 
-/// Whether the event that holds a number is of the same sender as one that comes with it. Where neither origins nor
-/// sources tell, the time does: a relay says the same microsecond each time.
+/// Returns whether `event` comes from the same sender as the stored `holder` of its number. If neither origins nor
+/// sources tell, the time does, because a relay sends the same microsecond each time.
 bool same_sender(const NewEvent& holder, const NewEvent& event) {
   if (holder.event_source != event.event_source) return false;
   const bool same_time = !event.create_time || holder.create_time == event.create_time;
   if (origin_of(holder).empty() || origin_of(event).empty()) return has_own_source(event) || same_time;
   if (origin_of(holder) == origin_of(event)) return true;
-  return has_own_source(event) && same_time && content_difference(holder, event).empty();  // it came by two ways
+  return has_own_source(event) && same_time && content_difference(holder, event).empty();  // It came by two paths.
 }
 
-/// The number of an event whose own is another sender's; made of what same_sender() looks at.
+/// Returns the number for an event whose own belongs to another sender. It hashes what same_sender() compares.
 std::string spare_number(const NewEvent& event, std::string_view origin) {
   std::string identity = event.event_no + '\0' + event.event_source + '\0';
   identity += origin;
@@ -36,7 +36,7 @@ std::string spare_number(const NewEvent& event, std::string_view origin) {
   return with_digest(event.event_no, identity);
 }
 
-/// Without the type of content, which is JSON however it is spelled, and without a subject unless `other` has one.
+/// Drops the content type, which is JSON however it is spelled, and the subject unless `other` has one.
 std::optional<std::string> without_form(const std::optional<std::string>& headers, std::string_view other) {
   auto members = headers ? stored_members(*headers) : std::nullopt;
   if (!members) return headers;
@@ -49,7 +49,7 @@ std::optional<std::string> without_form(const std::optional<std::string>& header
   return members->empty() ? std::nullopt : std::optional{object_of(*members)};
 }
 
-/// The headers as every mode of CloudEvents says them: all values as text.
+/// Returns the headers with numbers and booleans as text, which is the form that all modes of CloudEvents share.
 std::string headers_as_texts(const std::optional<std::string>& headers) {
   JsonLine line{JsonLine::OnBadUtf8::strict, 256};
   if (const auto members = headers ? stored_members(*headers) : std::nullopt)
@@ -61,8 +61,7 @@ std::string headers_as_texts(const std::optional<std::string>& headers) {
   return std::move(line).finish();
 }
 
-/// An event that comes again may come in another mode, or say more than was kept of it: relays without an origin send
-/// no headers.
+/// A repeated event may come in another mode, or with more than was stored: relays without an origin send no headers.
 bool has_headers_of(const NewEvent& holder, const NewEvent& event) {
   if (holder.event_headers == event.event_headers) return true;
   if (origin_of(holder).empty() != origin_of(event).empty() && holder.create_time == event.create_time) return true;
@@ -71,12 +70,12 @@ bool has_headers_of(const NewEvent& holder, const NewEvent& event) {
                    headers_as_texts(without_form(event.event_headers, kept)));
 }
 
-/// Who holds the numbers that some events may get.
+/// Looks up which stored events hold the numbers that a batch may get.
 class NumberPlan {
  public:
   NumberPlan(IEventRepository& store, std::span<const NewEvent> events) {
     std::vector<std::string> numbers;
-    // The spare one even where the event's own is free: its holder may have been purged.
+    // The spare number is looked up even if the event's own is free, since the holder of that may have been purged.
     for (const NewEvent& event : events)
       if (const auto receipt = receipt_of(event)) {
         numbers.push_back(event.event_no);
@@ -84,14 +83,13 @@ class NumberPlan {
       }
     look_up(store, numbers);
     numbers.clear();
-    // It may have come before its store had an origin.
+    // The event may have been received once already, before its store had an origin.
     for (const NewEvent& event : events)
       if (!origin_of(event).empty() && stored_.contains(event.event_no)) numbers.push_back(spare_number(event, ""));
     look_up(store, numbers);
   }
 
-  /// Gives the event its number. True when what append() says of it is final: else another
-  /// sender may have been quicker.
+  /// Gives the event its number. Returns true if append()'s result will be final, as no other sender can take it first.
   bool place(NewEvent& event) const {
     const auto receipt = receipt_of(event);
     if (!receipt) return true;
@@ -152,7 +150,7 @@ class ReceivingBySender final : public ForwardingRepository {
     if (!any_received(events)) return inner_->append(events);
     std::vector<AppendResult> results;
     while (!events.empty()) {
-      // Up to a number that comes again: who holds it is known only when it is committed.
+      // The batch is cut at a repeated number, because its holder is known only after the commit.
       std::unordered_set<std::string_view> numbers;
       std::size_t count = 0;
       while (count < events.size() && numbers.insert(events[count].event_no).second) ++count;
@@ -164,8 +162,8 @@ class ReceivingBySender final : public ForwardingRepository {
   }
 
  private:
-  // It looks before it writes: an event that got its number only after a conflict would stand behind the later ones of
-  // its aggregate.
+  // Numbers are looked up before the append, because an event that was renumbered only after a conflict would be stored
+  // behind the later ones of its aggregate.
   std::vector<AppendResult> receive(std::span<const NewEvent> events, int more_tries) {
     const NumberPlan plan(*inner_, events);
     std::vector<NewEvent> placed(events.begin(), events.end());

@@ -60,7 +60,7 @@ NotedOutages outages_in(std::string_view text) {
   return outages;
 }
 
-/// Both events of an outage have this in their numbers.
+/// The numbers of both events of an outage begin with this text.
 std::string outage_number(const Outage& outage) {
   return "waybill-" + std::to_string(Partitions::hash_of(outage.key)) + "-" +
          std::to_string(outage.paused.value_or(outage.since).time_since_epoch().count());

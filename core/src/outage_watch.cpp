@@ -21,10 +21,10 @@ class OutageWatch::Impl {
 
  private:
   struct Watched : Destination {
-    Gate::Tally noted{};   ///< What the note knows of the gate.
-    Gate::Tally latest{};  ///< As of this look.
+    Gate::Tally noted{};   ///< The note has been updated up to this tally.
+    Gate::Tally latest{};  ///< The current look has read this tally.
     bool has_outage{false};
-    /// When the outage began, for as long as the store refuses to note that.
+    /// It holds the start of the outage for as long as the store refuses to record it.
     std::optional<Timestamp> unnoted_since{};
 
     [[nodiscard]] bool has_delivered() const noexcept { return latest.successes != noted.successes; }
@@ -39,8 +39,8 @@ class OutageWatch::Impl {
 
   LogSink log_;
   std::vector<Watched> watched_;
-  NotedOutages outages_;    ///< The note, with what the store has refused to add to it.
-  bool is_waiting_{true};   ///< A look is wanted after the rest. At first nothing is known.
+  NotedOutages outages_;    ///< It holds the note, plus what the store has refused to add to it.
+  bool is_waiting_{true};   ///< Another look is due after the rest, as at the start.
   bool is_refused_{false};  ///< The last look could not read or write the note.
   Duration rested_{Duration::min()};
   std::string warning_;
@@ -53,7 +53,7 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
     static_cast<Destination&>(one) = std::move(destinations[at]);
     const auto known =
         std::find_if(watched_.begin(), watched_.end(), [&](const Watched& old) { return old.gate == one.gate; });
-    // What a gate has seen before it is watched here, another watch has noted.
+    // Whatever a gate saw before it was watched here has been recorded by another watch.
     one.noted = known != watched_.end() ? known->noted : one.gate->tally();
     if (known != watched_.end()) one.unnoted_since = known->unnoted_since;
   }

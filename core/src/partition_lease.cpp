@@ -10,7 +10,7 @@ namespace waybill {
 namespace {
 
 struct Holding {
-  std::int64_t since{0};  ///< microseconds, as `until`
+  std::int64_t since{0};  ///< Both times are in microseconds.
   std::int64_t until{0};
   std::uint64_t bits{0};
 };
@@ -22,7 +22,7 @@ void read_number(std::string_view& line, Number& number) {
   line.remove_prefix(std::min(static_cast<std::size_t>(end - line.data()) + 1, line.size()));
 }
 
-/// A line each: `SINCE UNTIL BITS OWNER`. Those that have run out, or began by another clock, are left out.
+/// Parses lines of the form `SINCE UNTIL BITS OWNER`, and leaves out leases that have run out or began in the future.
 Holdings living_in(std::string_view note, Timestamp now) {
   Holdings holdings;
   while (!note.empty()) {
@@ -51,7 +51,7 @@ int share_of(const Holdings& holdings, const std::string& owner) {
          (place < Partitions::kCount % holdings.size() ? 1 : 0);
 }
 
-/// `bits`, less or more: as near to `share` of them as those that are `free` allow.
+/// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible.
 std::uint64_t balanced(std::uint64_t bits, std::uint64_t free, int share) {
   while (std::popcount(bits) > share) bits &= bits - 1;
   for (; std::popcount(bits) < share && free != 0; free &= free - 1) bits |= free & ~(free - 1);
@@ -85,7 +85,7 @@ bool PartitionLease::renew(IEventRepository& store) {
     for (const auto& [owner, one] : holdings) taken |= one.bits;
     const int share = share_of(holdings, owner_);
     const std::uint64_t bits = balanced(own.bits, ~taken, share);
-    held_ &= bits & own.bits;  // before anybody can hear that the others are free
+    held_ &= bits & own.bits;  // Stop using partitions before others can see that they are free.
     if (bits != own.bits || Timestamp{Duration{own.until}} - now < length_ * 3 / 4) {
       own = {now.time_since_epoch().count(), (now + length_).time_since_epoch().count(), bits};
       if (!store.replace_note(note_, seen, note_of(holdings))) continue;

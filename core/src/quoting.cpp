@@ -9,7 +9,7 @@
 namespace waybill {
 namespace {
 
-/// First and last code points. The joiners U+200C and U+200D are not among them: scripts and emoji need them.
+/// Each pair is an inclusive range. The joiners U+200C and U+200D are not listed, as scripts and emoji need them.
 constexpr std::array<std::pair<char32_t, char32_t>, 8> kUnprintable{{
     {0x0000, 0x001F},  // C0
     {0x007F, 0x009F},  // DEL, and C1, which some terminals obey as well
@@ -50,7 +50,7 @@ char upper_hex_digit(unsigned value) { return "0123456789ABCDEF"[value & 15U]; }
 
 bool is_plain_in_shell(char c) { return is_alnum(c) || std::string_view("_-+.,:/@").find(c) != std::string_view::npos; }
 
-/// By printf, as dash has no $'…'. Only line feeds at the end need that: $(…) drops them.
+/// It uses printf because dash has no $'…'. Only final line feeds need that form, since $(…) drops them.
 std::string spelled_for_shell(std::string_view text) {
   const std::size_t end = text.find_last_not_of('\n') + 1;
   std::string word = "\"$(printf -- '";

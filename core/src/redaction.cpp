@@ -31,7 +31,7 @@ std::string_view up_to(std::string_view text, std::string_view marks) {
   return text.substr(0, text.find_first_of(marks));
 }
 
-/// What follows `front`, with which the text begins, and the mark behind that.
+/// Returns what follows the prefix `front` and the one separator after it.
 std::string_view behind_mark(std::string_view text, std::string_view front) {
   return text.substr(std::min(front.size() + 1, text.size()));
 }
@@ -42,7 +42,7 @@ Views pieces_between(std::string_view text, std::string_view marks) {
   return pieces;
 }
 
-/// Any text, cut where a URL would be. All are views into it.
+/// Cuts any text where a URL would be cut. All members are views into it.
 struct UrlPieces {
   explicit UrlPieces(std::string_view whole)
       : text(whole), scheme(up_to(whole, ":")), rest(behind_mark(whole, scheme)) {
@@ -93,7 +93,7 @@ struct UrlPieces {
   bool has_port{false};
 };
 
-/// As tokens do and names don't: letters, digits and capitals are mixed, or go on for long without a new word.
+/// Tells tokens from names: a token mixes letters, digits and capitals, or goes on for long without a new word.
 bool looks_random(std::string_view escaped) {
   constexpr std::size_t kShortest = 16;
   constexpr std::size_t kLongestWord = 19;
@@ -114,7 +114,7 @@ bool looks_random(std::string_view escaped) {
   return text.size() >= kShortest && (jumps > kMostJumps || word > kLongestWord);
 }
 
-/// Everything from behind the scheme to the last @: nobody knows where the password ends.
+/// Hides everything from the scheme to the last @, because nobody knows where the password ends.
 void add_possible_password(const UrlPieces& url, Views& secrets) {
   const std::size_t at = url.text.rfind('@');
   if (at == kAbsent) {
@@ -134,7 +134,7 @@ void add_login(const UrlPieces& url, Views& secrets) {
     secrets.push_back(password);
 }
 
-/// A key may start behind any ? or &, a value ends at & only: either may stand unescaped where it should not.
+/// A key may start after any ? or &, but a value ends only at &, since either may be unescaped by mistake.
 void add_secret_values(std::string_view text, Views& secrets) {
   constexpr std::string_view kMarks = "?&";
   for (std::size_t mark = text.find_first_of(kMarks); mark < text.size(); mark = text.find_first_of(kMarks, mark + 1)) {
@@ -147,7 +147,7 @@ void add_secret_values(std::string_view text, Views& secrets) {
   }
 }
 
-/// The login of an option's own URL, as a proxy's. It may be escaped, lack its scheme, or hold an & that isn't escaped.
+/// Hides the login of a URL in an option, such as a proxy. It may be escaped, lack a scheme, or hold an unescaped &.
 void add_inner_login(std::string_view query, Views& secrets) {
   const char* begin = nullptr;
   for (const std::string_view option : pieces_between(query, "&")) {
@@ -179,7 +179,7 @@ void add_secret_path(const UrlPieces& url, Views& secrets) {
   for (const std::string_view option : pieces_between(url.query, "&"))
     if (const std::string_view key = up_to(option, "="); key == "hide_path") wish = behind_mark(option, key);
   if (wish == "no") return;
-  if (wish != "auto") secrets.push_back(url.path.substr(1));  // a mistyped yes, too
+  if (wish != "auto") secrets.push_back(url.path.substr(1));  // A mistyped yes hides it too.
   for (const std::string_view segment : pieces_between(url.path, "/"))
     if (looks_random(segment)) secrets.push_back(segment);
 }
@@ -195,7 +195,7 @@ void add_unknown_options(std::string_view query, const std::function<bool(std::s
   }
 }
 
-/// Of the words of exec:, which may be URLs or USER:PASSWORD@HOST.
+/// Hides secrets in the arguments of exec:, which may be URLs or USER:PASSWORD@HOST.
 void add_arguments(std::string_view command, Views& secrets) {
   for (const std::string_view word : pieces_between(command, " ")) {
     if (!has_part(up_to(word, "@"), ":")) continue;
@@ -255,7 +255,7 @@ std::string without_secrets(std::string_view message) {
     add_credentials(UrlPieces{url.substr(0, url.find_last_not_of("'\"`).,:;") + 1)}, secrets);
     left = from_first_url(left.substr(url.size()));
   }
-  // No secret is the placeholder of advice, as in zmq+pub://HOST:PORT.
+  // A placeholder in a piece of advice, as in zmq+pub://HOST:PORT, is not a secret.
   std::erase_if(secrets, [](std::string_view one) { return one.starts_with("PORT"); });
   return with_stars(message, std::move(secrets));
 }

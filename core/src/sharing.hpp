@@ -1,5 +1,4 @@
 #pragma once
-// A runner's PartitionLease, for all its threads.
 
 #include <algorithm>
 #include <atomic>
@@ -13,23 +12,23 @@
 
 namespace waybill {
 
-/// Thread-safe; keep() is for one thread.
+/// Shares a runner's PartitionLease among its threads. Thread-safe, but only one thread may call keep().
 class Sharing {
  public:
-  /// With the time to the next renewal, a dead relay's partitions are another's within `lease`, that of its events.
+  /// The partition lease is shorter than the events' `lease`, so a dead relay's partitions are taken over within that.
   Sharing(std::string_view group, Duration lease, std::function<void()> on_change, LogSink log)
       : length_(lease * 2 / 3),
         lease_(group, unique_owner(), length_),
         on_change_(std::move(on_change)),
         log_(std::move(log)) {}
 
-  /// Between two renewals.
+  /// Returns the time between two renewals.
   [[nodiscard]] Duration interval() const noexcept {
     return std::min<Duration>(length_ / 8, std::chrono::milliseconds{250});
   }
   [[nodiscard]] Partitions held() const { return steady_time() < good_until_.load() ? lease_.held() : Partitions{0}; }
 
-  /// True: it holds its whole share, and held it before. Throws StorageError.
+  /// Returns true if the relay holds its whole share and nothing has changed. Throws StorageError.
   bool renew(IEventRepository& store) {
     const std::lock_guard lock(mutex_);
     const Partitions before = held();
@@ -45,7 +44,7 @@ class Sharing {
     return false;
   }
 
-  /// Workers without a partition ask the store little: this tells of one that is away, or refuses the note.
+  /// Renews and logs errors. Workers without a partition rarely use the store, so they would not notice its failure.
   void keep(IEventRepository& store) {
     try {
       renew(store);
@@ -61,7 +60,7 @@ class Sharing {
     try {
       lease_.resign(store);
     } catch (const StorageError&) {
-      // The lease runs out.
+      // The lease will run out by itself.
     }
   }
 

@@ -1,5 +1,4 @@
 #pragma once
-// RelayOptions::side_by_side with a thread.
 
 #include <condition_variable>
 #include <exception>
@@ -10,7 +9,7 @@
 
 namespace waybill {
 
-/// Thread-confined. Its thread starts with the first run().
+/// Implements RelayOptions::side_by_side with a thread, which starts at the first run(). Thread-confined.
 class SideThread {
  public:
   using Task = std::function<void()>;
@@ -24,7 +23,7 @@ class SideThread {
   SideThread(const SideThread&) = delete;
   SideThread& operator=(const SideThread&) = delete;
 
-  /// Returns, or throws as `here` does, when both have ended. `beside` must not throw.
+  /// Runs both tasks at once and waits for both. It rethrows what `here` throws; `beside` must not throw.
   void run(const Task& here, const Task& beside) {
     if (!thread_.joinable()) thread_ = std::thread([this] { serve(); });
     hand_over(&beside, false);

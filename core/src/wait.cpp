@@ -19,11 +19,11 @@ std::optional<Timestamp> start_of_lease(const Wait& wait, Timestamp now) {
   return fits ? wait.changed : std::nullopt;
 }
 
-// The claim is the later one when the clock went back between it and the settlement.
+// The claim's time is the later one if the clock was set back between the claim and the settlement.
 std::optional<Timestamp> start_of_wait(const Wait& wait, Timestamp now) {
   if (wait.status == Status::in_progress) return start_of_lease(wait, now);
   if (wait.status == Status::pending && !wait.claimed && !wait.has_failed) return std::nullopt;
-  // A retry time before its claim was reckoned by the new clock. A release hands back a time of the old one.
+  // A retry time before its claim was computed by the new clock, whereas a release keeps a time of the old one.
   if (wait.status == Status::failed && wait.claimed > wait.end) return wait.changed;
   return std::max(wait.changed, wait.claimed);
 }

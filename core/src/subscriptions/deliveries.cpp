@@ -28,7 +28,7 @@ bool may_be(const EventFilter& filter, Status status) {
          std::find(filter.statuses.begin(), filter.statuses.end(), status) != filter.statuses.end();
 }
 
-/// Whether the subscription will get an event that it has not been given. The event's payload need not be there.
+/// Returns whether the subscription will get an event that it has not been given yet. The payload may be missing.
 bool is_coming(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
   const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
@@ -62,7 +62,7 @@ std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Defini
     delivery.reason = Takers(mark->second).reason(definition.id);
     given.push_back(event.id);
   }
-  // The queue first: on a server a delivery may move on between two questions.
+  // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
   for (const Id event : tables.queued_among(definition.id, given)) found[event] = {};
   for (const Held& row : tables.held_among(definition.id, given)) found[row.event] = delivery_of(row);
   // A delivery is cancelled with its event, whether a relay has seen that yet or not.
@@ -149,7 +149,7 @@ EventFilter content_of(EventFilter filter) {
   return filter;
 }
 
-// Unfinished ones are few, mostly, and found by their own rows.
+// Unfinished deliveries are usually few, so they are found through their own rows and not through the events.
 Found find_some(Transaction& txn, const Definition& definition, const EventFilter& filter, const Page& page,
                 std::optional<Ids>& coming) {
   Tables& tables = txn.tables;

@@ -9,8 +9,8 @@
 namespace waybill::subscribed {
 namespace {
 
-/// Of the first deliveries that were queued longer than `max_age` ago, each expires, or is given the later time from
-/// which its age really counts. Returns how many have expired.
+/// Expires deliveries that were queued more than `max_age` ago, unless their age really counts from a later time, which
+/// is then stored. Returns how many have expired.
 std::size_t expire_some(Transaction& txn, Id subscription, Duration max_age, const Ids& queued, const Ids& held) {
   Tables& tables = txn.tables;
   const Timestamp before = txn.now - max_age;
@@ -75,7 +75,7 @@ std::size_t Subscriptions::expire() {
     for (;;) {
       Ids queued;
       Ids held;
-      // Searched without the lock: mostly none is so old.
+      // The search takes no write lock, because usually no delivery is so old.
       read_txn(store_, catalog, [&](Transaction& txn) {
         queued = txn.tables.queued_before(one.id, txn.now - max_age, kRowsAtOnce);
         held = events_of(txn.tables.held_before(one.id, txn.now - max_age, kRowsAtOnce));

@@ -9,7 +9,7 @@
 namespace waybill::subscribed {
 namespace {
 
-// The bounds of one transaction, for which other writers may have to wait.
+// These limit one transaction, because other writers may have to wait for it.
 constexpr std::size_t kFanOutEvents = 1000;
 constexpr std::size_t kFanOutBytes = 4U << 20;
 constexpr std::size_t kFanOutDeliveries = 10'000;
@@ -26,7 +26,7 @@ class Offer {
   void queue(Id subscription, const Event& event) {
     queues_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
   }
-  /// For an event that was offered before.
+  /// Gives the subscription an event that has a mark already.
   void give(Id subscription, const Event& event, std::string takers) {
     Takers(takers).set(subscription, Takers::Fate::given);
     mark(event.id, std::move(takers));
@@ -49,7 +49,7 @@ class Offer {
   std::map<std::pair<Id, Timestamp>, Ids> queues_;
 };
 
-/// One call of fan_out().
+/// Holds the state of one call of fan_out().
 class FanOut {
  public:
   FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), ids_(ids) {}
@@ -72,13 +72,12 @@ class FanOut {
   }
 
  private:
-  /// What is known of an id.
   struct Item {
-    std::optional<Event> event{};  ///< Without its payload.
-    std::string mark{};            ///< As it is to be.
-    Ids takers{};                  ///< The subscriptions that are to get the event now.
-    Ids losers{};                  ///< Those that may still wait for an event that had this id and is gone.
-    Ids cancellers{};              ///< Those that may still wait for this event, though it was withdrawn.
+    std::optional<Event> event{};  ///< Its payload is dropped.
+    std::string mark{};            ///< This is the text that will be stored.
+    Ids takers{};                  ///< These subscriptions get the event now.
+    Ids losers{};                  ///< These may still wait for an event that had this id and is gone.
+    Ids cancellers{};              ///< These may still wait for this event, though it was withdrawn.
     bool has_old_mark{false};      ///< The mark is that of an event that is gone.
     bool is_new{false};
     bool is_restored{false};
@@ -212,14 +211,14 @@ class FanOut {
 
   Transaction& txn_;
   Tables& tables_;
-  Ids& ids_;  ///< In order, and each once.
+  Ids& ids_;  ///< They are sorted and unique.
   bool with_time_{tables_.has_fixed_create_time()};
   Ids changed_;
   std::unordered_map<Id, Event> read_;
   std::unordered_map<Id, Item> items_;
 };
 
-/// The marks of those events that were offered. The ids of the others are added to `unoffered`.
+/// Returns the marks of the events that were offered, and adds the ids of the others to `unoffered`.
 Marks marks_of_offered(Tables& tables, const std::vector<Event>& events, Ids& unoffered) {
   Marks marks = marks_among(tables, ids_in(events));
   const bool with_time = tables.has_fixed_create_time();

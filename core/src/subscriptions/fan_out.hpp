@@ -1,5 +1,5 @@
 #pragma once
-// How deliveries follow their events: one rule compares an event with its mark, and makes the queues agree.
+// Fan-out gives events to subscriptions. One rule compares an event with its mark and makes the queues agree:
 //
 //   the event has no mark            it is offered to all subscriptions, and marked
 //   it is gone, or is another one    its unfinished deliveries are lost, and its mark is erased
@@ -14,7 +14,7 @@
 
 namespace waybill::subscribed {
 
-/// Whether fan_out() has work without being given any ids.
+/// Returns whether fan_out() has work even without being given any ids.
 [[nodiscard]] bool has_news(Transaction& txn);
 /// Applies the rule to a bounded number of events: those behind the tail, the changed ones, and `found`, which keeps
 /// the ids that are left for the next call. Returns true when there may be more to do.

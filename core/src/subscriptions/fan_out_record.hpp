@@ -1,5 +1,5 @@
 #pragma once
-// The text of a mark: which event it stands for, and which subscriptions were given that event.
+// A mark is an event's fan-out record. Its text says which event it stands for and which subscriptions got that event.
 //
 // It begins with `~` if deliveries were cancelled together with the event. Eight letters follow, a fingerprint of the
 // event; the marks of earlier releases have none, and fit any event. Then comes the id of each subscription with one
@@ -11,13 +11,13 @@
 
 namespace waybill::subscribed {
 
-/// The text of a mark for this event that names no subscription yet.
+/// Returns the text of a mark for this event that names no subscription yet.
 [[nodiscard]] std::string new_mark(const Event& event, bool with_time);
-/// Whether the mark is this event's, and not that of an earlier event with the same id.
+/// Returns whether the mark is this event's, and not that of an earlier event with the same id.
 [[nodiscard]] bool is_mark_of(std::string_view takers, const Event& event, bool with_time);
 
 using Marks = std::unordered_map<Id, std::string>;
-/// The texts of those events that have a mark.
+/// Returns the text for each of the events that has a mark.
 [[nodiscard]] Marks marks_among(Tables& tables, Tables::IdList events);
 
 /// Reads and changes the subscriptions in a mark's text, which must outlive it. A delivery that is neither queued nor
@@ -28,9 +28,9 @@ class Takers {
 
   explicit Takers(std::string& text) : text_(text) {}
   [[nodiscard]] std::optional<Fate> find(Id subscription) const;
-  /// Those whose deliveries may be unfinished.
+  /// Returns the subscriptions whose deliveries may be unfinished.
   [[nodiscard]] Ids given() const;
-  /// Empty when none was given with its fate.
+  /// Returns the reason that was recorded with the fate, or an empty string.
   [[nodiscard]] std::string reason(Id subscription) const;
   /// Appends a subscription that is not among them.
   void add(Id subscription);
@@ -41,8 +41,8 @@ class Takers {
  private:
   struct Entry {
     Id subscription{0};
-    std::size_t fate{0};  ///< The place of that character.
-    std::size_t end{0};   ///< The place behind its reason.
+    std::size_t fate{0};  ///< It is the index of the fate's character.
+    std::size_t end{0};   ///< It is the index just after the reason.
   };
   [[nodiscard]] std::optional<Entry> entry_from(std::size_t place) const;
   [[nodiscard]] std::optional<Entry> entry_of(Id subscription) const;

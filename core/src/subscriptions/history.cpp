@@ -31,7 +31,7 @@ std::array<char, 2> history_fingerprint(const Event& event, bool with_time) {
   return {letter(hash >> 48U), letter(hash >> 32U)};
 }
 
-/// Valid UTF-8 on one line, cut between two characters.
+/// Returns the start of the answer as one line of valid UTF-8, cut between two characters.
 std::string start_of_answer(std::string_view answer) {
   std::string start(answer.substr(0, kAnswerBytes + 4));
   std::replace_if(
@@ -67,7 +67,7 @@ struct HistoryLine {
   std::string_view events{};
   std::string_view answer{};
 
-  /// nullopt: somebody has changed it by hand. The history is for people, so no delivery may fail for that.
+  /// Returns nullopt for a line that was edited by hand. The history is only for people, so it must fail no delivery.
   [[nodiscard]] static std::optional<HistoryLine> parse(std::string_view text) {
     std::array<std::int64_t, 4> numbers{};
     for (std::int64_t& number : numbers) {
@@ -126,7 +126,7 @@ bool drop_old_lines(std::string& page, Timestamp before, std::optional<Timestamp
   return std::exchange(page, kept).size() != kept.size();
 }
 
-/// Whether the ring may have a line that is older than `before`.
+/// Returns whether the ring may have a line that is older than `before`.
 bool reaches_before(Transaction& txn, Id subscription, std::size_t ring, Timestamp before) {
   const Progress* progress = txn.progress(subscription);
   if (progress == nullptr) return false;
@@ -219,7 +219,7 @@ void BatchHistory::record(Transaction& txn, Id subscription) const {
 }
 
 std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition, const Event& event) {
-  // The state first: on a server its lines may move to a page between two questions, and are then seen twice.
+  // The state is read first: on a server its lines may move to a page meanwhile, and are then seen twice, not missed.
   const Progress* progress = txn.progress(definition.id);
   if (progress == nullptr) return {};
   const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
@@ -283,7 +283,7 @@ void Subscriptions::forget_history(Timestamp before) {
   if (!any()) return;
   Catalog catalog;
   std::vector<std::pair<Id, std::size_t>> rings;
-  // Searched without the lock, and written only where something is so old.
+  // The search takes no write lock, and only rings with such old lines are written.
   read_txn(store_, catalog, [&](Transaction& txn) {
     rings.clear();
     for (const Definition& one : catalog.all())

@@ -1,6 +1,6 @@
 #pragma once
-// The history of a subscription's attempts: lines of text in two rings of pages, one for deliveries that arrived and
-// one for all others, so that no number of successes pushes a failure out.
+// A subscription's history of attempts is lines of text in two rings of pages, one for successful deliveries and one
+// for all other attempts, so that no number of successes pushes a failure out.
 //
 // A line stands for the events of one batch that had the same answer. The newest lines ride in the subscription's
 // state, which each batch writes anyway, and become a page when they fill one. So the history costs no commit and few
@@ -13,9 +13,9 @@ namespace waybill::subscribed {
 
 /// SQLite keeps a row of this size within its page; a longer one would take a page of its own.
 inline constexpr std::size_t kHistoryPageBytes = 900;
-inline constexpr Id kPagesOfRing = 256;  ///< A power of two.
+inline constexpr Id kPagesOfRing = 256;  ///< It must be a power of two.
 
-/// The lines for the attempts of one batch. It knows no store, so the thread that delivers can fill it.
+/// Collects the lines for the attempts of one batch. It uses no store, so the delivering thread can fill it.
 class BatchHistory {
  public:
   struct Attempts {
@@ -27,7 +27,7 @@ class BatchHistory {
 
   /// `outcomes` are those of the events. One that was not attempted is left out.
   void add(const Attempts& attempts, std::span<const Event> events, std::span<const Outcome> outcomes);
-  /// The lease under which the events were being delivered has run out.
+  /// Adds the events of a batch whose lease has run out.
   void add_expired(const Attempts& attempts, std::span<const Event> events);
   /// Appends the lines to the subscription's history, whose oldest pages make room.
   void record(Transaction& txn, Id subscription) const;
@@ -40,7 +40,7 @@ class BatchHistory {
   Timestamp time_{};
 };
 
-/// The newest attempts to deliver the event, the first one first.
+/// Returns the newest attempts to deliver the event, oldest first.
 [[nodiscard]] std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition,
                                                         const Event& event);
 /// Erases all pages of a subscription that is being removed.

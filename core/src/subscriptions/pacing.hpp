@@ -1,5 +1,5 @@
 #pragma once
-// When a relay does the work that no event calls for. All times are the stopwatch's.
+// These classes time a relay's periodic work. All times are the stopwatch's.
 
 #include <utility>
 
@@ -36,7 +36,7 @@ class Paced {
   }
   [[nodiscard]] bool is_hurrying() const noexcept { return is_hurrying_; }
 
-  /// How long until its next step; nullopt when only a commit calls for one.
+  /// Returns the time until the next step, or nullopt if only a commit would call for one.
   [[nodiscard]] std::optional<Duration> left(Commits commits, Duration time) const {
     return is_midway_ || !commits || commits != begun_at_ ? std::optional(timer_.left(time)) : std::nullopt;
   }

@@ -23,7 +23,7 @@ void take(Claim& claim, Id subscription, const Event& stored, Held row, bool hel
   state.retry_count = row.attempts;
   state.max_retry_count = attempts.value_or(stored.max_retry_count);
   state.last_publish_time = claim.time;
-  // By this a broker tells another attempt from another subscription's copy and from a replay.
+  // This lets a broker tell a repeated attempt from another subscription's copy and from a replay.
   state.locked_by =
       "subscription " + std::to_string(subscription) + '-' + std::to_string(row.queued.time_since_epoch().count());
   static_cast<DeliveryState&>(claim.events.emplace_back(stored)) = std::move(state);
@@ -31,8 +31,8 @@ void take(Claim& claim, Id subscription, const Event& stored, Held row, bool hel
   claim.held.push_back(held);
 }
 
-/// Whether another crash of its relay would make it dead. It then goes in a batch of its own, so that an event which
-/// kills relays takes no other with it.
+/// Returns whether one more crash of its relay would make the delivery dead. It then goes in a batch of its own, so
+/// that an event which crashes relays takes no other with it.
 bool is_suspect(const Held& row, std::int32_t most_attempts) {
   return row.reason == kLeaseExpired && row.attempts > 0 && row.attempts + 1 >= most_attempts;
 }
@@ -85,7 +85,7 @@ DeadHead Queue::dead_head() {
   return progress != nullptr && progress->terms == kSkipping ? DeadHead::skip : DeadHead::block;
 }
 
-// Who stands behind whom was decided under the terms before.
+// When the ordering settings change, blocked deliveries are freed, because the old settings decided what blocks them.
 void Queue::adopt_terms(const ClaimRequest& request) {
   const std::string_view terms = request.ordering == Ordering::none    ? kUnordered
                                  : request.dead_head == DeadHead::skip ? kSkipping
@@ -96,8 +96,8 @@ void Queue::adopt_terms(const ClaimRequest& request) {
   tables_.free_held(id_, txn_.now);
 }
 
-// Each that is due with those behind it. One that is due though an earlier one waits was freed or revived: it goes
-// behind that one again.
+// Returns each due delivery together with those that wait behind it. One that is due although an earlier one still
+// waits was freed or revived, and is put behind that one again.
 std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector<Held>& due, std::size_t most) {
   std::vector<Held> taken;
   std::vector<Held> demoted;
@@ -123,7 +123,7 @@ std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector
   return taken;
 }
 
-/// By aggregate, the first held delivery of those that have any.
+/// Returns the first held delivery of each of these aggregates that has one.
 std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const std::vector<Held>& rows) {
   std::unordered_map<Id, Id> first;
   if (rows.empty() || tables_.held(id_, {1}).empty()) return first;
@@ -134,7 +134,7 @@ std::unordered_map<Id, Id> Queue::blockers(const ClaimRequest& request, const st
   return first;
 }
 
-/// In id order. Says in `claim` what is left.
+/// Returns the candidates in id order, and notes in `claim` whether and when there is more.
 std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::uint64_t turn, Claim& claim) {
   const bool ordered = request.ordering == Ordering::aggregate;
   const Timestamp now = txn_.now;
@@ -159,12 +159,12 @@ std::vector<Queue::Candidate> Queue::choose(const ClaimRequest& request, std::ui
   if (!due.empty())
     std::sort(candidates.begin(), candidates.end(),
               [&](const auto& a, const auto& b) { return tables_.is_before(a.row.event, b.row.event); });
-  // With order the earliest go: one that is held may follow one that is queued.
+  // With ordering the earliest must be kept, since a held delivery may follow a queued one.
   candidates.resize(std::min(candidates.size(), request.limit));
   return candidates;
 }
 
-/// The events of the first candidates: as many as fit the claim's bytes, and none from the first that has changed.
+/// Reads the events of the first candidates, until the claim's bytes are reached or an event has changed.
 std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const ClaimRequest& request,
                                       EventCache& cache) {
   Ids ids;
@@ -206,7 +206,7 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
 
   std::vector<Held> waiting;
   Ids leaving;
-  std::unordered_set<Id> stopped;  // aggregates of which one of this claim waits
+  std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
   claim.events.reserve(events.size());
   for (std::size_t at = 0; at < events.size(); ++at) {
     Candidate& one = candidates[at];
@@ -247,7 +247,7 @@ Claim Queue::claim_of(const Ids& batch, std::optional<std::int32_t> attempts) {
   return claim;
 }
 
-/// The events whose deliveries are still the claim's. One may have been cancelled, expired or lost
+/// Returns the events whose deliveries still belong to the claim. One may have been cancelled, expired or lost
 /// meanwhile: a failure must not bring it back, and a success must not finish another event with the same id.
 std::unordered_set<Id> Queue::still_claimed(const Claim& claim) {
   const Progress* progress = txn_.progress(id_);
@@ -367,7 +367,7 @@ void Queue::hold(const std::vector<Held>& rows, const Ids& from_queue) {
   tables_.dequeue(id_, from_queue);
 }
 
-// The first of each may have lost what it stood behind.
+// Makes the first held delivery of each aggregate due, if what blocked it is gone.
 void Queue::promote(const std::set<Id>& aggregates) {
   const Progress* progress = txn_.progress(id_);
   if (progress == nullptr || progress->terms == kUnordered) return;

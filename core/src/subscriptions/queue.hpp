@@ -1,10 +1,10 @@
 #pragma once
-// The deliveries of one subscription: which go next, and what their outcomes change.
+// A Queue decides which deliveries of one subscription go next, and records their outcomes.
 //
-// A delivery is queued until it is finished, which costs one small row and nothing for a claim: a relay leases the
-// whole subscription. Only one that fails, has to wait for a time or stands behind such a one is held, with a state.
-// With order, of an aggregate's held deliveries the first has a time or is dead, and the others have none: so a claim
-// never meets what is blocked twice.
+// A delivery is queued until it is finished. That costs one small row, and a claim writes none, because a relay leases
+// the whole subscription. Only a delivery that fails, waits for a time, or is behind such a one is held, with a state.
+// With ordering, only the first held delivery of an aggregate has a due time or is dead, so claims never read a blocked
+// delivery twice.
 
 #include <unordered_map>
 #include <unordered_set>
@@ -14,13 +14,12 @@
 
 namespace waybill::subscribed {
 
-/// The events that the claims of one transaction read, each once.
+/// Caches the events that the claims of one transaction read.
 class EventCache {
  public:
   explicit EventCache(Tables& tables, bool payloads = true) : tables_(tables), payloads_(payloads) {}
 
-  /// The events of these ids, until they have `most_bytes`; the list is shorter than `ids` then. It has nullptr for one
-  /// that is gone.
+  /// Returns the events in the order of `ids`, with nullptr for one that is gone. It stops early at `most_bytes`.
   [[nodiscard]] std::vector<const Event*> read(const Ids& ids, std::size_t most_bytes);
 
  private:
@@ -32,37 +31,37 @@ class EventCache {
 /// Puts nullptr in place of the events that are not those that were offered under their ids.
 void forget_replaced(Tables& tables, std::vector<const Event*>& events);
 
-/// Whether the delivery may not be attempted as it is, because of what has become of its event as EventCache read it.
+/// Returns true if the delivery must not be attempted, because its event is gone or was withdrawn before it began.
 [[nodiscard]] inline bool has_changed(const Event* event, const Held& delivery) noexcept {
   return event == nullptr || (is_withdrawn(*event) && !has_begun(delivery));
 }
 
 struct Claim {
-  std::vector<Event> events{};  ///< in id order, each with the state of this delivery
-  std::vector<Held> rows{};     ///< of each of them, as it is or would be held
-  std::vector<bool> held{};     ///< whether it is
-  Timestamp time{};             ///< When it was made.
-  std::uint64_t given_up{0};    ///< Progress::given_up() at that time.
+  std::vector<Event> events{};  ///< They are in id order, each with the state of this delivery.
+  std::vector<Held> rows{};     ///< Each event has the row that is or would be held for it.
+  std::vector<bool> held{};     ///< It says whether that row is held now.
+  Timestamp time{};
+  std::uint64_t given_up{0};  ///< It is Progress::given_up() at the time of the claim.
   bool more{false};
   std::optional<Timestamp> next_due{};
 };
 
-/// Lives within a transaction.
+/// It must not outlive its transaction.
 class Queue {
  public:
   Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}
 
-  /// By `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`; the caller takes the lease.
+  /// Obeys `limit`, `max_bytes`, `ordering`, `dead_head` and `retry_percent`. The caller takes the lease.
   [[nodiscard]] Claim claim(const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
                             std::uint64_t turn);
-  /// The claim of another relay, as far as its deliveries are unfinished. Its events have no payloads.
+  /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
   [[nodiscard]] Claim claim_of(const Ids& batch, std::optional<std::int32_t> attempts);
-  /// Of a claim's events. Returns the places of the settlements that have made one dead.
+  /// Records the outcomes of a claim. Returns the indexes of the settlements that made a delivery dead.
   std::vector<std::size_t> settle(const Claim& claim, std::span<const Settlement> settlements);
 
-  /// Due now, with all attempts.
+  /// Makes the deliveries due now, with all their attempts.
   void revive(std::vector<Held> rows);
-  /// Finishes them undelivered.
+  /// Finishes the deliveries without delivering them, and records that fate in their marks.
   void give_up(const Ids& queued, const std::vector<Held>& held, Takers::Fate fate, std::string_view reason = {});
   /// Cancels the deliveries of these events that have not begun.
   void withdraw(const Ids& events);

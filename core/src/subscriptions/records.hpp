@@ -1,5 +1,5 @@
 #pragma once
-// What the texts in ISubscriptionTables say. Readers pass over members that they do not know.
+// These records are stored as the texts of ISubscriptionTables. Readers ignore members that they do not know.
 
 #include <array>
 #include <optional>
@@ -16,26 +16,26 @@ using Id = Tables::Id;
 using Ids = Tables::Ids;
 using Held = Tables::Held;
 
-/// Of all subscriptions of a store.
+/// Holds the state that all subscriptions of a store share.
 struct Head {
-  std::int64_t turn{0};      ///< one more with each transaction
-  std::int64_t revision{0};  ///< changes with the definitions
+  std::int64_t turn{0};      ///< It rises by one with each transaction that writes.
+  std::int64_t revision{0};  ///< It changes whenever a definition does.
   std::optional<Id> tail{};  ///< Most new events have a higher id. It is a hint: no event depends on it.
   bool ordered{false};       ///< A relay has delivered in order by default.
   Timestamp latest{};        ///< The latest time that the store's clock has shown.
   /// Times before this may be readings of a clock that was behind.
   std::optional<Timestamp> wrong_until{};
-  std::optional<Timestamp> corrected{};  ///< When that clock was found to be right again.
+  std::optional<Timestamp> corrected{};  ///< That clock was found to be right again at this time.
 
   /// Notes a reading of the store's clock.
   void see(Timestamp now);
   /// Notes that the clock was set forward from `before` to `now`. Returns false when the step is too small to matter.
   bool see_step(Timestamp before, Timestamp now);
-  /// From when the age of a delivery counts. Nobody knows how old one is that was queued under a clock that was behind,
+  /// Returns when a delivery's age starts. Nobody knows the age of one that was queued under a clock that was behind,
   /// so it begins to age when the clock is corrected, as finished events do (docs/clocks.md).
   [[nodiscard]] Timestamp age_start(Timestamp queued, Timestamp now) const;
 
-  /// nullopt: the store has no subscription.
+  /// Returns nullopt if the store has no subscription.
   [[nodiscard]] static std::optional<Head> parse(const std::string& text);
   [[nodiscard]] std::string text() const;
 };
@@ -49,31 +49,31 @@ struct Definition {
   /// events at that moment, so the id has to tell old events from new ones until upgrade() has marked them.
   std::optional<Id> newest{};
 
-  /// Whether it gets an event that is offered for the first time, if it wants that. Always, unless `newest` is set.
+  /// Returns whether it may get an event that is offered for the first time. It always may, unless `newest` is set.
   [[nodiscard]] bool reaches(const Event& event) const noexcept;
-  /// Whether its start names this event, which existed when it was added.
+  /// Returns whether its start includes this event, which existed when the subscription was added.
   [[nodiscard]] bool starts_before(const Event& event) const noexcept;
-  /// One that was spoilt by hand wants everything and is paused: it loses nothing, and holds up no other.
+  /// A definition that can't be read is paused and wants every event, so it loses nothing and holds up no other.
   [[nodiscard]] static Definition parse_or_pause(const Tables::Row& row);
   [[nodiscard]] std::string text() const;
 };
 
-/// Where one ring of a subscription's history stands: see history.hpp.
+/// Holds the state of one ring of a subscription's history; see history.hpp.
 struct HistoryRing {
-  std::string lines{};  ///< The newest ones, which fill no page yet.
+  std::string lines{};  ///< These are the newest lines, which do not fill a page yet.
   Id next_page{0};
   std::optional<Timestamp> oldest{};  ///< No line is older.
 };
 inline constexpr std::size_t kHistoryRings = 2;
 
-/// Of one subscription, what changes with deliveries.
+/// Holds the part of a subscription's state that changes with deliveries.
 struct Progress {
-  std::int64_t version{0};  ///< the fencing token: one more with each lease
-  std::string owner{};      ///< empty: not leased
+  std::int64_t version{0};  ///< It is the fencing token, and rises by one with each lease.
+  std::string owner{};      ///< It is empty while nobody holds the lease.
   Timestamp leased{};
   Timestamp lease_end{};
-  Ids batch{};          ///< The events under that lease. Each spends an attempt if the lease runs out.
-  std::string terms{};  ///< of order, under which what is held was sorted out
+  Ids batch{};          ///< These events are under the lease. Each spends an attempt if it runs out.
+  std::string terms{};  ///< It names the ordering settings under which deliveries were held.
   /// Set while the events that existed at its start are being queued. `caught` is the last one that was looked at.
   std::optional<Id> catch_up_to{};
   std::optional<Id> caught{};
@@ -85,22 +85,22 @@ struct Progress {
   std::optional<Timestamp> down_since{};
   std::optional<Timestamp> error_time{};
   std::string error{};
-  std::array<HistoryRing, kHistoryRings> history{};  ///< Of deliveries that arrived, and of all other attempts.
+  std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.
 
   [[nodiscard]] bool is_leased(Timestamp now) const noexcept { return !owner.empty() && now < lease_end; }
   void end_lease() noexcept;
-  /// How many deliveries have ended in another way than by arriving.
+  /// Returns how many deliveries have ended without arriving.
   [[nodiscard]] std::uint64_t given_up() const noexcept { return cancelled + expired + lost; }
   [[nodiscard]] static Progress parse(const std::string& text);
   void save(Tables& tables, Id subscription) const;
 };
 
-/// The destination of a definition that can't be read.
+/// A definition that can't be read gets this destination.
 inline constexpr std::string_view kUnknownDestination = "unknown:";
 
-/// FNV-1a. Its values are stored, so it must never change.
+/// Hashes the parts with FNV-1a. Its values are stored, so it must never change.
 [[nodiscard]] std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept;
-/// Held::aggregate. Two aggregates with one hash wait for each other, no more.
+/// Returns Held::aggregate. If two aggregates have the same hash, they merely wait for each other.
 [[nodiscard]] Id aggregate_of(const EventContent& event) noexcept;
 
 [[nodiscard]] Ids ids_in(const std::vector<Event>& events);
@@ -111,22 +111,22 @@ template <class Row>
   return ids;
 }
 
-/// Those of the events that are in the subscription's queue, with their times.
+/// Returns those of the events that are in the subscription's queue, with their times.
 [[nodiscard]] std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events);
-/// Those of the ids that are events and fit the filter, in the store's order.
+/// Returns the events with these ids that match the filter, in the store's order.
 [[nodiscard]] std::vector<Event> events_among(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads);
 
-/// Whether somebody has taken the event back. A route's `on_dead`, or an operator who gives up on a route that fails,
-/// says nothing about subscriptions.
+/// Returns whether the event was cancelled before any failure. A route's `on_dead`, or an operator who gives up on a
+/// failing route, does not cancel it for subscriptions.
 [[nodiscard]] inline bool is_withdrawn(const Event& event) noexcept {
   return event.publish_status == Status::cancelled && event.retry_count == 0;
 }
-/// Whether the delivery was attempted. Such a one goes on when its event is withdrawn.
+/// Returns whether the delivery was attempted. If so, it goes on when its event is withdrawn.
 [[nodiscard]] inline bool has_begun(const Held& row) noexcept { return row.attempts > 0 || !row.reason.empty(); }
-/// The time that its producer has set, if that is yet to come.
+/// Returns the time for which the producer has scheduled the event, if that is yet to come.
 [[nodiscard]] std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept;
 
-/// What a webhook gets unless it says otherwise: twelve attempts in about five days.
+/// A webhook has these retry delays by default, which give twelve attempts in about five days.
 inline constexpr std::string_view kWebhookRetry = "5s,1m,5m,30m,2h,5h,10h,24h";
 [[nodiscard]] std::optional<std::int32_t> attempts_of(const Subscription& subscription) noexcept;
 

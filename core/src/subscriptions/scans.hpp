@@ -1,5 +1,5 @@
 #pragma once
-// Searches for the ids that fan_out() has to look at, where neither the tail nor the list of changed events has them.
+// These scans find the ids that fan_out() must look at but that are neither after the tail nor listed as changed.
 //
 // Each search reads a bounded part of the store with one step(), within a read transaction, and adds to `found`. It
 // returns false at its end, and then begins again.
@@ -25,7 +25,7 @@ class DeliveryScan {
   bool step(Transaction& txn, Ids& found);
 
  private:
-  std::size_t subscription_{0};  ///< A place in the catalog.
+  std::size_t subscription_{0};  ///< It is an index into the catalog.
   bool in_queue_{false};
   std::optional<Id> after_;
 };
@@ -62,7 +62,7 @@ void mark_existing(IEventRepository& store);
 /// Does the same for subscriptions that an earlier release has added (Definition::newest), if `catalog` has any.
 void upgrade(IEventRepository& store, Catalog& catalog);
 
-/// The events that were not offered yet, as far as a bounded search finds them: 10,000 at most.
+/// Returns the events that were not offered yet, as far as a bounded search finds them: 10,000 at most.
 [[nodiscard]] Ids coming_events(Transaction& txn);
 
 }  // namespace waybill::subscribed

@@ -24,7 +24,7 @@ constexpr int kRestPerRefresh = 10;  // times as long as it took
 
 struct Batch {
   Id subscription{0};
-  std::int64_t version{0};  ///< of its lease
+  std::int64_t version{0};  ///< It is the fencing token of its lease.
   std::shared_ptr<Dispatcher> dispatcher{};
   Dispatcher::Passes passes{};
   Claim claim{};
@@ -33,14 +33,14 @@ struct Batch {
 };
 using Batches = std::vector<std::shared_ptr<Batch>>;
 
-/// What a transaction has done; it counts once that is committed.
+/// Collects what a transaction has done. It takes effect in the relay only after the commit.
 struct Exchange {
   Batches claimed{};
   std::vector<std::pair<Id, Timestamp>> work_at{};
   std::vector<std::pair<const Batch*, std::size_t>> died{};
   std::vector<const Batch*> fenced{};
   Batches recovered{};  ///< Their leases had run out.
-  Ids found{};          ///< What fan_out() has left.
+  Ids found{};          ///< fan_out() has left these ids for its next call.
   std::size_t unwanted{0};
   std::int64_t turn{0};
   Id last_served{0};
@@ -110,20 +110,20 @@ class SubscriptionRelay::Impl {
   IEventRepository& store_;
   subscribed::WorkerContext context_;
   OutageWatch outages_;
-  std::optional<std::vector<OutageWatch::Destination>> unwatched_;  ///< the workers, until outages_ knows them
+  std::optional<std::vector<OutageWatch::Destination>> unwatched_;  ///< They wait here for update_watch().
   subscribed::Catalog catalog_;
-  std::optional<std::int64_t> followed_;  ///< the revision that the workers are of
+  std::optional<std::int64_t> followed_;  ///< The workers were made from this revision.
   std::map<Id, Worker> workers_;
   Id last_served_{0};
   std::size_t under_way_{0};
   std::mutex mutex_;
-  subscribed::Batches returned_;  ///< by deliveries; under the mutex
+  subscribed::Batches returned_;  ///< Deliveries add to it under the mutex.
   subscribed::Batches unsettled_;
-  std::optional<std::int64_t> turn_;  ///< the head's, as far as the workers know all that was done up to it
+  std::optional<std::int64_t> turn_;  ///< The workers know all changes up to this Head::turn.
   bool has_any_{false};
-  bool is_stale_{false};     ///< others have written since the last refresh
-  bool more_events_{false};  ///< to take in
-  subscribed::Ids found_;    ///< by scans, for fan_out()
+  bool is_stale_{false};     ///< Others have written since the last refresh.
+  bool more_events_{false};  ///< fan_out() has more to do.
+  subscribed::Ids found_;    ///< Scans have found these ids for fan_out().
   std::optional<std::int64_t> commits_;
   subscribed::Paced<subscribed::PendingScan> pending_scan_{std::chrono::milliseconds{100}, 10};
   subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{std::chrono::milliseconds{500}, 20};
@@ -131,7 +131,7 @@ class SubscriptionRelay::Impl {
   subscribed::Timer refresh_timer_;
   subscribed::Timer periodic_timer_;
   Timestamp last_time_{};
-  std::optional<Duration> last_time_at_;  ///< By the stopwatch.
+  std::optional<Duration> last_time_at_;  ///< It is the stopwatch's time.
 };
 
 void SubscriptionRelay::Impl::open() {
@@ -175,12 +175,12 @@ void SubscriptionRelay::Impl::follow(Transaction& txn) {
   unwatched_ = std::move(destinations);
 }
 
-// Outside a transaction, because the watch calls the store while it holds its own lock.
+// Call it outside a transaction, because the watch calls the store while it holds its own lock.
 void SubscriptionRelay::Impl::update_watch() {
   if (auto destinations = std::exchange(unwatched_, std::nullopt)) outages_.follow(std::move(*destinations));
 }
 
-// What this relay has done itself, its workers know. Not what others have queued, or given back.
+// The workers know what this relay has done, but not what other processes have queued or released.
 void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
   const Duration begun = time();
   if (!is_stale_ || !refresh_timer_.is_due(begun)) return;
@@ -195,7 +195,7 @@ bool SubscriptionRelay::Impl::is_ready(const Worker& worker, Timestamp now) cons
   return worker.work_at <= now && worker.is_served() && worker.gate().next_time(now) <= now;
 }
 
-// Without the lock, whether there is anything to write.
+// Finds out, without taking the write lock, whether there is anything to write.
 bool SubscriptionRelay::Impl::look(std::size_t room) {
   bool work = false;
   has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) {
@@ -214,7 +214,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     returned_.clear();
   }
   follow_clock();
-  // This comes before the outcomes are recorded, so that a crash can't leave a destination paused that has all.
+  // This precedes recording the outcomes, or a crash could leave a destination paused with no event left to probe it.
   if (has_any_ && works) outages_.look(store_, time());
   if (has_any_ && !works) outages_.last_look(store_);
   if (works && has_any_) {
@@ -295,7 +295,7 @@ void SubscriptionRelay::Impl::settle(Transaction& txn, const Batch& batch, Excha
 bool SubscriptionRelay::Impl::take_over(Transaction& txn, Id id, Worker& worker, Exchange& done) {
   const subscribed::Progress* known = txn.progress(id);
   if (known == nullptr) return false;
-  // A lease of its own that no batch has: the answer to its COMMIT was lost.
+  // If this relay holds the lease but has no batch for it, the answer to its COMMIT was lost.
   if (known->owner.empty() || known->owner == context_.options.relay.claim.owner) return true;
   if (const auto length = length_if_ahead(Wait{Status::in_progress, known->lease_end, known->leased, {}}, txn.now)) {
     subscribed::Progress& progress = txn.change_progress(id);
@@ -457,7 +457,7 @@ SubscriptionRelay::SubscriptionRelay(IEventRepository& repository, SubscriptionO
   if (!options.open || !options.relay.stopwatch)
     throw ConfigError("a relay for subscriptions needs `open` and a stopwatch");
   for (const auto& [subscription, start] : options.configured) require_valid(subscription);
-  (void)Dispatcher(std::vector<Route>(1), options.relay, random, telemetry, log);  // refuses what contradicts itself
+  (void)Dispatcher(std::vector<Route>(1), options.relay, random, telemetry, log);  // It checks the options.
   impl_ = std::make_unique<Impl>(
       repository, subscribed::WorkerContext{std::move(options), subscribed::one_at_a_time(std::move(random)), telemetry,
                                             std::move(log)});

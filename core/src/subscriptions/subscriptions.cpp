@@ -46,7 +46,7 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
   return count;
 }
 
-// Nobody reads them any more. Marks go with the last subscription.
+// Erases the rows of a removed subscription in short transactions. The marks are erased with the last subscription.
 void erase_leftovers(Tables& tables, Id subscription) {
   for (bool more = true; more;)
     tables.write([&] {
@@ -124,7 +124,7 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
   require_valid(subscription);
   tables_of(store_).create();
   Catalog catalog;
-  // What is there now is decided here, once: whatever has no mark afterwards is new, whatever its id and its times.
+  // Existing events are marked here, once. Whatever has no mark afterwards is new, whatever its id and its times.
   if (!read_txn(store_, catalog, [](Transaction&) {}))
     mark_existing(store_);
   else if (catalog.find(subscription.name) == nullptr)
@@ -142,7 +142,7 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
     txn.head.revision = std::max(txn.head.revision + 1, id << 32U);
   };
   write_txn(store_, catalog, insert, true);
-  // Relays go on with it, should this be cut short.
+  // If this is interrupted, relays finish the catching up.
   bool more = added;
   const auto step = [&](Transaction& txn) {
     const Definition* definition = catalog.find(subscription.name);
@@ -272,7 +272,7 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
   Page page{kRowsAtOnce, false, std::nullopt, true, kBytesAtOnce};
   for (bool more = last.has_value(); more;) {
     std::size_t queued = 0;
-    // Searched without the lock: few events among millions may fit.
+    // The search takes no write lock, because only a few events among millions may match.
     page.payloads = !catalog.get(name).subscription.wants.members.empty();
     std::vector<Event> events = store_.query(content_of(filter), page);
     if (events.empty()) break;

@@ -73,7 +73,7 @@ Tables& tables_of(IEventRepository& store) {
 
 namespace {
 
-/// Empty when the store has no subscription, unless `first` is set.
+/// Returns nullopt if the store has no subscription, unless `first` is set.
 std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp now, bool first) {
   std::optional<Head> head = Head::parse(tables.head());
   const bool is_empty = !head;

@@ -1,5 +1,5 @@
 #pragma once
-// One transaction on the subscriptions of a store, and the definitions that it works with.
+// A Transaction holds the state of one transaction on the subscriptions of a store.
 
 #include <functional>
 #include <map>
@@ -10,27 +10,27 @@
 
 namespace waybill::subscribed {
 
-/// The definitions as of one revision. May be kept from one transaction to the next.
+/// Caches the definitions of one revision. It may be kept from one transaction to the next.
 class Catalog {
  public:
-  /// True when it had to read them.
+  /// Reads the definitions if the revision has changed, and returns whether it has.
   bool refresh(Tables& tables, const Head& head);
   [[nodiscard]] const std::vector<Definition>& all() const noexcept { return all_; }
   [[nodiscard]] const Definition* find(std::string_view name) const;
-  /// Throws StorageError `invalid`.
+  /// Throws StorageError `invalid` for an unknown name.
   [[nodiscard]] const Definition& get(std::string_view name) const;
   [[nodiscard]] bool looks_into_events() const noexcept { return looks_into_events_; }
-  /// Whether a subscription asks for order by itself.
+  /// Returns whether any subscription sets `order` to `aggregate` itself.
   [[nodiscard]] bool has_ordered() const noexcept { return has_ordered_; }
-  /// Those that want the event and reach back to it.
+  /// Sets `takers` to the subscriptions that want the event and whose start includes it.
   void takers_of(const Event& event, Ids& takers);
 
  private:
   std::optional<std::int64_t> revision_;
-  std::vector<Definition> all_;  ///< by name
+  std::vector<Definition> all_;  ///< They are sorted by name.
   bool looks_into_events_{false};
   bool has_ordered_{false};
-  /// Places in all_, so that an event costs no more with a thousand subscriptions than with ten.
+  /// It caches indexes into all_, so that an event costs no more with a thousand subscriptions than with ten.
   std::unordered_map<std::string, std::vector<std::size_t>> by_kind_;
   std::string kind_;
 };
@@ -40,17 +40,17 @@ struct Transaction {
   Catalog& catalog;
   Head head;
   Timestamp now;
-  bool changed{false};            ///< whoever writes says so
-  std::set<Id> given{};           ///< subscriptions that have got something to deliver
-  std::size_t unwanted{0};        ///< new events that none took
+  bool changed{false};            ///< Code that writes must set it, so that the head is saved.
+  std::set<Id> given{};           ///< These subscriptions have been given something to deliver.
+  std::size_t unwanted{0};        ///< No subscription wanted so many new events.
   bool has_noted_changes{false};  ///< The list of changed events has grown, so fan_out() has work.
 
-  /// A comparison of event ids, in the order of the queues.
+  /// Returns a comparison of event ids in the order of the queues.
   [[nodiscard]] auto by_id() const {
     return [&order = tables](Id a, Id b) { return order.is_before(a, b); };
   }
 
-  /// Each is read once, and saved at the end when it has changed. nullptr: the subscription is gone.
+  /// A state is read once, and saved at the end if it has changed. Returns nullptr if the subscription is gone.
   [[nodiscard]] const Progress* progress(Id subscription);
   [[nodiscard]] Progress& change_progress(Id subscription);
 
@@ -63,8 +63,8 @@ struct Transaction {
 [[nodiscard]] Tables& tables_of(IEventRepository& store);
 
 using Work = std::function<void(Transaction&)>;
-/// False, and `work` is not called: the store has no subscription. It may be called more than once.
-/// With `first`, it is called for such a store too.
+/// Runs `work` in a transaction, perhaps more than once. If the store has no subscription, it returns false without
+/// running it, unless `first` is set.
 bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
 bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
 

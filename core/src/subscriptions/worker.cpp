@@ -8,10 +8,10 @@
 namespace waybill::subscribed {
 namespace {
 
-// Hundreds may be under way at once.
+// A batch is kept small because hundreds may be under way at once.
 constexpr std::size_t kWorkerClaimBytes = 1U << 20;
 
-/// Opened by the thread that delivers: a destination that is slow to open, or can't be, holds up no other.
+/// The delivering thread opens the transport, so a destination that opens slowly or not at all holds up no other.
 class OpenedOnDemand final : public ITransport {
  public:
   explicit OpenedOnDemand(std::function<std::unique_ptr<ITransport>()> open) : open_(std::move(open)) {}

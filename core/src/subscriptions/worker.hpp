@@ -1,5 +1,5 @@
 #pragma once
-// A relay's way to one subscription's destination, and what it knows of work there.
+// A worker connects a relay to one subscription's destination, and remembers when that subscription has work.
 
 #include "../dispatcher.hpp"
 #include "records.hpp"
@@ -7,15 +7,15 @@
 
 namespace waybill::subscribed {
 
-/// What all workers of a relay share.
+/// All workers of a relay share this.
 struct WorkerContext {
   SubscriptionOptions options;
-  std::function<double()> random;  ///< thread-safe
+  std::function<double()> random;  ///< It must be thread-safe.
   ITelemetry& telemetry;
   LogSink log;
 };
 
-/// Confined to the relay's thread; its dispatcher is lent to one delivery at a time.
+/// It is confined to the relay's thread, but lends its dispatcher to one delivery at a time.
 class Worker {
  public:
   explicit Worker(const WorkerContext& context) : context_(context) {}
@@ -24,14 +24,14 @@ class Worker {
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
-  /// The dispatcher is made anew when more has changed than the pause.
+  /// Adopts the stored definition. The dispatcher is replaced if more than the pause has changed.
   void follow(const Subscription& stored, Timestamp now);
-  /// Now, and not with the first delivery. Throws as SubscriptionOptions::open.
+  /// Opens the destination now and not at the first delivery. Throws as SubscriptionOptions::open does.
   void open(Timestamp now);
-  /// Closes a destination of the store's that was not used since the last call.
+  /// Closes the destination if it was not used since the last call, unless it is from the configuration.
   void close_if_unused();
 
-  /// Not paused, and not another relay's by configuration.
+  /// Returns false if the subscription is paused, or belongs to the configuration of other relays.
   [[nodiscard]] bool is_served() const noexcept { return served_; }
   [[nodiscard]] const Subscription& subscription() const noexcept { return subscription_; }
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
@@ -39,18 +39,18 @@ class Worker {
   [[nodiscard]] const std::shared_ptr<Dispatcher>& dispatcher(Timestamp now);
 
   static constexpr Timestamp kNoWork = Timestamp::max();
-  Timestamp work_at{};  ///< no claim is worth it before
-  bool busy{false};     ///< a batch is under way
+  Timestamp work_at{};  ///< A claim before this time would find nothing.
+  bool busy{false};     ///< A batch is under way.
   std::uint64_t turn{0};
 
  private:
   void make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now);
 
   const WorkerContext& context_;
-  Subscription subscription_;  ///< without its pause
+  Subscription subscription_;  ///< Its `paused` is always empty.
   bool served_{false};
   bool used_{false};
-  std::size_t secrets_{0};  ///< that the dispatcher signs with
+  std::size_t secrets_{0};  ///< The dispatcher signs with so many secrets.
   std::shared_ptr<Gate> gate_;
   std::shared_ptr<Dispatcher> dispatcher_;
 };

@@ -1,4 +1,4 @@
-// RabbitMQ: AMQP 0-9-1 with publisher confirms.
+// This is the producer for RabbitMQ, which speaks AMQP 0-9-1 with publisher confirms.
 
 #include <algorithm>
 #include <array>
@@ -38,7 +38,7 @@ bool is_rabbits_header(std::string_view name) {
          name.starts_with("x-last-death-");
 }
 
-/// Why the protocol can't carry it; empty: it can. The library would write half of it.
+/// Returns why AMQP can't carry the message, or "" if it can. The library would fail after writing half of it.
 std::string amqp_misfit(const Message& message, std::size_t frame_bytes) {
   std::size_t longest = std::max({message.topic.size(), message.routing_key.size(), message.id.size(),
                                   message.type.size(), message.content_type.size()});
@@ -51,7 +51,7 @@ std::string amqp_misfit(const Message& message, std::size_t frame_bytes) {
   return bytes > frame_bytes ? "its headers are too large for a frame; mode=structured can carry them" : "";
 }
 
-// No heartbeats: nobody would answer them while it is idle.
+// It uses no heartbeats, because nobody would answer them while it is idle.
 class AmqpProducer final : public IProducer {
  public:
   AmqpProducer(const Settings& settings, const Host& host)
@@ -97,7 +97,7 @@ class AmqpProducer final : public IProducer {
   [[nodiscard]] std::string trouble() const override { return blocked_; }
 
  private:
-  /// Each exchange has its own: one that is missing or forbidden closes it, and the fate of all in it is unknown.
+  /// Each exchange has its own channel, as a missing or forbidden one closes it with all its messages unconfirmed.
   struct Channel {
     amqp_channel_t number{0};
     std::string exchange{};
@@ -113,7 +113,7 @@ class AmqpProducer final : public IProducer {
       found = std::find_if(channels_.begin(), channels_.end(), [](const Channel& one) { return one.pending.empty(); });
     if (found == channels_.end() && std::ssize(channels_) < api_.amqp_get_channel_max(connection_.state()))
       found = channels_.insert(found, Channel{static_cast<amqp_channel_t>(channels_.size() + 1)});
-    Channel& channel = found == channels_.end() ? channels_.back() : *found;  // shared, where they are so few
+    Channel& channel = found == channels_.end() ? channels_.back() : *found;  // The last is shared if all are taken.
     channel.exchange = exchange;
     if (!std::exchange(channel.open, true)) {
       connection_.require_answer(api_.amqp_channel_open(connection_.state(), channel.number));
@@ -164,7 +164,7 @@ class AmqpProducer final : public IProducer {
             "exchange '" + sent.message->topic + "', routing key '" + sent.message->routing_key + "': " + why};
   }
 
-  /// A return has no delivery tag, and an ack follows it all the same.
+  /// A returned message has no delivery tag, and the broker still sends an ack for it afterwards.
   void hear_return(Channel& channel, const amqp_basic_properties_t& properties) {
     const std::string id =
         (properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? amqp_text(properties.message_id) : "";
@@ -188,7 +188,7 @@ class AmqpProducer final : public IProducer {
   void hear_close(Channel& channel, const amqp_channel_close_t& close) {
     const std::string why = amqp_text(close.reply_text);
     const bool of_message = close.reply_code == AMQP_PRECONDITION_FAILED || close.reply_code == AMQP_CONTENT_TOO_LARGE;
-    // Its text names the size, routing key or exchange at fault; where it does not, any may be.
+    // The reply names the size, routing key or exchange at fault. If it names none, any message may be the cause.
     const auto says = [&](const std::string& part) { return why.find(part) != std::string::npos; };
     const auto is_named = [&](const auto& one) {
       const Message& message = *one.second.message;

@@ -61,7 +61,7 @@ amqp_socket_t* AmqpConnection::secure_socket(const Tls& tls, const Host& host) c
 }
 
 void AmqpConnection::log_in(const Settings& settings, int heartbeat) {
-  // Unasked, RabbitMQ says nothing when it blocks a publisher or deletes a consumer's queue.
+  // Without these capabilities RabbitMQ says nothing when it blocks a publisher or deletes a consumer's queue.
   std::array wishes{amqp_capability("connection.blocked"), amqp_capability("consumer_cancel_notify")};
   std::array<amqp_table_entry_t, 2> entries{{
       {amqp_view("capabilities"), {AMQP_FIELD_KIND_TABLE, {.table = {static_cast<int>(wishes.size()), wishes.data()}}}},

@@ -1,5 +1,4 @@
 #pragma once
-// A connection of librabbitmq.
 
 #if __has_include(<rabbitmq-c/amqp.h>)
 #include <rabbitmq-c/amqp.h>
@@ -57,10 +56,10 @@ struct RabbitApi {
   WAYBILL_IMPORT(amqp_tcp_socket_new);
 };
 
-/// Throws ConfigError.
+/// Loads the library at the first call. Throws ConfigError if it is missing.
 [[nodiscard]] const RabbitApi& librabbitmq();
 
-/// The library only reads them.
+/// The cast is safe because the library only reads these bytes.
 [[nodiscard]] inline amqp_bytes_t amqp_view(std::string_view text) {
   return {text.size(), const_cast<char*>(text.data())};
 }
@@ -72,22 +71,22 @@ template <class Method>
   return *static_cast<const Method*>(method.decoded);
 }
 
-/// Thread-compatible. Errors: TransportError.
+/// Wraps a connection of librabbitmq. Thread-compatible. Its methods throw TransportError.
 class AmqpConnection {
  public:
-  /// Logs in. `heartbeat`: seconds; 0: none.
+  /// Connects and logs in. `heartbeat` is in seconds, and 0 turns heartbeats off.
   AmqpConnection(const Settings& settings, const Host& host, int heartbeat);
 
   [[nodiscard]] amqp_connection_state_t state() const noexcept { return state_.get(); }
-  /// Valid until the next one; nullopt: none has come in time. Throws when the broker closes the connection.
+  /// Returns a frame that is valid until the next call, or nullopt after `wait`. Throws if the broker has closed.
   [[nodiscard]] std::optional<amqp_frame_t> next_frame(Duration wait);
   void close_channel(amqp_channel_t channel);
-  /// Says goodbye, and waits a moment for the answer.
+  /// Closes the connection in order, and waits a moment for the answer.
   void leave() noexcept;
 
   /// Throws unless the library's status is success.
   void require(int status, const char* doing = "the connection is lost") const;
-  /// The same for the answer to a request, which is null when it failed.
+  /// Does the same for the answer to a request, which is null if the request failed.
   void require_answer(const void* answer) const;
 
  private:
@@ -100,7 +99,7 @@ class AmqpConnection {
                                                                                      api_.amqp_destroy_connection};
 };
 
-/// Throws TransportError.
+/// Connects a consumer of a classic queue, a quorum queue or a stream. Throws TransportError.
 [[nodiscard]] std::unique_ptr<IConsumer> connect_amqp_consumer(const Settings& settings);
 
 }  // namespace waybill::brokers

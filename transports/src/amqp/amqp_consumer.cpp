@@ -10,7 +10,7 @@
 namespace waybill::brokers {
 namespace {
 
-/// nullopt: of a kind that no attribute has.
+/// Returns nullopt for a kind of value that no attribute can have.
 std::optional<std::string> amqp_value_text(const amqp_field_value_t& field) {
   constexpr std::uint64_t kLastSecond = 253'402'300'799;  // of the year 9999
   switch (field.kind) {
@@ -53,7 +53,7 @@ class AmqpConsumer final : public IConsumer {
     given_.clear();
     if (away_.over()) place_.fall_behind();
     keep_within_room();
-    if (prefetch_ == 0 && channel_ != 0) read(Duration{0}, settings_.in_flight);  // What came before it was cancelled.
+    if (prefetch_ == 0 && channel_ != 0) read(Duration{0}, settings_.in_flight);  // These came before the cancellation.
     if (arrived_.empty() && (prefetch_ == 0 || place_.moves())) subscribe();
     read(wait, settings_.in_flight);
     if (arrived_.empty()) ask_if_due();
@@ -103,7 +103,7 @@ class AmqpConsumer final : public IConsumer {
   static constexpr Duration kMoment = std::chrono::seconds{1};
   static constexpr std::string_view kTag = "waybill";
 
-  /// What acknowledges a message.
+  /// Holds what is needed to acknowledge a message.
   struct Ticket {
     std::uint64_t tag{0};
     AmqpPlace::Mark mark{};
@@ -115,7 +115,7 @@ class AmqpConsumer final : public IConsumer {
     std::optional<std::uint64_t> offset{};
   };
 
-  /// The next ones travel while these are stored. Half the room, so that it need not change with each batch.
+  /// Two batches let the next arrive while one is stored. Half the room is used so that it need not change each time.
   [[nodiscard]] std::uint16_t wanted_prefetch() const {
     const std::size_t most = 2 * settings_.in_flight;
     return static_cast<std::uint16_t>(counts_deliveries_ ? std::clamp<std::size_t>(room_ / 2, 1, most) : most);
@@ -126,7 +126,7 @@ class AmqpConsumer final : public IConsumer {
     if (counts_deliveries_ && (prefetch_ > room_ || 2 * prefetch_ <= wanted_prefetch())) cancel();
   }
 
-  /// Only of a queue that counts deliveries: a classic one may be deleted with its last consumer.
+  /// Only a queue that counts deliveries is cancelled, because a classic one may be deleted with its last consumer.
   void cancel() {
     if (!counts_deliveries_ || prefetch_ == 0) return;
     // What the queue has sent, and the channel has not passed on yet, would go back and count as delivered.
@@ -139,7 +139,7 @@ class AmqpConsumer final : public IConsumer {
     connection_.require_answer(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_view(kTag)));
   }
 
-  // Nothing tells a queue's type but its refusal of an offset. Without one, a stream would begin at its end.
+  // Only the refusal of an offset shows a queue's type. Without an offset, a stream would begin at its end.
   void subscribe() {
     if (channel_ == 0 || place_.is_stream()) {
       if (channel_ != 0) connection_.close_channel(channel_);
@@ -164,7 +164,7 @@ class AmqpConsumer final : public IConsumer {
     waiting_ = queue->message_count;
   }
 
-  /// With another number, by which the frames of the last one are told from its own.
+  /// The channel gets another number, so that late frames of the previous one can be told from its own.
   void open_channel() {
     channel_ = channel_ == 1 ? 2 : 1;
     coming_.reset();
@@ -208,7 +208,7 @@ class AmqpConsumer final : public IConsumer {
     doubt_.reset();
   }
 
-  /// Waits for one message, and takes in up to `most` that have come. False: nothing had.
+  /// Waits for one message, and reads up to `most` that have arrived. Returns false if no frame came.
   bool read(Duration wait, std::size_t most) {
     bool heard = false;
     const Countdown time{wait};
@@ -279,10 +279,10 @@ class AmqpConsumer final : public IConsumer {
   AmqpConnection connection_;
   AmqpPlace place_;
   amqp_channel_t channel_{0};
-  std::size_t prefetch_{0};  ///< Of the subscription; 0: there is none.
+  std::size_t prefetch_{0};  ///< It is 0 while there is no subscription.
   std::size_t room_{SIZE_MAX};
   bool counts_deliveries_{false};
-  std::uint32_t waiting_{0};  ///< Messages that are left in the queue for lack of room.
+  std::uint32_t waiting_{0};  ///< So many messages are left in the queue for lack of room.
   std::optional<Arrival> coming_;
   std::deque<Arrival> arrived_;
   std::size_t arrived_bytes_{0};

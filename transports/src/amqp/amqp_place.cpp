@@ -71,7 +71,7 @@ bool AmqpPlace::take(Message& message, std::uint64_t offset) {
   return true;
 }
 
-/// Whether the message is the last one that was read, or the next that can be had.
+/// Returns whether the message is the last one that was read, or the next one that still exists.
 bool AmqpPlace::finds_place(std::uint64_t offset, const std::string& fingerprint) {
   const bool follows = offset >= read_.next;
   const std::uint64_t gap = follows ? offset - read_.next : 0;

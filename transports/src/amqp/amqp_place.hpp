@@ -1,5 +1,5 @@
 #pragma once
-// Where a consumer stands in a queue, and what it has missed.
+// An AmqpPlace tracks a consumer's position in a queue, and the messages that it has missed.
 //
 // RabbitMQ keeps no place in a stream for an AMQP client, does not say that a stream is another one than before, and
 // answers an offset beyond its end with silence. So the checkpoint has the offset and a fingerprint of the last
@@ -17,41 +17,41 @@ namespace waybill::brokers {
 /// Does no I/O. Thread-compatible.
 class AmqpPlace {
  public:
-  /// A value of `x-stream-offset`.
+  /// Stands for a value of `x-stream-offset`.
   struct Start {
     enum class Kind { first, last, offset, time };
     Kind kind{Kind::first};
-    std::uint64_t number{0};  ///< The offset, or seconds since 1970.
+    std::uint64_t number{0};  ///< It is the offset, or seconds since 1970.
   };
-  /// The place behind a message of a stream.
+  /// Marks the position just after a message of a stream.
   struct Mark {
-    std::uint64_t next{0};  ///< Its offset plus one; 0: no message was read.
+    std::uint64_t next{0};  ///< It is that message's offset plus one, or 0 if none was read.
     std::string fingerprint{};
   };
 
   explicit AmqpPlace(const Settings& settings);
 
-  /// Where the next subscription must begin, if the queue is a stream.
+  /// Returns where the next subscription must begin, if the queue is a stream.
   [[nodiscard]] Start start() const;
-  /// That subscription is made.
+  /// Notes that this subscription has been made.
   void subscribe(bool is_stream);
-  /// The queue has ceased to exist, as `how` says.
+  /// Notes that the queue has ceased to exist, as `how` says.
   void vanish(const std::string& how);
 
-  /// True: the message of the stream is to be handed on, and has been given its position.
+  /// Returns true if the stream's message is to be handed on, and then sets its position.
   [[nodiscard]] bool take(Message& message, std::uint64_t offset);
-  /// The place behind the last message that was taken.
+  /// Returns the position just after the last message that was taken.
   [[nodiscard]] const Mark& mark() const noexcept { return read_; }
   void acknowledge(Mark mark) { acknowledged_ = std::move(mark); }
-  /// Messages have waited for this consumer, so retention may have overtaken it.
+  /// Notes that messages have waited for this consumer, so that retention may have overtaken it.
   void fall_behind() noexcept { behind_ = true; }
-  /// The broker has answered a request, and has sent nothing before that answer.
+  /// Notes that the broker has answered a request, and has sent no message before that answer.
   void rest();
 
   [[nodiscard]] bool is_stream() const noexcept { return kind_ == "stream"; }
-  /// The subscription is of no further use: another is to be made at start().
+  /// Returns true if the subscription must be replaced by one at start().
   [[nodiscard]] bool moves() const noexcept { return moves_; }
-  /// Until a message or rest() decides, it does not know where it stands.
+  /// Returns true while the position is unknown, until a message or rest() decides it.
   [[nodiscard]] bool doubts() const noexcept { return doubts_; }
   [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(losses_, {}); }
   [[nodiscard]] std::string checkpoint() const;
@@ -65,9 +65,9 @@ class AmqpPlace {
   void begin_anew(const std::string& how);
 
   std::string queue_;
-  std::string kind_;        ///< `stream`, `queue` or `gone`; empty before the first contact.
-  std::uint64_t epoch_{0};  ///< How often the queue was made anew.
-  std::uint64_t since_{0};  ///< With from=latest, the time of the first contact.
+  std::string kind_;        ///< It is `stream`, `queue` or `gone`, or empty before the first contact.
+  std::uint64_t epoch_{0};  ///< It counts how often the queue was recreated.
+  std::uint64_t since_{0};  ///< With from=latest, it is the time of the first contact.
   bool seen_empty_{false};  ///< Its first message will have the offset 0.
   Mark read_;
   Mark acknowledged_;

@@ -62,7 +62,7 @@ class SocketWatchdog {
   std::mutex mutex_;
   std::condition_variable changed_;
   std::optional<Countdown> call_;
-  bool busy_{true};  ///< the thread looks again by itself, and need not be woken for each call
+  bool busy_{true};  ///< While it is set the thread wakes by itself, so calls need not notify it.
   bool leaving_{false};
   std::thread thread_{[this] { guard(); }};
 };

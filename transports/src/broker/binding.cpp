@@ -27,7 +27,7 @@ auto header_named(std::vector<Attribute>& headers, std::string_view name) {
   return std::find_if(headers.begin(), headers.end(), [&](const Attribute& one) { return one.first == name; });
 }
 
-/// The attribute that a header stands for; empty: none.
+/// Returns the attribute that a header stands for, or an empty string.
 std::string attribute_named_by(const Binding& binding, std::string_view header) {
   const auto is_plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
   if (binding.prefix.empty()) return std::string{std::all_of(header.begin(), header.end(), is_plain) ? header : ""};
@@ -41,7 +41,7 @@ std::string attribute_named_by(const Binding& binding, std::string_view header) 
   return {};
 }
 
-/// Headers by which a producer could steer the broker, or change how its event is read.
+/// Recognizes headers with which a producer could steer the broker, or change how its event is read.
 bool is_reserved_header(std::string_view name) {
   return begins_like(name, "nats-") || same_header_name(name, "content-type") || name == "CC" || name == "BCC";
 }
@@ -61,8 +61,8 @@ std::string key_template_of(const Broker& broker, const Settings& settings) {
   return text;
 }
 
-/// A column's text that is no JSON has become a JSON string. One whose characters are JSON can't have come about so,
-/// and was in the column with its quotes.
+/// Undoes the quoting of a column's text that was not JSON. A string whose content is JSON can't have come about that
+/// way, so it was in the column with its quotes.
 std::string column_text_of(const std::string& payload) {
   if (!payload.starts_with('"') || !payload.ends_with('"') || json_fault(payload)) return payload;
   std::string text = json_unquote(payload);
@@ -156,18 +156,18 @@ void MessageWriter::put_attributes(Message& message) const {
     if (binding_.percent_encoded && !std::all_of(value.begin(), value.end(), is_plain))
       percent_encode(std::exchange(value, {}), transports::kInHeader, value);
   }
-  // RocketMQ's has the prefix, too, and so the name of an extension `contenttype`.
+  // RocketMQ's content type header has the prefix too, so an extension named `contenttype` would collide with it.
   std::erase_if(message.headers, [&](const Attribute& one) { return one.first == binding_.content_type; });
   put_content_type(std::move(type), message);
 }
 
-/// For consumers that know nothing of CloudEvents. What is left out here is still among the attributes.
+/// Adds the event's headers for consumers that don't know CloudEvents. Those left out are still among the attributes.
 void MessageWriter::put_own_headers(const Event& event, Message& message) const {
   for (auto& [name, json] : json_fields(*event.event_headers, kMostOwnHeaders)) {
     if (name.size() > kLongestOwnName || !transports::is_header_name(name) || is_reserved_header(name)) continue;
     if (json == "null" || same_header_name(name, binding_.content_type)) continue;
     if (mode_ == Mode::binary && !attribute_named_by(binding_, name).empty()) continue;
-    if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;  // it is the event number's
+    if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;  // It holds the event number.
     std::string value = json.starts_with('"') ? json_unquote(json) : std::string{json};
     if (printable_line(value) == value) message.headers.emplace_back(std::move(name), std::move(value));
   }

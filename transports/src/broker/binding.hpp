@@ -1,5 +1,4 @@
 #pragma once
-// An event as a broker's message: the protocol bindings of CloudEvents.
 
 #include <string_view>
 
@@ -9,17 +8,17 @@
 
 namespace waybill::brokers {
 
-/// Immutable, thread-safe.
+/// Turns events into a broker's messages by the protocol bindings of CloudEvents. Immutable and thread-safe.
 class MessageWriter {
  public:
   /// Throws ConfigError.
   MessageWriter(const Broker& broker, const Settings& settings);
 
-  /// `origin`: of the store; may be empty. Throws InvalidEvent.
+  /// `origin` is that of the store, and may be empty. Throws InvalidEvent.
   [[nodiscard]] Message write(const Event& event, std::string_view origin) const;
-  /// Those that choose topic and routing key.
+  /// Returns the fields of an event that choose its topic and routing key.
   [[nodiscard]] EndpointFields fields() const;
-  /// False when other fields have a say, too: events of one endpoint may then go to different topics.
+  /// Returns false if other fields take part too, so that events of one endpoint may go to different topics.
   [[nodiscard]] bool fields_say_all() const;
 
  private:

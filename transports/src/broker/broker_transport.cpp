@@ -1,4 +1,4 @@
-// Delivery to any broker: what is sent when, and what its receipts mean for the events.
+// This transport serves every broker. It decides what is sent when, and what the receipts mean for the events.
 
 #include <algorithm>
 #include <set>
@@ -15,10 +15,10 @@
 namespace waybill::brokers {
 namespace {
 
-/// Of bodies: each is held by the relay, its message and the client's library.
+/// It limits the bodies, of which the relay, the message and the client library each hold a copy.
 constexpr std::size_t kMostBytesInFlight = std::size_t{4} << 20U;
 
-/// One call of deliver().
+/// Holds the state of one call of deliver().
 class Dispatch {
  public:
   Dispatch(Connector<IProducer>& connector, const MessageWriter& writer, std::string origin,
@@ -31,7 +31,8 @@ class Dispatch {
         window_(events, connector.settings().in_flight),
         budget_(budget),
         shortest_(transports::shortest_try(timeout_, budget)) {}
-  /// The client may refer to the messages, and its receipts would be taken for the next batch's.
+  /// It disconnects if messages are in flight: the client may refer to them, and their receipts would reach a new
+  /// batch.
   ~Dispatch() {
     if (!flying_.empty()) connector_.disconnect();
   }
@@ -98,7 +99,7 @@ class Dispatch {
     lose_connection(reason);
   }
 
-  /// Silence speaks only of the endpoints that were asked. Whether all are down, the relay learns from the others.
+  /// A timeout pauses only the endpoints in flight. The relay learns from the others whether all are down.
   void pause_the_silent(const std::string& reason) {
     connector_.disconnect();  // first, because the client may refer to the messages
     Outcome silent = Outcome::unavailable(connector_.told(reason));
@@ -156,7 +157,7 @@ class Dispatch {
     bytes_ = 0;
   }
 
-  /// No pause can single out the topic of one aggregate, so where others get through, its events pay.
+  /// A topic made from the aggregate can't be paused alone, so its events spend an attempt if others get through.
   void charge_the_misaddressed() {
     for (Outcome& outcome : outcomes_)
       if (!ended_ && outcome.kind == Outcome::Kind::unavailable) outcome.kind = Outcome::Kind::retry;
@@ -185,7 +186,7 @@ class Dispatch {
   std::size_t bytes_{0};
   std::vector<Receipt> receipts_;
   std::set<Endpoint> closed_;
-  std::optional<Outcome> ended_;  ///< of all that are still to go
+  std::optional<Outcome> ended_;  ///< Once it is set, all remaining events get this outcome.
 };
 
 class BrokerTransport final : public ITransport {

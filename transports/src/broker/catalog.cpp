@@ -1,4 +1,3 @@
-// The brokers of this build.
 
 #include <string>
 #include <vector>

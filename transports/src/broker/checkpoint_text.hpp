@@ -1,5 +1,5 @@
 #pragma once
-// What the consumers' checkpoints are made of.
+// Consumers write and read their checkpoints with these helpers.
 
 #include <initializer_list>
 
@@ -8,7 +8,7 @@
 
 namespace waybill::brokers {
 
-/// 16 hexadecimal digits of FNV-1a. They are stored, and name sessions at brokers, so this must never change.
+/// Returns 16 hexadecimal digits of FNV-1a. They are stored and name sessions at brokers, so this must never change.
 [[nodiscard]] inline std::string fingerprint_of(std::initializer_list<std::string_view> parts) {
   std::uint64_t hash = detail::kFnvOffsetBasis;
   for (const std::string_view part : parts) hash = (detail::fnv1a(part, hash) ^ part.size()) * detail::kFnvPrime;
@@ -17,7 +17,7 @@ namespace waybill::brokers {
 
 using detail::cut_word;
 
-/// The number that the text begins with, or 0.
+/// Returns the number that the text begins with, or 0.
 [[nodiscard]] inline std::uint64_t number_in(std::string_view text) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);

@@ -1,5 +1,5 @@
 #pragma once
-// Small things that clients share.
+// The clients of all brokers share these helpers.
 
 #include <algorithm>
 #include <chrono>
@@ -10,7 +10,7 @@
 
 namespace waybill::brokers {
 
-/// A length of time that is running out.
+/// Counts down to a deadline on the steady clock.
 class Countdown {
  public:
   explicit Countdown(Duration length) : end_(std::chrono::steady_clock::now() + length) {}
@@ -23,18 +23,18 @@ class Countdown {
   std::chrono::steady_clock::time_point end_;
 };
 
-/// A message whose receipt has not come.
+/// Refers to a message whose receipt has not come yet.
 struct Unconfirmed {
   std::size_t tag{0};
   const Message* message{nullptr};
 };
 
-/// Rounded up.
+/// The result is rounded up.
 [[nodiscard]] inline int whole_milliseconds(Duration length) {
   return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(length).count());
 }
 
-/// Broker::Side::connect for a client that is made of the settings and one host: the first that takes it.
+/// Implements Broker::Side::connect for a client of one host, by trying each host until one accepts.
 template <class Interface, class Client>
 [[nodiscard]] std::unique_ptr<Interface> connect_to_any(const Settings& settings) {
   std::string reasons;

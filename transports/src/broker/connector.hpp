@@ -1,5 +1,5 @@
 #pragma once
-// Connecting within a time limit, which name resolution and some libraries' handshakes do not offer.
+// A Connector puts a time limit on connecting, which name resolution and some libraries' handshakes do not offer.
 
 #include <algorithm>
 #include <future>
@@ -29,17 +29,17 @@ class Connector {
   Connector& operator=(const Connector&) = delete;
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
-  /// For the connections to come.
+  /// These apply to later connections.
   void set_reader(std::string name) { settings_.reader = std::move(name); }
   void set_checkpoint(std::string text) { settings_.checkpoint = std::move(text); }
-  /// nullptr: not connected.
+  /// Returns nullptr while there is no connection.
   [[nodiscard]] Client* client() const { return attempt_ && !thread_.joinable() ? attempt_->client.get() : nullptr; }
 
-  /// The client that is there, or a new one. Throws TransportError.
+  /// Returns the client, after connecting if necessary. Throws TransportError.
   Client& connect(Duration most = Duration::max()) {
     if (client() != nullptr) return *client();
     if (!attempt_ || (ends_within(Duration{0}) ? !attempt_->client : patience_.over())) begin();
-    // A little longer than the client, which has the better reason.
+    // It waits a little longer than the client, whose own error says more.
     if (!ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
       throw TransportError("no connection within " + format_duration(std::min(most, settings_.connect_timeout)) +
                            ": the host or its name server does not answer");
@@ -48,12 +48,12 @@ class Connector {
     return *attempt_->client;
   }
 
-  /// Of a client that has failed; an attempt that is still running goes on.
+  /// Drops a client that has failed. An attempt to connect that is still running goes on.
   void disconnect() {
     if (client() != nullptr) drop();
   }
 
-  /// The reason with the broker's name and address in front.
+  /// Returns the reason with the broker's name and address in front.
   [[nodiscard]] std::string told(std::string_view reason) const {
     std::string hosts;
     for (const Host& host : settings_.hosts) hosts += (hosts.empty() ? "" : ",") + host.text();
@@ -83,7 +83,7 @@ class Connector {
   void begin() {
     drop();
     try {
-      attempt_ = std::make_shared<Attempt>(Attempt{settings_of(broker_, kRole, url_)});  // its files may be new
+      attempt_ = std::make_shared<Attempt>(Attempt{settings_of(broker_, kRole, url_)});  // Files are reread.
     } catch (const ConfigError& error) {
       throw TransportError(error.what());
     }
@@ -108,7 +108,7 @@ class Connector {
   Settings settings_;
   std::shared_ptr<Attempt> attempt_;
   std::thread thread_;
-  Countdown patience_{Duration{0}};  ///< with the attempt that is running
+  Countdown patience_{Duration{0}};  ///< When it is over, the running attempt is abandoned.
   std::size_t attempts_{0};
 };
 

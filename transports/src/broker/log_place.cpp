@@ -32,7 +32,7 @@ std::optional<LogPlace> LogPlace::parse(std::string_view text) {
   return place;
 }
 
-// The owner's line, then a line for each name, followed by an indented one for each of its places.
+// The text has the owner's line, and then for each name a line followed by an indented one for each of its places.
 std::string checkpoint_of(const LogPlaces& places, std::string_view owner) {
   std::string text = std::string{owner} + '\n';
   for (const auto& [name, numbered] : places) {

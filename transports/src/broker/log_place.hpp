@@ -1,5 +1,5 @@
 #pragma once
-// A reader's place in a log with offsets: a partition of Kafka, a queue of RocketMQ.
+// A LogPlace is a reader's position in a log with offsets, such as a Kafka partition or a RocketMQ queue.
 //
 // An offset alone does not say where a reader is, because a topic that is made anew counts from zero again, and neither
 // broker tells a client so. A place therefore also remembers one message, by which its log is recognized.
@@ -14,35 +14,35 @@
 
 namespace waybill::brokers {
 
-/// A message that was read.
+/// Identifies a message that was read.
 struct Landmark {
   std::int64_t offset{0};
-  std::string position{};  ///< Message::position; empty: it is still to be looked at
+  std::string position{};  ///< It is Message::position, or empty if that is not known yet.
 };
 
 struct LogPlace {
-  static constexpr std::int64_t kOldest = -1;  ///< wherever the log begins, and nothing before that is missed
+  static constexpr std::int64_t kOldest = -1;  ///< It means the log's start, with no loss before it.
 
-  std::int64_t next{kOldest};  ///< the first offset that is not read
+  std::int64_t next{kOldest};  ///< It is the first offset that has not been read.
   std::optional<Landmark> landmark{};
 
-  /// One line.
+  /// The text is a single line.
   [[nodiscard]] std::string text() const;
-  /// nullopt: text() did not write this.
+  /// Returns nullopt for anything that text() has not written.
   [[nodiscard]] static std::optional<LogPlace> parse(std::string_view text);
 };
 
-/// Places by the number of their partition, by topic (Kafka) or by broker (RocketMQ).
+/// Maps a topic (Kafka) or a broker (RocketMQ) to the places in its partitions.
 using LogPlaces = std::map<std::string, std::map<std::int32_t, LogPlace>>;
 
-/// For IConsumer::checkpoint(). The places belong to one `owner`, such as a group.
+/// Returns the text for IConsumer::checkpoint(). The places belong to one `owner`, such as a group.
 [[nodiscard]] std::string checkpoint_of(const LogPlaces& places, std::string_view owner);
-/// None if the checkpoint is another owner's. Lines that make no sense are left out.
+/// Returns no places if the checkpoint is another owner's. Lines that can't be parsed are left out.
 [[nodiscard]] LogPlaces places_of(std::string_view checkpoint, std::string_view owner);
 
-/// The offsets from `first` up to `end` were removed. `log` is how people know it: `topic 'orders', partition 0`.
+/// Reports that the offsets from `first` up to `end` were removed. `log` is a name like `topic 'orders', partition 0`.
 [[nodiscard]] Loss loss_to_retention(const std::string& log, std::int64_t first, std::int64_t end);
-/// The log is not the one that the place was in.
+/// Reports that the log is no longer the one that the place was in.
 [[nodiscard]] Loss loss_of_topic(const std::string& topic);
 
 }  // namespace waybill::brokers

@@ -20,7 +20,7 @@ namespace {
 constexpr std::size_t kTopicCharacters = 128;
 constexpr std::string_view kDebeziumTopics = "outbox.event.";
 
-/// A column of the event, and where it comes from unless the option of its name says otherwise.
+/// Names a column of the event, and the templates that fill it unless its option is given.
 struct MappedColumn {
   std::string_view option;
   std::string EventContent::*column;
@@ -74,7 +74,7 @@ Message as_debezium_routed_it(Message message) {
 
 std::string json_quoted(std::string_view bytes) { return transports::json_literal(as_text(bytes)); }
 
-/// The members of event_headers. A name that comes several times has an array.
+/// Builds event_headers. A name that occurs several times gets an array.
 class HeaderObject {
  public:
   void add(std::string_view name, std::string_view value) { values_[json_quoted(name)].push_back(json_quoted(value)); }
@@ -100,7 +100,7 @@ std::optional<std::string> address_column(std::string_view bytes) {
   return utf8_length(text) > kTopicCharacters ? truncate_with_hash(std::move(text)) : text;
 }
 
-/// The message's own headers, and what of it the columns do not hold whole.
+/// Returns the message's own headers, plus the parts of it that the columns do not hold in full.
 std::optional<std::string> headers_for(const NewEvent& event, const Message& message, const Binding& binding) {
   HeaderObject headers;
   for (const auto& [name, value] : message.headers)
@@ -125,7 +125,7 @@ struct MessageMapping::Rules {
   const Broker& broker;
   bool takes_any{false};
   bool debezium{false};
-  std::vector<MessageTemplate> templates{};  ///< as kMappedColumns
+  std::vector<MessageTemplate> templates{};  ///< They are in the order of kMappedColumns.
   std::vector<bool> given{};
 };
 
@@ -177,7 +177,7 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
   return event;
 }
 
-// A Waybill's event has a receipt in its remark, and means what it leaves out.
+// An event that Waybill sent has a receipt in its remark, and what it lacks was left out on purpose.
 bool add_address(NewEvent& cloudevent, const Message& message) {
   if (cloudevent.remark) return false;
   const auto address = [&] { return std::tuple{cloudevent.topic, cloudevent.routing_key, cloudevent.aggregate_id}; };

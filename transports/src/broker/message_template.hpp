@@ -1,5 +1,4 @@
 #pragma once
-// A text with placeholders for parts of a received message, such as `order-{body.order.id}` or `{header.type|topic}`.
 
 #include <string>
 #include <string_view>
@@ -9,26 +8,26 @@
 
 namespace waybill::brokers {
 
-/// Immutable, thread-safe.
+/// Fills a text such as `order-{body.order.id}` or `{header.type|topic}` from a message. Immutable and thread-safe.
 class MessageTemplate {
  public:
   /// Throws ConfigError, which names the option.
   MessageTemplate(std::string_view option, std::string_view text);
 
-  /// Empty when the message has no value for a placeholder. `json`: its body as JSON.
+  /// Returns "" if the message has no value for a placeholder. `json` is its body as JSON.
   [[nodiscard]] std::string fill(const Message& message, std::string_view json) const;
   [[nodiscard]] const std::string& text() const noexcept { return text_; }
 
  private:
   struct Part {
     std::string text;
-    std::vector<std::string> names;  ///< of the placeholder behind the text: the first one that has a value counts
+    std::vector<std::string> names;  ///< A placeholder follows the text; its first name with a value counts.
   };
   std::string text_;
   std::vector<Part> parts_;
 };
 
-/// Of ASCII letters, the case does not matter.
+/// Compares without regard to the case of ASCII letters.
 [[nodiscard]] bool same_header_name(std::string_view a, std::string_view b);
 
 }  // namespace waybill::brokers

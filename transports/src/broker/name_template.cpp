@@ -13,8 +13,8 @@ using PlaceholderTexts = std::array<std::string_view, 8>;
 constexpr PlaceholderTexts kPlaceholders{"{topic}",        "{routing_key}", "{event_type}", "{aggregate_type}",
                                          "{aggregate_id}", "{event_no}",    "{origin}",     "{delivery}"};
 
-/// The same for all attempts at one delivery, and another when the event is sent again on purpose: by a subscription,
-/// which names itself and the time of its queueing as the holder; or by a route, after it was delivered once.
+/// The name is the same for all attempts at one delivery, and differs when the event is sent again on purpose. A
+/// subscription puts its id and the time of queueing into locked_by; a route's repetition has a published_time.
 std::string delivery_name(const Event& event) {
   constexpr std::string_view kOfSubscription = "subscription ";
   std::string name = std::to_string(event.id);

@@ -1,5 +1,5 @@
 #pragma once
-// A topic or a key with placeholders for fields of the event.
+// A NameTemplate is a topic or a key with placeholders for fields of the event.
 
 #include <string>
 #include <string_view>
@@ -9,7 +9,7 @@
 
 namespace waybill::brokers {
 
-/// Immutable, thread-safe. Values are put in as they are: what a name may hold is its broker's matter.
+/// Values are inserted unchanged, since the broker decides what a name may hold. Immutable and thread-safe.
 class NameTemplate {
  public:
   /// Throws ConfigError for braces around anything but a placeholder.
@@ -17,13 +17,13 @@ class NameTemplate {
 
   /// With `whole`, throws InvalidEvent when a value is empty.
   [[nodiscard]] std::string fill(const Event& event, std::string_view origin, bool whole = false) const;
-  /// With its braces.
+  /// Returns whether the template has this placeholder, which is given with its braces.
   [[nodiscard]] bool names(std::string_view placeholder) const;
 
  private:
   struct Part {
     std::string text;
-    std::size_t placeholder;  ///< behind the text
+    std::size_t placeholder;  ///< This placeholder follows the text.
   };
   std::vector<Part> parts_;
   std::string tail_;

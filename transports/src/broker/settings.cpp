@@ -1,4 +1,4 @@
-// What the URLs of all brokers have in common.
+// This reads what the URLs of all brokers have in common.
 
 #include <algorithm>
 #include <array>
@@ -55,7 +55,7 @@ Tls read_tls(const Options& given, bool by_scheme) {
           pem_file(given, "client_cert_file"), pem_file(given, "client_key_file")};
   if (tls.cert_file.empty() != tls.key_file.empty())
     throw ConfigError("client_cert_file and client_key_file need each other");
-  // Who names a certificate believes that the password travels encrypted.
+  // A user who names a certificate expects the password to travel encrypted.
   if (!tls.on && (given.given("verify") || !tls.ca_file.empty() || !tls.cert_file.empty()))
     throw ConfigError("ca_file, client_cert_file and verify need TLS; add tls=yes");
   return tls;
@@ -82,7 +82,7 @@ std::string read_password(const Url& url, const std::string& file) {
 }  // namespace
 
 std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
-  // Options and registries keep views of a table.
+  // Options and registries keep views of a table, so it must live as long as the program.
   static std::mutex mutex;
   static std::map<std::pair<const Broker*, Role>, std::vector<OptionSpec>> tables;
   const std::lock_guard lock(mutex);

@@ -11,7 +11,7 @@
 
 namespace waybill::brokers {
 
-/// Thread-safe. Never unloaded: these libraries leave threads and exit handlers behind.
+/// Thread-safe. A library is never unloaded, because these libraries leave threads and exit handlers behind.
 class SharedLibrary {
  public:
   /// Throws ConfigError, which names the package to install.
@@ -36,6 +36,6 @@ class SharedLibrary {
 
 }  // namespace waybill::brokers
 
-/// In a struct whose first member is `SharedLibrary library`: a member with the name and type of a function of it.
+/// Declares a member with a library function's name and type, in a struct that begins with `SharedLibrary library`.
 // NOLINTNEXTLINE(bugprone-macro-parentheses): it declares the name
 #define WAYBILL_IMPORT(name) decltype(&::name) name = library.function<decltype(&::name)>(#name)

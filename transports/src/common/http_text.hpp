@@ -1,5 +1,5 @@
 #pragma once
-// What a header may hold, in HTTP and in the protocols that took after it.
+// These are the rules for headers, paths and content types, in HTTP and in the protocols that took after it.
 
 #include <algorithm>
 #include <charconv>
@@ -11,17 +11,17 @@
 
 namespace waybill::transports {
 
-/// Everything of printable ASCII but blank, quote and percent sign (CloudEvents' HTTP binding, 3.1.3.2).
+/// It has all printable ASCII but blank, quote and percent sign (CloudEvents' HTTP binding, 3.1.3.2).
 inline constexpr PlainCharacters kInHeader("!#$&'()*+,/:;<=>?@[\\]^`{|}");
 
-/// RFC 9110, 5.1.
+/// It follows RFC 9110, section 5.1.
 [[nodiscard]] inline bool is_header_name(std::string_view name) {
   static constexpr PlainCharacters kInName("!#$%&'*+^`|");
   return !name.empty() && std::all_of(name.begin(), name.end(), [](char c) { return kInName.has(c); });
 }
 
-/// True when some server finds a segment `..` in it. Proxies decode escapes, each once more, some servers take `\` for
-/// `/`, and some ignore what follows a `;`.
+/// Returns true if some server would find a segment `..` in the path. Each proxy may decode escapes once more, some
+/// servers take `\` for `/`, and some ignore what follows a `;`.
 [[nodiscard]] inline bool path_climbs(std::string_view path) {
   std::string plain;
   for (const char c : path) {
@@ -40,7 +40,8 @@ inline constexpr PlainCharacters kInHeader("!#$&'()*+,/:;<=>?@[\\]^`{|}");
 
 enum class BodyType { json, form, markup, text };
 
-/// JSON for an empty one. Throws ConfigError for any other media type, and for what no header can hold.
+/// Reads the option `content_type`; an empty one means JSON. Throws ConfigError for a media type whose escaping is
+/// unknown, and for text that no header can hold.
 [[nodiscard]] inline BodyType body_type_of(const std::string& content_type) {
   std::string type = content_type.substr(0, content_type.find_first_of("; "));
   for (char& c : type) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;

@@ -10,7 +10,7 @@
 namespace waybill {
 namespace {
 
-/// Of relays that do so at once, the first one counts.
+/// If several relays do this at once, the first one wins.
 void give_origin(IEventRepository& store) {
   const std::string name = detail::random_hex(16);
   if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->add_note(kOriginNote, name);
@@ -36,7 +36,7 @@ std::function<std::string()> origin_of_store(const OpenContext& context) {
       if (!known) known = store_origin(*open());
     } catch (const StorageError& error) {
       const std::string why = std::string{"the store's origin can't be read or created: "} + error.what();
-      // Waiting mends neither, and it is delivery that makes room.
+      // Waiting helps neither against a denial nor against a full store, where only delivery makes room.
       if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw TransportError(why);
       if (log) log(LogLevel::warning, why + "; events go out without it");
       known.emplace();

@@ -1,5 +1,5 @@
 #pragma once
-// The name by which another waybill tells this store's events from those of other stores.
+// A store's origin lets a receiving Waybill tell its events from those of other stores.
 
 #include <functional>
 #include <string>
@@ -8,8 +8,8 @@
 
 namespace waybill::transports {
 
-/// Empty when the context has no store. A store without an origin gets a random one at the
-/// first call and not at `init`, whose file may be copied to many devices.
+/// Returns a function that gives the origin, or an empty one if the context has no store. A store gets its random
+/// origin at the first call and not at `init`, because that file may be copied to many devices.
 [[nodiscard]] std::function<std::string()> origin_of_store(const OpenContext& context);
 
 }  // namespace waybill::transports

@@ -16,7 +16,7 @@ using transports::is_web;
 
 bool has_star(std::string_view text) { return text.find('*') != std::string_view::npos; }
 
-/// Scheme, host, port and path, each in one spelling.
+/// Reduces the URL to scheme, host, port and path, each in one canonical spelling.
 Url place_of(Url url) {
   url.user.clear();
   url.password.reset();
@@ -36,7 +36,7 @@ bool is_odd_address(const std::string& host) {
   return is_number && !transports::parse_ip_address(host);
 }
 
-/// Empty: the pattern makes sense.
+/// Returns what is wrong with the pattern, or an empty string.
 std::string_view fault_of_glob(const Url& given, const Url& pattern) {
   if (!given.user.empty() || given.password || !given.query.empty()) return "it takes no user, password or options";
   if (pattern.path.find_first_of("?{}") != std::string::npos) return "write * for what varies in its path";
@@ -67,7 +67,7 @@ Url pattern_of(const std::string& glob) {
         given.path.find_first_not_of("0123456789*") >= std::min(given.path.find('/', 1), given.path.size());
     if (!lacks_scheme) fault = fault_of_glob(given, pattern);
     if (fault.empty()) return pattern;
-  } catch (const ConfigError&) {  // its advice is for URLs
+  } catch (const ConfigError&) {  // Its advice is about URLs, so it is replaced below.
   }
   throw ConfigError("bad glob of destinations '" + printable_line(redact_url(glob)) + "': " + std::string{fault});
 }
@@ -80,7 +80,7 @@ std::string path_to_match(std::string path) {
   return path;
 }
 
-/// With only those escapes undone that every server undoes: `%2F` is sent as it is, and to many it is no `/`.
+/// Decodes only the escapes that every server decodes: `%2F` is sent as it is, and many do not take it for `/`.
 std::string path_as_sent(const Url& url) {
   const std::string& written = url.written_path();
   if (written == url.path) return written;
@@ -101,7 +101,7 @@ bool glob_covers(const Url& pattern, const Url& place) {
   if (pattern.scheme != place.scheme || pattern.has_authority != place.has_authority) return false;
   if (pattern.host.empty()) return place.host.empty() && pattern.path == place.path;
   if (!glob_match(pattern.host, place.host) || (pattern.port != 0 && pattern.port != place.port)) return false;
-  // Whichever way the server reads the path.
+  // The path must match whichever way the server reads it.
   return pattern.path.empty() || (glob_match(pattern.path, path_to_match(place.path)) &&
                                   glob_match(path_as_sent(pattern), path_to_match(path_as_sent(place))));
 }
@@ -114,7 +114,7 @@ bool host_reaches(const std::string& host, const transports::IpAddress& address)
   return address.kind == (host == "localhost" ? AddressKind::loopback : AddressKind::internal);
 }
 
-/// Paths of hosts are left out: they may be secret.
+/// The advice leaves out the path of a URL with a host, because it may be secret.
 std::string glob_advice(Url place) {
   if (!place.host.empty()) place.path.clear();
   if (is_web(place) && place.port == (place.scheme == "http" ? 80 : 443)) place.port.reset();

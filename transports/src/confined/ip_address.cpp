@@ -58,7 +58,7 @@ constexpr auto kIpv6Blocks = std::to_array<AddressBlock>({
 });
 
 constexpr AddressBlock kMappedIpv4{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}, 96, AddressKind::special};
-/// How a network without IPv4 reaches hosts that have nothing else.
+/// A network without IPv4 reaches IPv4-only hosts through this block.
 constexpr AddressBlock kNat64{{0, 0x64, 0xff, 0x9b}, 96, AddressKind::special};
 
 AddressKind kind_among(std::span<const AddressBlock> blocks, const unsigned char* address) {

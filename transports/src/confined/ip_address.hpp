@@ -1,5 +1,5 @@
 #pragma once
-// What kind of place an IP address is.
+// This tells public IP addresses from those that only this machine or its network can reach.
 
 #include <optional>
 #include <string>
@@ -15,11 +15,11 @@ enum class AddressKind {
 };
 
 struct IpAddress {
-  std::string text;  ///< one spelling for each address; IPv4 that is mapped into IPv6 is spelled as IPv4
+  std::string text;  ///< It is canonical; an IPv4 address that is mapped into IPv6 is spelled as IPv4.
   AddressKind kind;
 };
 
-/// Nullopt for anything but four decimal numbers or IPv6 without brackets.
+/// Returns nullopt for anything but four decimal numbers or IPv6 without brackets.
 [[nodiscard]] std::optional<IpAddress> parse_ip_address(std::string_view text);
 
 }  // namespace waybill::transports

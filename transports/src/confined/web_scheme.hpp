@@ -1,11 +1,11 @@
 #pragma once
-// The schemes whose connections are checked one by one.
+// Only for these schemes is the address of each connection checked.
 
 #include "waybill/url.hpp"
 
 namespace waybill::transports {
 
-/// Constant in a build without HTTP, whose program then has none of the code about addresses.
+/// It is always false in a build without HTTP, so that the code about addresses is not linked there.
 [[nodiscard]] inline bool is_web([[maybe_unused]] const Url& url) {
 #ifdef WAYBILL_WITH_HTTP
   return url.scheme == "http" || url.scheme == "https";

@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::size_t kShownCharacters = 200;
 constexpr std::size_t kRun = 16;          ///< so many bytes in a row are no coincidence
-constexpr std::size_t kShortestText = 6;  ///< what is shorter stands in any text, unless it is a word of its own
+constexpr std::size_t kShortestText = 6;  ///< A shorter match counts only as a whole word.
 constexpr std::size_t kShortestWord = 4;
 constexpr std::size_t kAbsent = std::string_view::npos;
 
@@ -28,7 +28,7 @@ char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + '
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_alnum(char c) { return is_digit(c) || (lower(c) >= 'a' && lower(c) <= 'z'); }
 
-/// The number that so many hexadecimal digits at `at` stand for; -1: they are not there.
+/// Returns the value of so many hexadecimal digits at `at`, or -1 if they are not there.
 int hex_at(std::string_view text, std::size_t at, std::size_t digits) {
   if (at + digits > text.size()) return -1;
   return static_cast<int>(detail::parse_number<unsigned>(text.substr(at, digits), 16).value_or(-1U));
@@ -48,7 +48,7 @@ Escape backslash_escape(std::string_view text) {
   return {size, json_unquote('"' + std::string{text.substr(0, size)} + '"')};
 }
 
-/// Of the escape with which the text begins; a character that begins none stands for itself.
+/// Decodes the escape with which the text begins. A character that begins none stands for itself.
 Escape escape_at(std::string_view text) {
   if (text.front() == '\\') return backslash_escape(text);
   if (text.front() == '%') {
@@ -73,7 +73,7 @@ Escape escape_at(std::string_view text) {
   return {1, "&"};
 }
 
-/// Calls `take(byte, begin, end)` with each byte of the text as it is compared, and with where that came from.
+/// Calls `take(byte, begin, end)` with each byte of the normalized text and the range that it came from.
 template <class Take>
 void fold(std::string_view text, const Take& take) {
   const auto put = [&](char c, std::size_t begin, std::size_t end) {
@@ -100,7 +100,7 @@ std::string folded(std::string_view text) {
   return all;
 }
 
-/// The runs of kRun bytes in a text of at most kHead, so that another is searched for all of them in one pass.
+/// Indexes the runs of kRun bytes in a text of at most kHead, so that one pass searches another text for them all.
 class Runs {
  public:
   explicit Runs(std::string_view text)
@@ -122,11 +122,11 @@ class Runs {
 
  private:
   struct Slot {
-    std::uint16_t end{0};  ///< of its run in the text; 0: the slot is free
+    std::uint16_t end{0};  ///< It is where its run ends in the text, or 0 for a free slot.
     bool is_kept{true};
   };
 
-  /// That of an equal run, or else a free one.
+  /// Returns the slot of an equal run, or else a free one.
   Slot& slot_of(const char* run) {
     std::array<std::uint64_t, 2> halves{};
     std::memcpy(halves.data(), run, kRun);
@@ -141,14 +141,14 @@ class Runs {
   std::vector<Slot> slots_;
 };
 
-/// `shipping_address_line_2`, which tells what is wrong; not an id or an address that serves as a key.
+/// Accepts a key like `shipping_address_line_2`, which tells what is wrong, but not an id or address used as a key.
 bool is_member_name(std::string_view text, std::string_view body) {
   const auto fits = [](char c) { return is_alnum(c) || c == '_' || c == '-'; };
   return std::all_of(text.begin(), text.end(), fits) && std::count_if(text.begin(), text.end(), is_digit) <= 2 &&
          body.find('"' + std::string{text} + "\":") != kAbsent;
 }
 
-/// In lower case, without `-` and `_`; empty: the text has no such `key` with a value.
+/// Returns the value after `key` in lower case and without `-` and `_`, or "" if there is none.
 std::string charset_after(std::string_view key, std::string_view text) {
   const auto same = [](char c, char wanted) { return lower(c) == wanted; };
   const auto* at = std::search(text.begin(), text.end(), key.begin(), key.end(), same);
@@ -163,7 +163,7 @@ std::string charset_after(std::string_view key, std::string_view text) {
   return name;
 }
 
-/// The C library's name for it; empty: none to convert from. A receiver must not choose among all its converters.
+/// Returns iconv's name for a known character set, or "". A receiver must not be able to pick any converter.
 std::string converter_of(const std::string& charset) {
   // Senders that name an older set often use the characters of its successor.
   constexpr auto kNames = std::to_array<std::pair<std::string_view, const char*>>(

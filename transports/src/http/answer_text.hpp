@@ -1,5 +1,5 @@
 #pragma once
-// A receiver's answer as text for a reason or a log: in its own words, but without what was sent to it.
+// These turn a receiver's answer into text for a reason or a log, without anything that was sent to it.
 
 #include <cstddef>
 #include <cstdint>
@@ -12,22 +12,22 @@ namespace waybill::transports {
 /// So many bytes of an answer's body are kept: what is shown, and room for an echo in front of it.
 inline constexpr std::size_t kHead = 2048;
 
-/// The start of a body as UTF-8. Its character set is that of its byte-order mark, of `content_type`, or of an XML or
-/// HTML declaration in it. Bytes that can't be converted stay as they are.
+/// Converts the start of a body to UTF-8. Its character set is that of its byte-order mark, of `content_type`, or of an
+/// XML or HTML declaration in it. Bytes that can't be converted stay as they are.
 [[nodiscard]] std::string answer_in_utf8(std::string_view head, std::string_view content_type, bool is_cut);
 
 /// Finds what was sent in an answer, whatever blanks, letter case and escapes of JSON, URLs or HTML it has there.
 /// Thread-compatible.
 class MaskedAnswer {
  public:
-  /// Takes any bytes, of which the first kHead count. `is_cut`: the answer went on.
+  /// Takes any bytes, of which the first kHead count. `is_cut` says that the answer went on.
   MaskedAnswer(std::string_view text, bool is_cut);
 
-  /// Masks all of it from 4 characters on, any 16 of it in a row, and what follows a blank or a = in it.
+  /// Masks the whole secret if it has at least 4 characters, any 16 of them in a row, and what follows a blank or =.
   void hide_secret(std::string_view secret);
   /// Masks any 16 characters in a row of a request's body, or all of a shorter one. The name of a member stays.
   void hide_body(std::string_view body);
-  /// One printable line of at most 200 characters, with `***` for each match.
+  /// Returns one printable line of at most 200 characters, with `***` for each match.
   [[nodiscard]] std::string shown() const;
 
  private:
@@ -41,9 +41,9 @@ class MaskedAnswer {
 
   std::string text_;
   bool is_cut_;
-  std::string folded_;         ///< the text as it is compared
-  std::vector<Place> places_;  ///< in `text_`, by byte of `folded_`
-  std::vector<bool> hidden_;   ///< by byte of `folded_`
+  std::string folded_;         ///< It is the text in the normalized form that is compared.
+  std::vector<Place> places_;  ///< It gives the range in `text_` of each byte of `folded_`.
+  std::vector<bool> hidden_;   ///< It says which bytes of `folded_` are masked.
 };
 
 }  // namespace waybill::transports

@@ -11,7 +11,7 @@
 namespace waybill::transports {
 namespace {
 
-/// A header's name and value (RFC 9110, 5.1 and 5.5).
+/// Checks a header's name and value by RFC 9110, sections 5.1 and 5.5.
 bool is_header_line(std::string_view line) {
   const std::size_t colon = line.find(':');
   const auto is_control = [](char c) { return (static_cast<unsigned char>(c) < ' ' && c != '\t') || c == 127; };
@@ -27,7 +27,7 @@ std::string lower_name_in(std::string_view line) {
   return name;
 }
 
-/// `globs` has a blank behind each. Servers that follow CGI take `_` in a name for `-`.
+/// Each glob must be followed by a blank. `_` is matched as `-`, because servers that follow CGI confuse the two.
 bool is_named_by(std::string_view globs, std::string_view line) {
   std::string name = lower_name_in(line);
   std::replace(name.begin(), name.end(), '_', '-');
@@ -53,7 +53,7 @@ constexpr auto kOwnedHeaders = std::to_array<OwnedHeaders>({
     {"waybill-origin ", "the name of the store that sends"},
 });
 
-/// Other braces are text, as those of a JSON value.
+/// Only a lower-case name in braces counts. Other braces are text, like those of a JSON value.
 bool has_unknown_placeholder(std::string_view value) {
   for (std::size_t open = value.find('{'); open != std::string_view::npos; open = value.find('{', open + 1)) {
     const std::size_t close = value.find_first_not_of("abcdefghijklmnopqrstuvwxyz_.", open + 1);
@@ -63,7 +63,7 @@ bool has_unknown_placeholder(std::string_view value) {
   return false;
 }
 
-/// Empty: nothing speaks against adding it.
+/// Returns why the header can't be added, or an empty string.
 std::string fault_of_header(std::string_view line, const HttpOptions& options) {
   if (!is_header_line(line)) return "write each as 'Name: value', on one line and without control characters";
   if (std::string conflict = conflict_of_header(line); !conflict.empty()) return conflict + "; leave it out";
@@ -87,7 +87,7 @@ OwnHeaders::OwnHeaders(const HttpOptions& options) {
   for (std::string_view line : options.headers) {
     const std::string which = "further header " + std::to_string(lines_.size() + 1);
     if (!is_header_line(line)) throw ConfigError(which + " is not of the form 'Name: value'");
-    // With a wrong one, the rest of a body would be read as the next request.
+    // With a wrong Content-Length, the rest of a body would be read as the next request.
     if (lower_name_in(line) == "content-length") throw ConfigError(which + ": " + conflict_of_header(line));
     std::vector<Part>& parts = lines_.emplace_back(1);
     while (!line.empty()) {

@@ -1,5 +1,5 @@
 #pragma once
-// The headers that a route or a subscription adds to each request. Their values are secrets: no message holds one.
+// A route or a subscription can add headers to each request. Their values are secrets, so no message may quote one.
 
 #include <string>
 #include <string_view>
@@ -10,40 +10,39 @@
 
 namespace waybill::transports {
 
-/// Immutable, thread-safe.
 class OwnHeaders {
  public:
-  /// Of `headers` and `token`. Throws ConfigError for what is no header, and for Content-Length.
+  /// Takes `headers` and `token`. Throws ConfigError for a line that is not a header, and for Content-Length.
   explicit OwnHeaders(const HttpOptions& options);
 
   /// Appends each as "Name: value", with the event's values percent-encoded as in ce- headers.
   void fill(const Event& event, std::vector<std::string>& lines) const;
-  /// In any letter case.
+  /// The name is compared without regard to case.
   [[nodiscard]] bool has(std::string_view name) const;
-  /// True when every event has the same.
+  /// Returns true if the headers have no placeholders, and so are the same for every event.
   [[nodiscard]] bool is_fixed() const noexcept { return is_fixed_; }
   [[nodiscard]] std::size_t size() const noexcept { return lines_.size(); }
 
  private:
   struct Part {
     std::string text;
-    const HttpPlaceholder* field{nullptr};  ///< whose value stands behind the text; may be none
+    const HttpPlaceholder* field{nullptr};  ///< If it is set, its value follows the text.
   };
   std::vector<std::vector<Part>> lines_;
   bool is_fixed_{true};
 };
 
-/// Whether it is an attribute that binary mode sends whatever room is left, and whatever the route's own headers are.
+/// Returns whether binary mode sends this attribute however little room is left, and whatever the route's headers are.
 [[nodiscard]] bool is_fixed_attribute(std::string_view name);
 
-/// "NAME is …" when the transport sets the header of this line itself, and why nobody else should; else empty.
+/// If the transport sets this line's header itself, returns "NAME is …" with the reason, and otherwise "".
 [[nodiscard]] std::string conflict_of_header(std::string_view line);
 
 /// Appends the lines of the URL option `header` to `options.headers`, once its token and target are set. Throws
 /// ConfigError for a conflict, a name that is there already, an empty value and a mistyped placeholder.
 void add_checked_headers(std::string_view lines, HttpOptions& options);
 
-/// Throws ConfigError for a header that makes a server take a request for one to another place, or from another.
+/// Throws ConfigError for a header that can make a server see another target, method or sender than the real one.
 void require_confined_headers(const HttpOptions& options);
 
 }  // namespace waybill::transports

@@ -1,5 +1,5 @@
 #pragma once
-// Names in braces that stand for fields of an event, in an address and in headers.
+// Placeholders are names in braces that stand for fields of an event, in an address and in headers.
 
 #include <array>
 #include <optional>
@@ -12,9 +12,9 @@
 namespace waybill::transports {
 
 struct HttpPlaceholder {
-  std::string_view name;  ///< with its braces
+  std::string_view name;  ///< It includes the braces.
   std::string_view (*value)(const Event& event);
-  /// nullptr: it is for headers only. Each address has a breaker, so none may be made of what differs for each event.
+  /// It is nullptr if only headers may use it: each address has a breaker, so it must not differ for every event.
   bool EndpointFields::*in_address{nullptr};
 
   template <auto kMember>
@@ -34,7 +34,7 @@ inline constexpr auto kHttpPlaceholders = std::to_array<HttpPlaceholder>({
     {"{event_no}", HttpPlaceholder::of<&Event::event_no>},
 });
 
-/// The one with which the text begins; nullptr: none.
+/// Returns the placeholder with which the text begins, or nullptr.
 [[nodiscard]] inline const HttpPlaceholder* placeholder_at(std::string_view text) {
   for (const HttpPlaceholder& one : kHttpPlaceholders)
     if (text.starts_with(one.name)) return &one;

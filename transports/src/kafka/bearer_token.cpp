@@ -22,11 +22,11 @@ namespace waybill::brokers {
 namespace {
 
 constexpr std::size_t kLongestToken = 65536;
-/// For a token that does not say when it expires, and for a file, which may be replaced at any time.
+/// This life is assumed for a token that names none, and for a file, which may be replaced at any time.
 constexpr std::chrono::seconds kAssumedLife{60};
 constexpr std::chrono::seconds kLongestLife{86400};
 
-/// Up to the next dot. Empty when it is no base64url.
+/// Decodes the text up to the next dot. Returns "" if it is not base64url.
 std::string from_base64url(std::string_view text) {
   std::string part{text.substr(0, text.find('.'))};
   std::replace(part.begin(), part.end(), '-', '+');
@@ -42,7 +42,7 @@ std::optional<double> seconds_in(const nlohmann::json& object, const char* name)
   return number.is_number() ? std::optional{number.get<double>()} : std::nullopt;
 }
 
-/// `life`: the seconds that its issuer gave it. Else a JSON Web Token knows them.
+/// `life` is the token's life in seconds, if its issuer has said it. Otherwise a JSON Web Token's `exp` is used.
 BearerToken token_of(std::string text, const std::string& option, std::optional<double> life = {}) {
   using Seconds = std::chrono::duration<double>;
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
@@ -88,7 +88,7 @@ std::size_t keep_token_answer(char* bytes, std::size_t /*one*/, std::size_t size
   return static_cast<std::string*>(answer)->append(bytes, size).size() > 4 * kLongestToken ? 0 : size;
 }
 
-/// The client credentials grant of RFC 6749, section 4.4. Returns the status. Redirects are not followed.
+/// Runs the client credentials grant of RFC 6749, section 4.4, without following redirects. Returns the status.
 long ask_for_token(const Settings& settings, std::string& answer) {
   const Options& options = settings.options;
   const std::unique_ptr<CURL, void (*)(CURL*)> curl{curl_easy_init(), curl_easy_cleanup};

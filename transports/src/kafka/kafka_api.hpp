@@ -1,5 +1,5 @@
 #pragma once
-// librdkafka 1.9 or later, loaded at first use.
+// Waybill needs librdkafka 1.9 or later, and loads it at first use.
 
 #include <librdkafka/rdkafka.h>
 
@@ -89,7 +89,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_yield);
 };
 
-/// Throws ConfigError.
+/// Throws ConfigError if the library is missing or too old.
 inline const KafkaApi& rdkafka() {
   static const KafkaApi api;
   return api;
@@ -106,8 +106,8 @@ template <class Element>
 
 using KafkaProperties = std::vector<std::pair<std::string, std::string>>;
 
-/// Those of `librdkafka_file`, then those of `librdkafka`. Throws ConfigError, which holds no value, for one that would
-/// lose events or their order, or that an option of the URL stands for.
+/// Returns the settings of `librdkafka_file` and then of `librdkafka`. Throws a ConfigError, which quotes no value, for
+/// one that would lose events or their order, or that an option of the URL stands for.
 [[nodiscard]] KafkaProperties passed_properties(const Settings& settings);
 
 }  // namespace waybill::brokers

@@ -1,4 +1,3 @@
-// Kafka's URL.
 
 #include <algorithm>
 #include <array>

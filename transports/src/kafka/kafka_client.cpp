@@ -11,7 +11,7 @@ namespace {
 
 using KafkaErrorText = std::array<char, 512>;
 
-/// Earlier versions repeat their nonce in the last step.
+/// Earlier versions repeat their nonce in the last step of SCRAM, which Kafka 4 refuses.
 constexpr int kFirstWithSoundScram = 0x02060100;
 
 std::string sasl_mechanism(std::string name) {
@@ -79,7 +79,7 @@ void KafkaClient::set_login(rd_kafka_conf_t* conf) {
   set(conf, {{"sasl.mechanism", sasl_mechanism(mechanism)}});
   if (mechanism != "oauthbearer")
     return set(conf, {{"sasl.username", settings_.user}, {"sasl.password", settings_.password}});
-  first_token_ = fetch_token(settings_);  // here its failure is an error at once
+  first_token_ = fetch_token(settings_);  // Fetched here, so that a failure is reported at once.
   api_.rd_kafka_conf_enable_sasl_queue(conf, 1);
   api_.rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_due);
 }

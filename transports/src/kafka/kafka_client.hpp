@@ -1,5 +1,4 @@
 #pragma once
-// What Kafka's producer and consumer share.
 
 #include <memory>
 #include <optional>
@@ -11,8 +10,8 @@
 
 namespace waybill::brokers {
 
-/// An instance of librdkafka. Thread-compatible; its callbacks run inside the caller's polls, with this as `opaque`.
-/// Only tokens are fetched on a thread of the library, since nobody polls a producer that has nothing to send.
+/// Wraps an instance of librdkafka for the producer and the consumer. Thread-compatible; callbacks run in the caller's
+/// polls, with this as `opaque`. Only tokens are fetched on a library thread, since nobody polls an idle producer.
 class KafkaClient {
  public:
   KafkaClient(const KafkaClient&) = delete;
@@ -27,16 +26,16 @@ class KafkaClient {
   explicit KafkaClient(const Settings& settings) : settings_(settings) {}
   ~KafkaClient();
 
-  /// With the addresses, TLS and login of the settings, and what the URL passes on.
+  /// Returns a configuration with the addresses, TLS and login of the settings, and what the URL passes on.
   [[nodiscard]] KafkaOwned<rd_kafka_conf_t> configuration(const KafkaProperties& own);
   [[nodiscard]] std::string property(const rd_kafka_conf_t* conf, const char* name) const;
   /// Returns when a broker has answered. Throws TransportError.
   void connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf);
-  /// Asks the cluster about a topic (nullptr: about those in use). Throws TransportError if nobody answers.
+  /// Asks about a topic, or for nullptr about all that are in use. Throws TransportError if nobody answers.
   [[nodiscard]] Metadata metadata(rd_kafka_topic_t* topic);
-  /// nullptr: no topic can have that name.
+  /// Returns nullptr if no topic can have that name.
   [[nodiscard]] KafkaOwned<rd_kafka_topic_t> topic_named(const std::string& name) const;
-  /// A setting of a topic or a broker; empty if the cluster does not tell it soon, or not to this user.
+  /// Returns a setting of a topic or a broker, or "" if the cluster does not tell it soon, or not to this user.
   [[nodiscard]] std::string cluster_setting(rd_kafka_ResourceType_t type, const std::string& owner,
                                             std::string_view name) const;
   /// Throws TransportError if this instance will never work again.
@@ -45,8 +44,8 @@ class KafkaClient {
   const KafkaApi& api_{rdkafka()};
   const Settings& settings_;
   rd_kafka_t* handle_{nullptr};
-  std::string trouble_;   ///< the last that a connection had
-  bool all_down_{false};  ///< at some time since it was reset
+  std::string trouble_;   ///< It is the last error that a connection had.
+  bool all_down_{false};  ///< All brokers were down at some time since it was reset.
 
  private:
   static void set(rd_kafka_conf_t* conf, const KafkaProperties& properties);
@@ -55,11 +54,11 @@ class KafkaClient {
   static void on_token_due(rd_kafka_t* handle, const char* config, void* opaque);
   static void on_error(rd_kafka_t* handle, int code, const char* reason, void* opaque);
 
-  bool refused_{false};  ///< the login or the handshake
+  bool refused_{false};  ///< The login or the TLS handshake was refused.
   std::optional<BearerToken> first_token_;
 };
 
-/// What each needs of the library.
+/// These return the library settings that the producer and the consumer need.
 [[nodiscard]] KafkaProperties kafka_producer_properties(const Settings& settings);
 [[nodiscard]] KafkaProperties kafka_consumer_properties(const Settings& settings);
 

@@ -1,4 +1,4 @@
-// A member of a consumer group that says itself where each partition is read from, and commits only what is stored.
+// This member of a consumer group chooses itself where each partition is read from, and commits only what is stored.
 //
 // The group's offsets come first, so that members share them and an operator can reset them. The checkpoint stands in
 // where the group has none, because they have expired or went with their topic.
@@ -17,9 +17,9 @@
 namespace waybill::brokers {
 namespace {
 
-/// So long a killed member keeps its partitions, and the others wait for them.
+/// A killed member keeps its partitions for this long, while the others wait for them.
 constexpr std::chrono::milliseconds kKafkaSession{10'000};
-/// How often topics and partitions are looked for.
+/// New topics and partitions are looked for this often.
 constexpr std::chrono::milliseconds kSurveyInterval{3'000};
 /// Nobody deletes a topic, makes it anew and fills it within this time.
 constexpr std::chrono::milliseconds kTooShortForNewTopic{100};
@@ -28,7 +28,7 @@ std::string bytes_at(const void* data, std::size_t size) {
   return data == nullptr ? std::string{} : std::string{static_cast<const char*>(data), size};
 }
 
-/// FNV-1a, since it must be the same in every build.
+/// Returns 32-bit FNV-1a, which must be the same in every build. It is the low half of the wider arithmetic.
 std::string digest_of(const Message& message) {
   constexpr std::uint32_t kBasis = 2166136261U, kPrime = 16777619U;
   const auto hash =
@@ -67,7 +67,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   std::vector<Message> receive(Duration wait) override {
     taken_.clear();
-    commit();  // what was put off for a loss
+    commit();  // This makes up for a commit that was put off because of a loss.
     // When all brokers are down the library tries for ever, and says nothing.
     if (std::exchange(all_down_, false) || next_survey_.over()) survey();
     if (assigned_ && must_begin()) begin();
@@ -79,7 +79,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       messages.clear();
       taken_.clear();
     }
-    if (losses_.empty()) commit();  // behind a commit nobody would find them again, so the caller gets them first
+    if (losses_.empty()) commit();  // After a commit, losses could not be found again.
     watch_progress();
     return messages;
   }
@@ -182,7 +182,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
                                      [](const auto& one) { return one.second.state() == State::stopped; });
   }
 
-  /// All together: with the eager protocol the library starts no single partition again.
+  /// Starts all partitions together, because with the eager protocol the library can't restart a single one.
   void begin() {
     if (!unplaced_.empty()) find_places();
     PartitionList assignment;
@@ -196,7 +196,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     expect_progress();
   }
 
-  /// Of all partitions of its topics, also the other members': it may be their owner when the offsets have expired.
+  /// Finds the places of other members' partitions too, since this one may own them after the offsets have expired.
   void find_places() {
     survey();
     std::map<std::string, std::vector<PartitionName>> topics;
@@ -222,7 +222,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       readers_.try_emplace(name, name.first, name.second, places_[name.first][name.second], committed.contains(name));
   }
 
-  /// The group begins here with a topic, whether a message comes or not.
+  /// Commits the group's first offsets in a topic, whether a message comes or not.
   void meet(std::vector<PartitionName> names, bool at_ends, PartitionPlaces& committed) {
     std::erase_if(names, [&](const PartitionName& name) { return !is_led(name); });
     const PartitionPlaces edges = offsets_.edges(names, at_ends);
@@ -271,7 +271,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     if (record.err != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) reader.fail();
   }
 
-  /// A message, unless the record is an error, the partition's end, or lies before the place.
+  /// Returns the message, unless the record is an error, the partition's end, or lies before the place.
   std::optional<Message> take(Readers::value_type& one, const rd_kafka_message_t& record) {
     auto& [name, reader] = one;
     const bool is_end = record.err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
@@ -336,7 +336,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     last_patience_ = Countdown{timeout_ + kKafkaSession};
   }
 
-  /// No wait lasts: a group without a coordinator is an error, and a silent partition is no longer waited for.
+  /// Ends long waits: a group without a coordinator is an error, and a silent partition is no longer waited for.
   void watch_progress() {
     if (ready()) {
       said_.clear();
@@ -353,7 +353,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   [[nodiscard]] std::string silence() const { return "its leader does not answer within " + format_duration(timeout_); }
 
   [[nodiscard]] Message message_of(const rd_kafka_message_t& record) const {
-    // With the time, since a topic that is made anew counts from zero again.
+    // The id includes the time, because a recreated topic counts from zero again.
     Message message{.topic = api_.rd_kafka_topic_name(record.rkt),
                     .key = bytes_at(record.key, record.key_len),
                     .id = std::to_string(record.partition) + '-' + std::to_string(record.offset) + '-' +
@@ -371,7 +371,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return message;
   }
 
-  /// Fetching waits for begin(), which may throw as a callback may not.
+  /// Fetching is left to begin(), because that may throw and a callback must not.
   static void on_rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t what, rd_kafka_topic_partition_list_t* partitions,
                            void* opaque) {
     auto& self = static_cast<KafkaConsumer&>(*static_cast<KafkaClient*>(opaque));
@@ -391,25 +391,25 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   bool from_latest_{settings_.options.text("from") == "latest"};
   Duration timeout_{settings_.timeout};
   GroupOffsets offsets_;
-  LogPlaces places_{places_of(settings_.checkpoint, group_)};  ///< of every topic that was met, also a missing one
+  LogPlaces places_{places_of(settings_.checkpoint, group_)};  ///< It has missing topics too.
   bool has_met_{!places_.empty()};
 
-  std::map<std::string, KafkaOwned<rd_kafka_topic_t>> listed_;  ///< held, so that a survey asks about them
+  std::map<std::string, KafkaOwned<rd_kafka_topic_t>> listed_;  ///< They are kept so that survey() asks about them.
   bool by_pattern_{false};
-  std::map<PartitionName, bool> partitions_;  ///< whether each has a leader
-  std::map<std::string, std::string> sick_;   ///< reasons by topic
+  std::map<PartitionName, bool> partitions_;  ///< It says whether each has a leader.
+  std::map<std::string, std::string> sick_;   ///< It says what is wrong with each topic.
   Countdown next_survey_{Duration{0}};
 
   bool assigned_{false};
-  std::vector<PartitionName> unplaced_;  ///< assigned, and without a reader yet
+  std::vector<PartitionName> unplaced_;  ///< These are assigned but have no reader yet.
   Readers readers_;
-  bool fetching_{false};                                   ///< from where the readers began
-  std::vector<std::pair<PartitionName, LogPlace>> taken_;  ///< the place behind each message of the last receive()
+  bool fetching_{false};                                   ///< The library fetches from where the readers began.
+  std::vector<std::pair<PartitionName, LogPlace>> taken_;  ///< It has the place after each message received.
   Countdown checked_{Duration{0}};
   Countdown patience_{timeout_};
   Countdown last_patience_{timeout_ + kKafkaSession};
   std::vector<Loss> losses_;
-  std::set<std::string> said_;  ///< reasons of losses without a count, since it was last ready
+  std::set<std::string> said_;  ///< These uncounted losses were reported since it was last ready.
 };
 
 }  // namespace

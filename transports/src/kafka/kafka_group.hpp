@@ -1,5 +1,5 @@
 #pragma once
-// A consumer group's offsets, as its coordinator keeps them.
+// GroupOffsets reads and commits a consumer group's offsets, which its coordinator keeps.
 
 #include <map>
 #include <optional>
@@ -13,17 +13,17 @@
 
 namespace waybill::brokers {
 
-/// A topic and a partition of it.
+/// Names a topic and one of its partitions.
 using PartitionName = std::pair<std::string, std::int32_t>;
 using PartitionPlaces = std::map<PartitionName, LogPlace>;
 
-/// librdkafka's list of partitions.
+/// Owns a list of partitions in librdkafka's form.
 class PartitionList {
  public:
   PartitionList() = default;
   explicit PartitionList(const std::vector<PartitionName>& names, std::int64_t offset = RD_KAFKA_OFFSET_INVALID);
 
-  /// Valid until the next one is added.
+  /// The result is valid until the next one is added.
   rd_kafka_topic_partition_t& add(const PartitionName& name, std::int64_t offset);
   [[nodiscard]] rd_kafka_topic_partition_list_t* get() const { return list_.get(); }
 
@@ -39,11 +39,11 @@ class GroupOffsets {
   GroupOffsets(rd_kafka_t* handle, std::string group, Duration timeout)
       : handle_(handle), group_(std::move(group)), timeout_(timeout) {}
 
-  /// Of those that have one.
+  /// Returns the committed place of each partition that has one.
   [[nodiscard]] PartitionPlaces committed(const std::vector<PartitionName>& names) const;
   /// Returns those that the group took. It takes none while it hands out its partitions anew.
   [[nodiscard]] std::set<PartitionName> commit(const PartitionPlaces& places) const;
-  /// Where these partitions, which must have a leader, begin or end now.
+  /// Returns where these partitions, which must have a leader, begin or end now.
   [[nodiscard]] PartitionPlaces edges(const std::vector<PartitionName>& names, bool ends) const;
 
  private:

@@ -1,4 +1,4 @@
-// An idempotent producer that waits for all replicas in sync.
+// This producer is idempotent, and waits for all replicas that are in sync.
 //
 // The library tries a partition without a leader or enough replicas for ever, and says nothing. So the producer looks
 // at a topic before it hands over a message: a refusal costs the other topics a moment, and silence a whole timeout.
@@ -38,13 +38,13 @@ Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
   }
 }
 
-/// What the cluster said of a topic when it was last asked.
+/// Holds what the cluster said about a topic when it was last asked.
 struct TopicHealth {
   rd_kafka_resp_err_t error{RD_KAFKA_RESP_ERR_NO_ERROR};
   std::int32_t partitions{0};
-  std::map<std::int32_t, std::string> sick{};  ///< why a partition takes nothing
-  bool asked{false};                           ///< since the last collect()
-  Countdown creation{Duration{0}};             ///< so long the broker may still be creating it
+  std::map<std::int32_t, std::string> sick{};  ///< It says why each failing partition accepts nothing.
+  bool asked{false};                           ///< It was looked up since the last collect().
+  Countdown creation{Duration{0}};             ///< Until it is over, the broker may still be creating it.
 
   [[nodiscard]] bool is_being_created() const {
     return (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE) &&
@@ -99,7 +99,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
  private:
-  /// Empty: none is known. A message without a key goes to whichever partition has a leader.
+  /// Returns why the message can't be sent, or "". One without a key goes to whichever partition has a leader.
   [[nodiscard]] std::string obstacle(const TopicHealth& health, const Message& message) const {
     if (health.error != RD_KAFKA_RESP_ERR_NO_ERROR) return api_.rd_kafka_err2str(health.error);
     if (health.sick.empty()) return {};
@@ -195,8 +195,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   std::vector<Receipt> reports_;
   std::map<std::string, TopicHealth> topics_;
   std::vector<TopicHealth*> asked_;
-  std::optional<bool> creates_topics_;  ///< also if the broker does not say
-  std::vector<Unconfirmed> held_;       ///< until their topic is created
+  std::optional<bool> creates_topics_;  ///< It is also true if the broker does not say.
+  std::vector<Unconfirmed> held_;       ///< These wait until their topic is created.
   Countdown next_look_up_{Duration{0}};
 };
 

@@ -55,7 +55,7 @@ bool is_among(std::string_view word, std::string_view globs) {
   return false;
 }
 
-/// Empty: it may be passed on.
+/// Returns why the setting is refused, or "" if it may be passed on.
 std::string_view objection_to(std::string_view name, std::string_view value, const Settings& settings) {
   // The library takes a topic's setting with this prefix too.
   const std::string_view bare = name.starts_with("topic.") ? name.substr(6) : name;

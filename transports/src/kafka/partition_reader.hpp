@@ -1,5 +1,5 @@
 #pragma once
-// Where the fetching of one partition begins, and what the first answer says about its log. Without I/O.
+// A PartitionReader decides where fetching a partition begins, and checks the log by the first answer. It does no I/O.
 
 #include <cstdint>
 #include <optional>
@@ -16,40 +16,40 @@ namespace waybill::brokers {
 class PartitionReader {
  public:
   enum class State {
-    stopped,   ///< must begin(); what is fetched until then means nothing
-    failed,    ///< the same, but not at once
-    starting,  ///< waits for the first answer
+    stopped,   ///< It needs begin(), and ignores what is fetched until then.
+    failed,    ///< It needs begin() too, but not at once.
+    starting,  ///< It waits for the first answer.
     reading,
   };
 
   PartitionReader(std::string topic, std::int32_t number, LogPlace place, bool committed)
       : topic_(std::move(topic)), number_(number), place_(std::move(place)), committed_(committed) {}
 
-  /// The offset to fetch from, or LogPlace::kOldest.
+  /// Returns the offset to fetch from, or LogPlace::kOldest.
   [[nodiscard]] std::int64_t begin();
-  /// The broker has no such offset.
+  /// Notes that the broker has no such offset.
   void out_of_range(std::int64_t offset);
   void fail() { state_ = State::failed; }
-  /// While starting: the first record, or without a `position` the end of the log.
+  /// Takes the first record while starting. Without a `position`, `offset` is the end of the log.
   [[nodiscard]] std::optional<Loss> first_answer(std::int64_t offset, std::string_view position);
   void advance(LogPlace place);
 
-  /// The group has the place now.
+  /// Notes that the group has committed the place.
   void confirm_commit() { committed_ = true; }
-  /// The group has no offset any more, as happens when a topic is deleted.
+  /// Notes that the group's offset is gone, as happens when a topic is deleted.
   void doubt();
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool listens() const { return state_ == State::starting || state_ == State::reading; }
   [[nodiscard]] const LogPlace& place() const { return place_; }
   [[nodiscard]] bool committed() const { return committed_; }
-  /// Whether there is a place that is new to the group. True once for each.
+  /// Returns true, once for each, if there is a place that the group does not know yet.
   [[nodiscard]] bool take_news();
-  /// `topic 'orders', partition 0`.
+  /// Returns a name such as `topic 'orders', partition 0`.
   [[nodiscard]] std::string name() const;
 
   bool at_end{false};
-  std::string trouble{};  ///< why nothing comes
+  std::string trouble{};  ///< It says why nothing arrives.
 
  private:
   [[nodiscard]] std::optional<Loss> meet_oldest(std::int64_t offset);
@@ -57,12 +57,12 @@ class PartitionReader {
 
   std::string topic_;
   std::int32_t number_;
-  LogPlace place_;  ///< behind what is acknowledged
-  bool committed_;  ///< the group has an offset, so the topic was not deleted since
+  LogPlace place_;  ///< It follows the last acknowledged message.
+  bool committed_;  ///< The group has an offset, so the topic was not deleted since.
   State state_{State::stopped};
   bool from_oldest_{false};
   bool moved_{false};
-  std::optional<std::int64_t> refused_{};  ///< the offset that was out of range
+  std::optional<std::int64_t> refused_{};  ///< This offset was out of range.
 };
 
 }  // namespace waybill::brokers

@@ -1,4 +1,4 @@
-// MQTT 5 and 3.1.1 at QoS 1.
+// This is the producer for MQTT 5 and 3.1.1, which publishes at QoS 1.
 
 #include <algorithm>
 #include <array>
@@ -32,7 +32,7 @@ bool blames_the_packet(int code) {
          code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_MALFORMED_PACKET;
 }
 
-/// With all lengths at their longest. The library's own check is a few bytes short, and then drops it without a word.
+/// Returns an upper bound, because the library's own check is a few bytes short and then drops the packet silently.
 std::size_t mqtt_packet_bytes(const Message& message, bool with_properties) {
   std::size_t bytes = 16 + message.topic.size() + message.body.size();
   if (!with_properties) return bytes;

@@ -8,7 +8,7 @@
 namespace waybill::brokers {
 namespace {
 
-/// Earlier releases gave it to every consumer that named none.
+/// Earlier releases gave this client id to every consumer that named none.
 constexpr const char* kCommonClientId = "waybill";
 
 bool mqtt_matches(std::string_view filter, const std::string& topic) {
@@ -92,7 +92,7 @@ class MqttConsumer final : public IConsumer {
     session_->flush();
   }
 
-  /// The first contact of a store. It gets a session of its own, unless the common one holds messages for it.
+  /// At its first contact a store gets a session of its own, unless the common one holds messages for it.
   void meet() {
     // 23 letters and digits are what every broker must take.
     const std::string own = kCommonClientId + fingerprint_of({settings_.reader, settings_.path});
@@ -112,7 +112,7 @@ class MqttConsumer final : public IConsumer {
     open(kCommonClientId);
   }
 
-  /// Only connecting tells whether there is one, and creates it. Earlier releases spoke only MQTT 5.
+  /// Only connecting shows whether the session exists, and that creates it. Earlier releases spoke only MQTT 5.
   [[nodiscard]] std::unique_ptr<MqttSession> find_common_session() const {
     if (speaks_mqtt_3(settings_)) return nullptr;
     try {
@@ -125,7 +125,7 @@ class MqttConsumer final : public IConsumer {
     }
   }
 
-  /// Among those that come before the answer to a ping, or just after it. None is acknowledged.
+  /// Looks at the messages that come before the answer to a ping or just after it, and acknowledges none.
   bool holds_our_messages(MqttSession& session) const {
     MqttSession::Heard& heard = session.heard();
     session.ping();
@@ -138,7 +138,7 @@ class MqttConsumer final : public IConsumer {
     return false;
   }
 
-  /// False: the broker does not let this id in, as where a login is tied to one.
+  /// Returns false if the broker refuses this id, as it does where a login is tied to one.
   bool subscribes_as(const std::string& id) {
     try {
       open(id);
@@ -174,7 +174,7 @@ class MqttConsumer final : public IConsumer {
     subscribed_ = subscribed_ || code.has_value();
   }
 
-  /// Acknowledged here, another store's message would never reach that store.
+  /// If another store's message were acknowledged here, it would never reach that store.
   void require_own(const std::vector<Message>& messages) const {
     for (const Message& message : messages)
       if (!mqtt_matches(settings_.path, message.topic))
@@ -200,13 +200,13 @@ class MqttConsumer final : public IConsumer {
   const Host& host_;
   std::string id_;
   std::unique_ptr<MqttSession> session_;
-  std::vector<int> given_;  ///< The packet identifiers of the last receive().
+  std::vector<int> given_;  ///< These are the packet identifiers of the last receive().
   std::vector<Loss> losses_;
   std::string warning_;  ///< It is the trouble() of the first receive() only.
   bool warned_{false};
   bool guards_{false};
   bool subscribed_{false};
-  std::optional<Countdown> answer_;  ///< Runs while the broker owes one.
+  std::optional<Countdown> answer_;  ///< It runs while the broker owes an answer.
   Countdown next_question_{question_interval()};
   Countdown next_ping_{Duration{0}};
 };

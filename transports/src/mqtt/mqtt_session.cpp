@@ -13,14 +13,14 @@
 namespace waybill::brokers {
 namespace {
 
-// Seconds. An idle producer sends no pings: the broker hangs up in the end, and the next event connects again.
+// These are seconds. An idle producer sends no pings, so the broker hangs up and the next event connects again.
 constexpr std::uint16_t kProducerKeepAlive = 1200;
 constexpr std::uint16_t kConsumerKeepAlive = 30;
 constexpr Duration kMqttFarewell = std::chrono::milliseconds{300};
 
 MqttSession::Heard& heard_at(void* data) { return *static_cast<MqttSession::Heard*>(data); }
 
-/// Of a text that the library has allocated; an empty one may be null.
+/// Copies and frees a text that the library has allocated. An empty one may be null.
 std::string adopt_text(char*& text) {
   const std::unique_ptr<char, void (*)(void*)> owned{std::exchange(text, nullptr), std::free};
   return owned ? owned.get() : "";

@@ -1,5 +1,5 @@
 #pragma once
-// A connection of libmosquitto, driven by its caller: no thread, and nothing happens between two calls.
+// A session wraps a connection of libmosquitto. It has no thread, so nothing happens between two calls.
 
 #include <mosquitto.h>
 #include <mqtt_protocol.h>
@@ -57,12 +57,12 @@ struct MosquittoApi {
   WAYBILL_IMPORT(mosquitto_topic_matches_sub);
   WAYBILL_IMPORT(mosquitto_username_pw_set);
   WAYBILL_IMPORT(mosquitto_want_write);
-  /// Of the OpenSSL behind it.
+  /// It comes from the OpenSSL that the library is linked with.
   int (*ssl_write)(void*, const void*, int) = library.function<decltype(ssl_write)>("SSL_write");
   int initialised = mosquitto_lib_init();
 };
 
-/// Throws ConfigError.
+/// Loads the library at the first call. Throws ConfigError if it is missing.
 [[nodiscard]] const MosquittoApi& libmosquitto();
 
 [[nodiscard]] inline bool speaks_mqtt_3(const Settings& settings) { return settings.options.text("version") != "5"; }
@@ -83,31 +83,31 @@ struct MqttProperties {
   mosquitto_property* list{nullptr};
 };
 
-/// Thread-compatible. Errors: TransportError.
+/// Thread-compatible. Its methods throw TransportError.
 class MqttSession {
  public:
-  /// What the broker has said; the numbers are MQTT's reason codes.
+  /// Collects what the broker has sent. The numbers are MQTT's reason codes.
   struct Heard {
     std::optional<int> connack{};
     std::optional<int> suback{};
     int disconnect{0};
     bool session_present{false};
-    bool has_retained{false};     ///< set by the caller: the retained messages that follow the SUBACK are repetitions
-    std::uint16_t keep_alive{0};  ///< in seconds, as the broker may have changed it
+    bool has_retained{false};     ///< The caller sets it if retained messages after the SUBACK are repeats.
+    std::uint16_t keep_alive{0};  ///< It is in seconds, and the broker may have changed it.
     std::uint32_t largest_packet{MQTT_MAX_PAYLOAD};
-    std::vector<std::pair<int, int>> pubacks{};  ///< behind the packet's identifier
+    std::vector<std::pair<int, int>> pubacks{};  ///< Each is a packet identifier and a reason code.
     std::vector<Message> messages{};
-    std::vector<int> ids{};      ///< of the messages' packets; 0 for QoS 0
-    std::size_t bytes{0};        ///< of their bodies
-    bool unacknowledged{false};  ///< while it is set nothing is written, and so no PUBACK
-    std::string complaint{};     ///< the library's first, while connecting
+    std::vector<int> ids{};      ///< These are the messages' packet identifiers, with 0 for QoS 0.
+    std::size_t bytes{0};        ///< It is the size of their bodies.
+    bool unacknowledged{false};  ///< While it is set nothing is written, and so no PUBACK.
+    std::string complaint{};     ///< It is the library's first error while connecting.
   };
 
   MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id);
 
   [[nodiscard]] mosquitto* handle() const noexcept { return handle_.get(); }
   [[nodiscard]] Heard& heard() noexcept { return heard_; }
-  /// Reads and writes what can be, after waiting for that. False: nothing could.
+  /// Waits up to `wait` for the socket, and then reads and writes. Returns false if it did not become ready.
   bool turn(Duration wait);
   /// Writes what is queued, as far as that goes without waiting.
   void flush();
@@ -115,7 +115,7 @@ class MqttSession {
   void ping();
   /// Acknowledges these packets, and none of the others that have come. Nothing but leave() may follow.
   void acknowledge_only(std::span<const int> ids);
-  /// Says goodbye without acknowledging anything. With `forget`, the broker deletes the session; that needs MQTT 5.
+  /// Disconnects without acknowledging anything. With `forget`, the broker deletes the session; that needs MQTT 5.
   void leave(bool forget = false) noexcept;
   /// Throws unless the library's status is success.
   void require(int status) const;
@@ -133,7 +133,7 @@ class MqttSession {
   std::unique_ptr<mosquitto, void (*)(mosquitto*)> handle_{nullptr, api_.mosquitto_destroy};
 };
 
-/// Throws TransportError.
+/// Connects a subscriber whose session the broker keeps. Throws TransportError.
 [[nodiscard]] std::unique_ptr<IConsumer> connect_mqtt_consumer(const Settings& settings);
 
 }  // namespace waybill::brokers

@@ -1,4 +1,4 @@
-// NATS JetStream.
+// This is the producer for NATS JetStream.
 
 #include <strings.h>
 
@@ -61,14 +61,14 @@ class NatsProducer final : public IProducer {
       : system_subjects_(settings.path.starts_with('$')),
         id_names_subject_(!settings.options.given("message_id")),
         connection_(connect_nats(settings, host)) {
-    // Or messages would be stored again and again without anybody hearing of it.
+    // If replies are forbidden, messages would be stored again and again without anybody hearing of it.
     require_nats(api_.natsConnection_FlushTimeout(connection_.get(), whole_milliseconds(settings.connect_timeout)));
     if (const std::string why = nats_complaint(connection_.get()); !why.empty()) throw TransportError(why);
   }
   ~NatsProducer() override { api_.natsConnection_Close(connection_.get()); }
 
   void send(std::size_t tag, const Message& message) override {
-    // Not the tag, which the next batch has again: a subject may have a second listener that answers late.
+    // The tag won't do, because the next batch uses it again and a second listener on the subject may answer late.
     const std::size_t number = ++sent_;
     pending_[number] = {tag, &message};
     if (!is_nats_subject(message.topic, false) || (message.topic.starts_with('$') && !system_subjects_))

@@ -1,5 +1,5 @@
 #pragma once
-// A connection of libnats.
+// These functions wrap libnats.
 
 #include <nats/nats.h>
 
@@ -13,7 +13,7 @@
 namespace waybill::brokers {
 
 struct NatsApi {
-  // Its structures change with each minor version, and so does its name.
+  // The library's structures change with each minor version, and so does its file name.
   static std::string version() { return std::to_string(NATS_VERSION_MAJOR) + "." + std::to_string(NATS_VERSION_MINOR); }
   SharedLibrary library{"libnats.so." + version(), "libnats" + version()};
   WAYBILL_IMPORT(jsConsumerConfig_Init);
@@ -69,7 +69,7 @@ struct NatsApi {
   WAYBILL_IMPORT(nats_Open);
 };
 
-/// Throws ConfigError.
+/// Loads the library at the first call. Throws ConfigError if it is missing.
 [[nodiscard]] const NatsApi& libnats();
 
 template <class Thing>
@@ -78,7 +78,7 @@ using NatsOwned = std::unique_ptr<Thing, void (*)(Thing*)>;
 /// Throws TransportError, with what the library knows, unless the status is NATS_OK.
 void require_nats(natsStatus status, std::string_view doing = "the connection is lost");
 
-/// What `create` puts into its first argument.
+/// Calls `create`, and returns the object that it has put into its first argument.
 template <class Thing, class Create, class... Arguments>
 [[nodiscard]] NatsOwned<Thing> make_nats(std::string_view doing, void (*destroy)(Thing*), Create create,
                                          Arguments... arguments) {
@@ -89,16 +89,16 @@ template <class Thing, class Create, class... Arguments>
 
 /// It never reconnects by itself: what was buffered would arrive behind its repetition. Throws TransportError.
 [[nodiscard]] NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host);
-/// The last error that the server has sent, such as of permissions; empty: none.
+/// Returns the last error that the server has sent, such as a denied permission, or an empty string.
 [[nodiscard]] std::string nats_complaint(natsConnection* connection);
 
 [[nodiscard]] std::string_view nats_body(natsMsg* message);
-/// Of the request that it answers: the last token of the subject that it came to.
+/// Returns the number of the request that the message answers, which is the last token of its subject.
 [[nodiscard]] std::size_t nats_request_number(natsMsg* message);
-/// The JSON text of a member of an answer; empty: it has none.
+/// Returns the JSON text of a member of an answer, or "" if it is missing.
 [[nodiscard]] std::string_view nats_member(std::string_view object, std::string_view key);
 
-/// Throws TransportError.
+/// Connects a pull consumer of JetStream. Throws TransportError.
 [[nodiscard]] std::unique_ptr<IConsumer> connect_nats_consumer(const Settings& settings);
 
 }  // namespace waybill::brokers

@@ -9,10 +9,10 @@
 namespace waybill::brokers {
 namespace {
 
-/// What a request for messages brings: a message of the stream, or the status with which the server ends the request.
+/// Holds a message of the stream, or the status with which the server ends a request for messages.
 struct NatsArrival {
   Message message{};
-  std::string reply{};  ///< Acknowledgements go there. Empty: it is a status.
+  std::string reply{};  ///< Acknowledgements go to this subject. It is empty for a status.
   NatsNumbers numbers{};
   std::size_t request{0};
   std::uint64_t status{0};
@@ -27,7 +27,7 @@ std::string_view nats_header_text(natsMsg* received, std::string_view reply) {
   return body > begin ? std::string_view{begin, body - 1} : std::string_view{};
 }
 
-/// By name, with the first value of each.
+/// Returns the headers sorted by name, with the first value of each.
 std::vector<std::pair<std::string, std::string>> nats_headers(std::string_view text) {
   std::vector<std::pair<std::string, std::string>> headers;
   const auto trimmed = [](std::string_view part) { return std::string{detail::trim(part, " \t\r")}; };
@@ -152,7 +152,7 @@ class NatsConsumer final : public IConsumer {
     return true;
   }
 
-  /// False: the server has not answered.
+  /// Returns false if the server has not answered.
   bool fetch(Duration wait) {
     const jsConsumerConfig& limits = *info_->Config;
     // Redeliveries come in the order in which they fell due, so all of them are needed to sort them.
@@ -171,7 +171,7 @@ class NatsConsumer final : public IConsumer {
     }
   }
 
-  /// Adds to `given_` what one request brings, and returns the status that ended it; nullopt: none came.
+  /// Adds what one request brings to `given_`. Returns the status that ended it, or nullopt if none came.
   std::optional<std::uint64_t> pull(std::uint64_t batch, std::uint64_t bytes, Duration wait) {
     const std::uint64_t nanoseconds =
         within(static_cast<std::uint64_t>(wait.count()) * 1000, info_->Config->MaxRequestExpires);
@@ -241,13 +241,13 @@ class NatsConsumer final : public IConsumer {
   NatsPlace place_{settings_, group_};
   NatsGroup::Info info_{place_.open()};
   std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
-  std::vector<NatsArrival> given_;  ///< Those of the last receive(), until they are acknowledged.
+  std::vector<NatsArrival> given_;  ///< It keeps the last receive() until that is acknowledged.
   std::size_t requests_{0};
   std::size_t room_{SIZE_MAX};
   std::optional<Countdown> held_;
   Countdown next_question_{Duration{0}};
   Countdown away_{Duration{0}};
-  Countdown patience_{settings_.timeout};  ///< With a group that has messages and gives none.
+  Countdown patience_{settings_.timeout};  ///< It limits the wait for a group that withholds messages.
   bool caught_up_{false};
   bool stalled_{false};
   bool starved_{false};  ///< Nothing is asked for, because each delivery counts and there is no room.

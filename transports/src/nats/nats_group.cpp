@@ -18,7 +18,7 @@ std::vector<std::string> nats_texts(std::string_view array) {
   return texts;
 }
 
-/// Whether every subject that `narrow` matches is matched by `wide`.
+/// Returns whether every subject that `narrow` matches is matched by `wide`.
 bool nats_covers(std::string_view wide, std::string_view narrow) {
   while (!wide.empty() && !narrow.empty()) {
     const std::string_view ours = cut_word(wide, '.');
@@ -42,7 +42,7 @@ NatsGroup::NatsGroup(const Settings& settings, const Host& host)
   stream_ = find_stream();
 }
 
-/// nullopt: the subject is forbidden. The server does not answer then, but complains.
+/// Returns nullopt if the subject is forbidden. The server then sends an error in place of an answer.
 std::optional<std::string> NatsGroup::request(const std::string& subject, const std::string& body) {
   require_nats(api_.natsConnection_PublishRequestString(connection(), subject.c_str(),
                                                         answers_.subject(++requests_).c_str(), body.c_str()));

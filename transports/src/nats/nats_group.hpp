@@ -1,5 +1,5 @@
 #pragma once
-// What JetStream's API says about a durable consumer and its stream.
+// A NatsGroup asks JetStream's API about a durable consumer and its stream.
 
 #include <cstdint>
 #include <optional>
@@ -11,13 +11,13 @@ namespace waybill::brokers {
 
 struct NatsStream {
   std::string created{};   ///< Tells it from an earlier stream of the same name.
-  std::uint64_t first{0};  ///< The lowest sequence number that it still has.
-  std::uint64_t holes{0};  ///< How many messages after that one are deleted.
+  std::uint64_t first{0};  ///< It is the lowest sequence number that the stream still has.
+  std::uint64_t holes{0};  ///< So many messages after that one are deleted.
   bool by_limits{false};   ///< Only its limits remove messages; acknowledgements don't.
   bool all_wanted{false};  ///< The URL's subject covers all of its subjects.
 };
 
-/// The durable consumer that a URL names, with the connection to it. Thread-compatible. Errors: TransportError.
+/// Stands for the durable consumer that a URL names, and owns its connection. Thread-compatible; throws TransportError.
 class NatsGroup {
  public:
   using Info = NatsOwned<jsConsumerInfo>;
@@ -32,13 +32,13 @@ class NatsGroup {
   [[nodiscard]] const std::string& stream_name() const noexcept { return stream_; }
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
 
-  /// Null: it does not exist.
+  /// Returns null if the consumer does not exist.
   [[nodiscard]] Info find() const;
   /// Throws when it does not exist.
   [[nodiscard]] Info ask() const;
-  /// It begins at this sequence number; 0: with the first message.
+  /// Creates the consumer at this sequence number, or for 0 at the first message.
   [[nodiscard]] Info create(std::uint64_t start) const;
-  /// nullopt: the user may not ask for it, which consuming does not need.
+  /// Returns nullopt if the user may not ask about the stream, a right that consuming does not need.
   [[nodiscard]] std::optional<NatsStream> stream();
   /// Throws when the connection is lost or the server has complained.
   void require_health() const;

@@ -1,5 +1,5 @@
 #pragma once
-// Where the answers to requests arrive.
+// An inbox receives the answers to requests.
 
 #include <condition_variable>
 #include <memory>
@@ -36,7 +36,7 @@ class NatsInbox {
   }
 
   [[nodiscard]] std::string subject(std::size_t number) const { return prefix_ + std::to_string(number); }
-  /// As if it had arrived.
+  /// Adds an item as if it had arrived.
   void add(Item item) { shared_->add(std::move(item)); }
   /// Waits up to `wait` for one, and returns all that have come.
   [[nodiscard]] std::vector<Item> take(Duration wait) {

@@ -65,7 +65,7 @@ void NatsPlace::pass(std::span<const NatsNumbers> batch) {
   move_on(last.in_stream, fresh, alone);
   behind_ = !last.is_last;
   if (losses_.empty()) return;
-  // So that the loss is told once, also if these messages can't be stored.
+  // The checkpoint moves now, so that the loss is reported once even if these messages can't be stored.
   const auto earlier = [](const NatsNumbers& a, const NatsNumbers& b) { return a.in_stream < b.in_stream; };
   acknowledge(std::min_element(batch.begin(), batch.end(), earlier)->in_stream);
 }

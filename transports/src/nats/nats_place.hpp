@@ -1,5 +1,5 @@
 #pragma once
-// How far a group has come in its stream, and what it has missed on the way.
+// A NatsPlace tracks how far a group has come in its stream, and what it has missed on the way.
 //
 // The server passes over removed messages without a word. They show as gaps in the stream's sequence numbers, while the
 // group's own count of deliveries has none; where that count has one, too, another reader of the group got them.
@@ -12,7 +12,7 @@
 
 namespace waybill::brokers {
 
-/// What the server says about one delivery.
+/// Holds what the server says about one delivery.
 struct NatsNumbers {
   std::uint64_t in_stream{0};
   std::uint64_t in_group{0};  ///< Counts redeliveries, too.
@@ -20,7 +20,7 @@ struct NatsNumbers {
   bool is_last{false};  ///< No further message was waiting for the group.
 };
 
-/// Thread-compatible. Errors: TransportError.
+/// Thread-compatible. Its methods throw TransportError.
 class NatsPlace {
  public:
   /// Both must outlive it.
@@ -28,17 +28,17 @@ class NatsPlace {
 
   /// Finds the group, or creates it where the checkpoint says that it stood.
   [[nodiscard]] NatsGroup::Info open();
-  /// The group as it is after the time in which an earlier reader's messages have become due again.
+  /// Takes the group's state after the wait in which an earlier reader's messages have become due again.
   void inherit(const jsConsumerInfo& info);
-  /// How many of those messages have not come yet.
+  /// Returns how many of those messages have not come yet.
   [[nodiscard]] std::uint64_t owed() const noexcept { return owed_; }
-  /// Nobody has asked for messages for a while.
+  /// Notes that nobody has asked for messages for a while.
   void fall_behind() noexcept { behind_ = true; }
-  /// These have come; there is at least one.
+  /// Notes that these messages have come. There must be at least one.
   void pass(std::span<const NatsNumbers> batch);
-  /// Nothing has come, and then the server has said this.
+  /// Notes that no message has come, and that the server has then reported this state.
   void rest(const jsConsumerInfo& info);
-  /// All that have come are acknowledged, or those before this sequence number.
+  /// Notes that the messages before this sequence number are acknowledged, or for nullopt all that have come.
   void acknowledge(std::optional<std::uint64_t> before);
 
   [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(losses_, {}); }
@@ -57,9 +57,9 @@ class NatsPlace {
   std::uint64_t delivered_{0};     ///< The group's count of deliveries.
   std::uint64_t seen_{0};          ///< The highest sequence number that the group has come to.
   std::uint64_t acknowledged_{0};  ///< Nothing up to this sequence number is needed any more.
-  std::string created_;            ///< When the stream was created; empty: that is not known.
+  std::string created_;            ///< It is the stream's time of creation, or empty if that is unknown.
   std::optional<NatsStream> stream_;
-  std::uint64_t old_holes_{0};  ///< Messages that were deleted before the group existed, and so are not its loss.
+  std::uint64_t old_holes_{0};  ///< So many were deleted before the group existed, which is no loss.
   std::uint64_t owed_{0};
   bool behind_{true};      ///< Messages may have waited long enough to be removed.
   bool selective_{false};  ///< The group was made to skip messages.

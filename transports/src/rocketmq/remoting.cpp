@@ -9,7 +9,7 @@
 
 namespace waybill::brokers::rocketmq {
 
-/// A stream of bytes that never blocks once it is made. libcurl only resolves, connects and does TLS.
+/// A connection never blocks once it is made. libcurl only resolves names, connects and does TLS.
 class Remoting::Connection {
  public:
   Connection(const Settings& settings, std::string address) : address_(std::move(address)) {
@@ -41,7 +41,7 @@ class Remoting::Connection {
 
   [[nodiscard]] bool idle() const { return unanswered_ == 0; }
 
-  /// As much as the socket takes. Returns what to wait for.
+  /// Writes as much as the socket takes, and returns what to poll for.
   pollfd write() {
     while (!unsent_.empty() || !posted_.empty()) {
       if (unsent_.empty()) unsent_ = sending_ = std::exchange(posted_, {});
@@ -54,7 +54,7 @@ class Remoting::Connection {
     return {socket_, POLLIN, 0};
   }
 
-  /// One piece, as large as a record of TLS, so that nothing stays where poll() doesn't see it.
+  /// Reads once, into a buffer that holds a whole TLS record, so that nothing stays where poll() can't see it.
   void read(Responses& responses) {
     std::size_t size = 0;
     const CURLcode code = curl_easy_recv(curl_.get(), piece_.data(), piece_.size(), &size);
@@ -95,7 +95,7 @@ class Remoting::Connection {
   std::unique_ptr<CURL, void (*)(CURL*)> curl_{curl_easy_init(), curl_easy_cleanup};
   curl_socket_t socket_{CURL_SOCKET_BAD};
   std::string posted_;
-  std::string sending_;  ///< apart from posted_: TLS repeats an unfinished write from the same address
+  std::string sending_;  ///< It is separate because TLS repeats an unfinished write from the same address.
   std::string_view unsent_;
   std::array<char, 65536> piece_{};
   std::string received_;
@@ -159,7 +159,7 @@ const Directory::Entry& Directory::find(const std::string& topic) {
   return entry;
 }
 
-/// On a connection of its own: name servers close idle ones.
+/// Each query uses a new connection, because name servers close idle ones.
 Directory::Entry Directory::ask(const std::string& topic) {
   for (std::size_t tried = 1;; ++tried) {
     try {

@@ -1,5 +1,5 @@
 #pragma once
-// Requests to RocketMQ's servers. All of it is thread-compatible and throws TransportError.
+// These classes send requests to RocketMQ's servers. They are thread-compatible and throw TransportError.
 
 #include <cstdint>
 #include <map>
@@ -12,7 +12,7 @@
 
 namespace waybill::brokers::rocketmq {
 
-/// Connections, each made when its address is first used, with any number of requests in flight.
+/// Keeps connections, each made when its address is first used, with any number of requests in flight.
 class Remoting {
  public:
   using Responses = std::map<std::uint32_t, Response>;
@@ -37,19 +37,19 @@ class Remoting {
   std::uint32_t last_id_{0};
 };
 
-/// Where topics are, as the name servers say.
+/// Asks the name servers for the queues of topics, and caches the answers.
 class Directory {
  public:
   struct Entry {
     std::vector<Queue> queues{};
-    std::string refusal{};  ///< why there are none
+    std::string refusal{};  ///< It says why there are no queues.
     Countdown valid{Duration{0}};
   };
 
   /// Finds a name server that answers.
   Directory(const Settings& settings, Access access);
 
-  /// Valid until the next call.
+  /// The result is valid until the next call.
   [[nodiscard]] const Entry& find(const std::string& topic);
   void forget(const std::string& topic) { entries_.erase(topic); }
 
@@ -58,11 +58,11 @@ class Directory {
 
   const Settings& settings_;
   Access access_;
-  std::size_t host_{0};  ///< that answered last
+  std::size_t host_{0};  ///< This name server answered last.
   std::map<std::string, Entry> entries_;
 };
 
-/// From which a broker copies the settings of a topic that it creates by itself.
+/// A broker copies the settings of this topic when it creates one by itself.
 inline constexpr const char* kModelTopic = "TBW102";
 
 [[nodiscard]] std::unique_ptr<IProducer> connect_producer(const Settings& settings);

@@ -1,4 +1,3 @@
-// RocketMQ's URL.
 
 #include <array>
 

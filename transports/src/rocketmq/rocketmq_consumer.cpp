@@ -13,25 +13,25 @@
 namespace waybill::brokers::rocketmq {
 namespace {
 
-/// A broker holds a pull so long while there is nothing, and looks at the time only every five seconds.
+/// A broker holds a pull this long while there is no message, but checks the time only every five seconds.
 constexpr std::chrono::milliseconds kHeld{15'000}, kHeldAtMost{20'000};
 /// A pull that is held notices neither a broker that hangs nor a new topic that is shorter than the old one.
 constexpr std::chrono::milliseconds kBetweenChecks{3'000};
 constexpr unsigned kMayBeHeld = 2, kHasSubscription = 4;
 
-/// A request in flight.
+/// Stands for a request in flight.
 struct Asked {
   std::uint32_t id{0};
-  Countdown due;       ///< then it is a trouble
-  Countdown patience;  ///< then it is an error
+  Countdown due;       ///< When it is over, trouble() reports the silence.
+  Countdown patience;  ///< When it is over, the silence is an error.
 };
 
-/// How far one queue is read.
+/// Tracks how far one queue has been read.
 struct Cursor {
   Queue queue{};
-  std::optional<std::int64_t> committed{};  ///< what the broker has
-  std::int64_t next{LogPlace::kOldest};     ///< all before it is acknowledged
-  std::optional<Landmark> landmark{};       ///< may lie ahead, when the group's offset was set back
+  std::optional<std::int64_t> committed{};  ///< The broker has this offset.
+  std::int64_t next{LogPlace::kOldest};     ///< All before it is acknowledged.
+  std::optional<Landmark> landmark{};       ///< It may lie ahead if the group's offset was set back.
   std::string unread{};
   bool checked{false};  ///< the landmark was there after the last pull
   bool at_end{false};
@@ -51,7 +51,7 @@ class Consumer final : public IConsumer {
 
   std::vector<Message> receive(Duration wait) override {
     taken_.clear();
-    commit();  // what was put off for a loss
+    commit();  // This makes up for a commit that was put off because of a loss.
     follow_route();
     std::vector<Message> messages = take_unread();
     for (const Countdown time{wait}; messages.empty();) {
@@ -60,7 +60,7 @@ class Consumer final : public IConsumer {
       messages = take_unread();
       if (time.over()) break;
     }
-    if (losses_.empty()) commit();  // behind a commit nobody would find them again, so the caller gets them first
+    if (losses_.empty()) commit();  // After a commit, losses could not be found again.
     return messages;
   }
 
@@ -143,7 +143,7 @@ class Consumer final : public IConsumer {
     return offset_in(response, "offset");
   }
 
-  /// Also the place of a queue that has had no message: what is removed from it later is then known as a loss.
+  /// It also commits a queue that has had no message, so that what is later removed from it is known as a loss.
   void commit() {
     std::vector<std::uint32_t> requests;
     for (Cursor& cursor : cursors_) {
@@ -177,7 +177,7 @@ class Consumer final : public IConsumer {
     if (cursor.at_end && cursor.next_check.over()) check(cursor);
   }
 
-  /// Without a landmark it shows only that the broker answers.
+  /// Checks that the landmark is still there. Without one, it shows only that the broker answers.
   void check(Cursor& cursor) {
     cursor.next_check = Countdown{kBetweenChecks};
     cursor.check = pull(cursor.queue, cursor.landmark ? cursor.landmark->offset : cursor.next, 1, false);
@@ -225,7 +225,7 @@ class Consumer final : public IConsumer {
   void take_check(Cursor& cursor, const Response& response) {
     std::string_view body = response.body;
     if (!cursor.landmark || offset_in(response, "minOffset") > cursor.landmark->offset)
-      cursor.landmark.reset();  // with all before it, so nothing is skipped whichever topic this is
+      cursor.landmark.reset();  // It is gone with all before it, so nothing can be skipped.
     else if (body.empty() || take_from(cursor, body).message.position != cursor.landmark->position)
       return begin_anew(cursor);
     cursor.checked = true;
@@ -268,7 +268,7 @@ class Consumer final : public IConsumer {
   std::vector<Cursor> cursors_;
   std::vector<std::pair<Cursor*, Landmark>> taken_;  ///< the messages of the last receive()
   std::vector<Loss> losses_;
-  bool said_anew_{false};  ///< each queue finds it out for itself
+  bool said_anew_{false};  ///< It keeps each queue from reporting the same recreated topic.
 };
 
 }  // namespace

@@ -19,7 +19,7 @@ Receipt::Kind kind_of_refusal(const Response& response) {
     case Code::flush_disk_timeout:
     case Code::service_not_available:
       return Receipt::Kind::no_broker;
-    default:  // also for want of replicas: other topics may be on other brokers
+    default:  // This includes missing replicas, since other topics may be on other brokers.
       return Receipt::Kind::no_topic;
   }
 }
@@ -46,7 +46,7 @@ class Producer final : public IProducer {
     Fields fields{{"a", group_},
                   {"b", message.topic},
                   {"c", kModelTopic},
-                  {"d", "4"},  // queues of a topic made from that
+                  {"d", "4"},  // the number of queues if the broker creates the topic
                   {"e", std::to_string(queue.number)},
                   {"f", "0"},  // system flags
                   {"g", std::to_string(now.count())},

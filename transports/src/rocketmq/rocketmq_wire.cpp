@@ -65,7 +65,7 @@ std::uint32_t whole(const nlohmann::json& number) {
   return number.get<std::uint32_t>();
 }
 
-/// Both return the header's flags.
+/// This and read_binary_header() return the header's flags.
 std::uint32_t read_json_header(std::string_view text, Response& response) try {
   const auto header = nlohmann::json::parse(text);
   response.id = whole(header.at("opaque"));
@@ -275,7 +275,7 @@ Pulled take_message(std::string_view& bytes) {
     std::string_view value = detail::cut_word(properties, kAfterValue);
     const std::string_view name = detail::cut_word(value, kAfterName);
     if (name == "TAGS") message.routing_key = value;
-    // The key that chose the queue, where the producer tells it; else the one by which the message is looked up.
+    // The key is the one that chose the queue if the producer tells it, and otherwise the message's look-up key.
     if (name == "__SHARDINGKEY" || (name == "KEYS" && message.key.empty())) message.key = value;
     if (!is_system_property(name)) message.headers.emplace_back(name, value);
   }

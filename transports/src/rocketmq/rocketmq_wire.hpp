@@ -1,6 +1,6 @@
 #pragma once
-// RocketMQ's remoting protocol, which 4.x and 5.x servers speak, without I/O. What reads takes any bytes, and throws
-// TransportError for those that are not the protocol.
+// This encodes and decodes the remoting protocol of RocketMQ 4.x and 5.x, without I/O. The decoders take any bytes, and
+// throw TransportError for those that are not the protocol.
 
 #include <cstddef>
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace waybill::brokers::rocketmq {
 
-/// A server closes the connection on a longer one.
+/// A server closes the connection on a longer frame.
 inline constexpr std::size_t kLongestFrame = std::size_t{16} << 20U;
 
 enum class Operation : std::uint16_t { pull = 11, query_offset = 14, update_offset = 15, route = 105, send = 310 };
@@ -44,28 +44,28 @@ struct Request {
 };
 
 struct Response {
-  std::uint32_t id{0};  ///< of its request
+  std::uint32_t id{0};  ///< It is the id of its request.
   Code code{};
   std::string remark{};
   Fields fields{};
   std::string body{};
 
-  /// The field, which must be a number.
+  /// Returns the field, which must be a number.
   [[nodiscard]] std::uint64_t number(const std::string& name) const;
-  /// Code and remark, for people.
+  /// Returns the code and the remark as text for people.
   [[nodiscard]] std::string reason() const;
 };
 
 /// Adds the fields by which access control knows the user.
 void sign(Request& request, const std::string& access_key, std::string_view secret_key);
 void append_frame(const Request& request, std::uint32_t id, std::string& out);
-/// Cuts off the first response, and the server's own requests before it; nullopt while it is not whole.
+/// Cuts off the first response, and the server's own requests before it. Returns nullopt while it is incomplete.
 [[nodiscard]] std::optional<Response> take_response(std::string_view& bytes);
 
-/// A partition of a topic.
+/// A queue is RocketMQ's partition of a topic.
 struct Queue {
   std::string broker{};
-  std::string address{};  ///< of the broker's master; empty: it has none now
+  std::string address{};  ///< It is that of the broker's master, or empty if there is none now.
   std::uint32_t number{0};
 
   bool operator==(const Queue&) const = default;
@@ -73,12 +73,12 @@ struct Queue {
 
 enum class Access : unsigned { write = 2, read = 4 };
 
-/// Of a name server's route, in the order that Java's client has them.
+/// Returns the queues in a name server's route, in the order that Java's client has them.
 [[nodiscard]] std::vector<Queue> queues_of(std::string_view route, Access access);
-/// Which of `count` queues Java's SelectMessageQueueByHash chooses for a string.
+/// Returns which of `count` queues Java's SelectMessageQueueByHash chooses for a string.
 [[nodiscard]] std::size_t queue_of_key(std::string_view key, std::size_t count);
 
-/// Headers, tag and id as a message's properties; nullopt if they can't be written.
+/// Encodes headers, tag and id as a message's properties. Returns nullopt if the format can't hold them.
 [[nodiscard]] std::optional<std::string> properties_of(const Message& message);
 
 struct Pulled {

@@ -35,10 +35,10 @@ constexpr std::array<std::string_view, 12> kTemplateNames{
     "event_no", "event_type",  "event_version", "event_source", "aggregate_type", "aggregate_id",
     "topic",    "routing_key", "trace_id",      "create_time",  "payload",        "headers"};
 
-/// Where in XML or HTML a value stands.
+/// Says where in XML or HTML a value stands.
 enum class MarkupPlace { text, attribute, comment, cdata };
 
-/// By the template's own text in front of it.
+/// The template's own text in front of the value decides its place.
 MarkupPlace place_behind(std::string_view markup) {
   const auto is_within = [markup](std::string_view opening, std::string_view closing) {
     const std::size_t at = markup.rfind(opening);
@@ -71,10 +71,10 @@ std::string markup_escaped(const std::string& value, MarkupPlace place) {
 
 struct TemplateTag {
   TagType type;
-  std::vector<std::string> name;  ///< none: `.`
-  bool in_string;                 ///< of a JSON body
-  MarkupPlace place;              ///< in a body of markup
-  std::size_t cost;               ///< of the look-up, and of each round of a section
+  std::vector<std::string> name;  ///< It is empty for the name `.`.
+  bool in_string;                 ///< The tag is within a string of a JSON body.
+  MarkupPlace place;              ///< It applies to a body of XML or HTML.
+  std::size_t cost;               ///< It is charged for the look-up and for each round of a section.
 };
 
 /// Calls `drop(at)` for each comma of JSON text that is followed by `]` or `}`: Mustache can't tell a list's last
@@ -108,7 +108,7 @@ class TemplateReader {
     check_json(root, true);
   }
 
-  /// With delimiters that check_characters() lets no template hold.
+  /// The rewritten template uses delimiters that check_characters() lets no template hold.
   std::string numbered{"{{=\1 \2=}}"};
   std::vector<TemplateTag> tags;
 
@@ -129,7 +129,7 @@ class TemplateReader {
       if (static_cast<unsigned char>(text_[at]) < ' ' && !is_json_blank(text_[at])) fail(at, "a control character");
   }
 
-  /// `in_value`: a section around it has a value, whose members are names, too.
+  /// `in_value` says that an enclosing section has a value, whose members are valid names too.
   void read(const TemplateNode& parent, std::size_t depth, bool in_value) {
     for (const TemplateNode& node : parent.children) {
       if (node.is_text()) {
@@ -210,7 +210,7 @@ class TemplateReader {
   std::set<std::string> inverted_;  ///< names that have an inverted section
 };
 
-/// One event as the library's source of values. Looks into only those parts of the payload that the template names.
+/// Presents one event as the library's source of values. It parses only the parts of the payload that are named.
 class EventValues final : public mustache::basic_context<std::string> {
  public:
   EventValues(const std::vector<TemplateTag>& tags, BodyType type, const Event& event)
@@ -257,7 +257,7 @@ class EventValues final : public mustache::basic_context<std::string> {
 
  private:
   using Members = std::map<std::string, std::string_view>;
-  /// What a section goes through: the library walks `list`, whose items stand for `values`.
+  /// Holds the items of a section: the library walks `list`, whose items stand for `values`.
   struct Rounds {
     std::vector<std::string_view> values;
     mustache::data list{mustache::data::type::list};
@@ -276,7 +276,7 @@ class EventValues final : public mustache::basic_context<std::string> {
     work_left_ -= work;
   }
 
-  /// Empty: there is none.
+  /// Returns "" if there is no such member.
   std::string_view member_of(std::string_view object, const std::string& name) const {
     if (!object.starts_with('{')) return {};
     const auto [members, is_new] = objects_.try_emplace(object.data());
@@ -330,10 +330,10 @@ class EventValues final : public mustache::basic_context<std::string> {
   const mustache::data yes_{true};
   // The library's interface is const, though it asks for one value after the other.
   mutable std::uint64_t work_left_;
-  mutable std::map<const char*, Members> objects_;  ///< by where their text begins
+  mutable std::map<const char*, Members> objects_;  ///< The key is where their text begins.
   mutable std::map<const char*, Rounds> rounds_;
-  mutable Section section_;      ///< whose rounds begin next
-  mutable mustache::data text_;  ///< the last that was asked for
+  mutable Section section_;      ///< The rounds of this section begin next.
+  mutable mustache::data text_;  ///< It is the last value that was asked for.
 };
 
 }  // namespace

@@ -1,5 +1,5 @@
 #pragma once
-// The options `template` and `template_file`: Mustache, parsed and rendered by Kainjow's library.
+// The options `template` and `template_file` take Mustache, which Kainjow's library parses and renders.
 
 #include <memory>
 #include <string>

@@ -1,5 +1,5 @@
 #pragma once
-// The option `fields`: some members of a payload.
+// The option `fields` keeps only some members of a payload.
 
 #include <string>
 #include <string_view>
@@ -7,23 +7,23 @@
 
 namespace waybill::transports {
 
-/// The parts of `a.b.c`; none when one is empty or they are more than kDeepestShape.
+/// Splits a name like `a.b.c`. Returns nothing if a part is empty or there are more than kDeepestShape.
 [[nodiscard]] std::vector<std::string> parts_of_name(std::string_view name);
 
 /// Immutable, thread-safe.
 class FieldPicker {
  public:
-  /// `a,b.c`. Throws ConfigError.
+  /// Takes a list like `a,b.c`. Throws ConfigError for an invalid name.
   explicit FieldPicker(std::string_view list);
 
-  /// Takes JSON without a fault. Throws InvalidEvent unless it is an object or an array.
+  /// Takes valid JSON. Throws InvalidEvent unless it is an object or an array.
   [[nodiscard]] std::string pick(std::string_view payload) const;
 
  private:
   struct Member {
     std::string name;
     bool whole{false};
-    std::vector<Member> members{};  ///< by name: what is wanted of it, unless it is wanted whole
+    std::vector<Member> members{};  ///< These are wanted of it, sorted by name, unless `whole` is set.
     bool operator<(const std::string& other) const { return name < other; }
   };
   static void put(const Member& wanted, std::string_view value, std::string& out);

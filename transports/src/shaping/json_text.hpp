@@ -1,5 +1,5 @@
 #pragma once
-// Pieces of JSON text. Values are passed on as they were written, so no number is rounded and no text re-encoded.
+// These helpers work on JSON as text. Values are passed on as written, so no number is rounded and no text re-encoded.
 
 #include <string>
 #include <string_view>
@@ -11,7 +11,7 @@ namespace waybill::transports {
 /// Names with more parts, and sections within more others, are refused.
 inline constexpr std::size_t kDeepestShape = 16;
 
-/// The text as it stands between the quotes of a JSON string.
+/// Returns the text as it stands between the quotes of a JSON string.
 [[nodiscard]] inline std::string json_escaped(std::string_view text) {
   std::string escaped;
   escaped.reserve(text.size());
@@ -43,7 +43,7 @@ class JsonStringState {
 
  private:
   bool inside_{false};
-  int escape_{0};  ///< characters that the escape still lacks
+  int escape_{0};  ///< The current escape lacks so many characters.
 };
 
 }  // namespace waybill::transports

@@ -28,7 +28,7 @@ constexpr std::size_t kMostBatchGrowth = 16U << 20;
 /// Thread-compatible.
 class PayloadShape {
  public:
-  /// Leaves the URL as the transport behind it wants it.
+  /// Takes the options of shaping out of the URL, since the wrapped transport does not know them.
   explicit PayloadShape(Url& url) {
     if (const std::string* list = url.option("fields")) fields_.emplace(*list);
     const std::string* text = url.option("template");
@@ -39,7 +39,7 @@ class PayloadShape {
     if (text != nullptr) template_.emplace("template", *text, type);
     if (file != nullptr) {
       std::string lines = read_text_file(*file, "template_file");
-      if (lines.ends_with('\n')) lines.pop_back();  // the editor's: it would be part of a form's last value
+      if (lines.ends_with('\n')) lines.pop_back();  // An editor's last line feed would end up in a form's value.
       template_.emplace("template_file '" + *file + "'", lines, type);
     }
     if (const std::string* replay = url.option("replay"); replay != nullptr && !replay->empty() && changes())
@@ -102,7 +102,7 @@ class ShapingTransport final : public ITransport {
   [[nodiscard]] std::string finished() const override { return inner_->finished(); }
 
  private:
-  /// An event dies only in its turn. The transport's own outcomes keep to the order already, and may say `claim_again`.
+  /// An event is rejected only in its turn. The transport's own outcomes keep the order, and may say `claim_again`.
   static void hold_back_rejected(std::span<const Event> events, std::span<Outcome> outcomes) {
     StoppedAggregates stopped;
     for (std::size_t at = 0; at < events.size(); ++at) {

@@ -1,11 +1,11 @@
 #pragma once
-// Payload shaping for any transport: it gets events whose payload is what `fields` and `template` have made of it.
+// Shaping works with any transport, which then gets events whose payload `fields` and `template` have rewritten.
 
 #include "waybill/transports/builtin.hpp"
 
 namespace waybill::transports {
 
-/// The same scheme with the options of shaping. A URL without them opens the transport itself.
+/// Returns the entry with the options of shaping added. A URL without them opens the plain transport.
 [[nodiscard]] TransportRegistry::Entry with_shaping(TransportRegistry::Entry entry);
 
 /// Checks those options as opening would, and takes them out of the URL. Throws ConfigError.

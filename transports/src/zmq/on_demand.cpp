@@ -1,5 +1,5 @@
-// With WAYBILL_ZMQ_ON_DEMAND: the functions of libzmq that we call, which load it at the first call. Debian's brings a
-// dozen libraries with it, over a megabyte in each process. Calling one that is not here links libzmq as usual.
+// With WAYBILL_ZMQ_ON_DEMAND, these stand in for libzmq's functions and load it at the first call, since Debian's adds
+// a dozen libraries and over a megabyte to each process. Calling one that is not here links libzmq as usual.
 
 #include <zmq.h>
 
