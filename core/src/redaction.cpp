@@ -83,8 +83,8 @@ struct UrlPieces {
 
   std::string_view text;
   std::string_view scheme;
-  std::string_view rest;   ///< behind scheme and authority
-  std::string_view login;  ///< user and password
+  std::string_view rest;   ///< It follows the scheme and the authority.
+  std::string_view login;  ///< It holds the user and the password.
   std::string_view host;
   std::string_view port;
   std::string_view path;

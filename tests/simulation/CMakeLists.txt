@@ -33,7 +33,7 @@ target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 waybill_test(simulation LIBS waybill_simulation SOURCES simulation_test.cpp)
 
 # The same simulation on an engine with deliberate faults: copies of these sources, linked in front of the libraries.
-set(core_sources breaker.cpp courier.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp)
+set(core_sources breaker.cpp dispatcher.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
   sqlite/sqlite_writer.cpp memory/memory_filter.hpp)

@@ -155,7 +155,7 @@ TEST_CASE("http: a header that can't be sent is refused with the cause, and with
       {"header=A:hush%0D%0AB:1", "control characters"},
       {"header=A:hush&header=a:hush", "a is given twice"},
       {"header=A:%20", "A has no value"},
-      {"header=A:hush{topci}", "none of {topic}"},
+      {"header=A:hush{topci}", "not one of {topic}"},
       {"header=A:hush{topic}&mode=batch", "mode=batch"},
       {"header=Host:hush", "Host is the URL's host"},
       {"header=content-length:hush", "set by the body"},

@@ -87,7 +87,7 @@ bool TableScan::step(Transaction& txn, Ids& found) {
       orphans.erase(event.id);
     found.insert(found.end(), orphans.begin(), orphans.end());
   } else if (differ && !ids.empty()) {
-    // A row that is marked as deleted is no event, and gets no mark: it is offered if it is ever restored.
+    // A row that is marked as deleted is not an event and gets no mark, so it is offered if it is ever restored.
     for (const Event& event : events_among(tables, {}, tables.unmarked(ids.front(), ids.back(), kScannedIds), false))
       found.push_back(event.id);
   }

@@ -177,9 +177,9 @@ class Dispatch {
   std::vector<Outcome> outcomes_;
   transports::AggregateWindow window_;
   Countdown budget_;
-  Duration shortest_;  ///< with less of the budget left, nothing is sent
+  Duration shortest_;  ///< With less of the budget left, nothing is sent.
   Countdown silence_{timeout_};
-  Countdown fresh_{timeout_ / 4};  ///< a connection that the broker closed while it was idle fails before this is over
+  Countdown fresh_{timeout_ / 4};  ///< A connection that the broker closed while idle fails within this time.
   bool may_be_stale_{connector_.client() != nullptr};
   bool confirmed_{false};
   std::unordered_map<std::size_t, Message> flying_;

@@ -126,7 +126,7 @@ class MqttProducer final : public IProducer {
   bool retain_;
   bool needs_subscriber_;
   bool system_topics_;
-  std::uint64_t largest_;                         ///< of a packet
+  std::uint64_t largest_;                         ///< No packet may be larger.
   std::unordered_map<int, Unconfirmed> pending_;  ///< by packet identifier
   std::vector<Receipt> refused_;
 };

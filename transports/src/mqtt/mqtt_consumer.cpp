@@ -12,7 +12,7 @@ namespace {
 constexpr const char* kCommonClientId = "waybill";
 
 bool mqtt_matches(std::string_view filter, const std::string& topic) {
-  // These name a shared subscription, and are no part of the topic.
+  // These prefixes name a shared subscription, and are not part of the topic.
   for (int names = filter.starts_with("$share/") ? 2 : filter.starts_with("$queue/") ? 1 : 0; names > 0; --names)
     cut_word(filter, '/');
   bool matches = false;

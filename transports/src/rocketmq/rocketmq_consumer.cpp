@@ -33,7 +33,7 @@ struct Cursor {
   std::int64_t next{LogPlace::kOldest};     ///< All before it is acknowledged.
   std::optional<Landmark> landmark{};       ///< It may lie ahead if the group's offset was set back.
   std::string unread{};
-  bool checked{false};  ///< the landmark was there after the last pull
+  bool checked{false};  ///< The landmark was still there after the last pull.
   bool at_end{false};
   std::optional<Asked> pull{};
   std::optional<Asked> check{};
