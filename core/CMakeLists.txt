@@ -1,12 +1,13 @@
 waybill_library(core SOURCES
   src/appender.cpp
+  src/batch_scheduler.cpp
   src/binary_body.cpp
   src/breaker.cpp
   src/cloudevents.cpp
   src/codec.cpp
-  src/courier.cpp
   src/death_runs.cpp
   src/delivery_policy.cpp
+  src/dispatcher.cpp
   src/endpoint.cpp
   src/endpoint_breakers.cpp
   src/envelope.cpp
@@ -27,7 +28,6 @@ waybill_library(core SOURCES
   src/outage_watch.cpp
   src/owner.cpp
   src/partition_lease.cpp
-  src/partitions.cpp
   src/product_layouts.cpp
   src/published.cpp
   src/quick_json.cpp
@@ -37,7 +37,6 @@ waybill_library(core SOURCES
   src/relay.cpp
   src/relay_runner.cpp
   src/retry_policy.cpp
-  src/rounds.cpp
   src/routing.cpp
   src/snowflake.cpp
   src/stop_on_signals.cpp
@@ -60,8 +59,8 @@ list(TRANSFORM service_sources REPLACE ".+" "src/service/\\0.cpp")
 target_sources(waybill_core PRIVATE ${control_sources} ${service_sources})
 target_include_directories(waybill_core PRIVATE src)
 target_compile_definitions(waybill_core PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
-set(subscription_sources deliveries expiry history intake lane ledger marks queue records scans subscription
-  subscription_relay subscription_runner subscriptions)
+set(subscription_sources deliveries expiry fan_out fan_out_record history queue records scans subscription
+  subscription_relay subscription_runner subscriptions transaction worker)
 list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")
 target_sources(waybill_core PRIVATE ${subscription_sources})
 target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)

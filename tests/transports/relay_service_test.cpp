@@ -182,7 +182,7 @@ TEST_CASE("a handler relay delivers from a store of the user's that keeps no not
 }
 
 TEST_CASE("a delivery policy reads back what was set, for a route as for a subscription") {
-  const std::array<std::string, 6> texts{"1s,5s", "100/s", "1s..5m", "10s", "cancel", "2h"};
+  const std::array<std::string, 6> texts{"1s,5s", "100/s", "1s,5m", "10s", "cancel", "2h"};
   DeliveryPolicy policy;
   for (std::size_t at = 0; at < texts.size(); ++at) policy.set(DeliveryPolicy::kKeys[at], texts[at]);
   Subscription subscription;

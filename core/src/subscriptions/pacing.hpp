@@ -1,5 +1,5 @@
 #pragma once
-// When a relay does the work that no event calls for. All times are the stopwatch's.
+// These classes time a relay's periodic work. All times are the stopwatch's.
 
 #include <utility>
 
@@ -12,7 +12,7 @@ class Timer {
   [[nodiscard]] bool is_due(Duration time) const noexcept { return time >= at_; }
   [[nodiscard]] Duration left(Duration time) const noexcept { return is_due(time) ? Duration{0} : at_ - time; }
   void set(Duration at) noexcept { at_ = at; }
-  void ring() noexcept { at_ = Duration::min(); }
+  void expire() noexcept { at_ = Duration::min(); }
 
  private:
   Duration at_{Duration::min()};
@@ -32,11 +32,11 @@ class Paced {
   void hurry() {
     scan_ = {};
     is_midway_ = is_hurrying_ = true;
-    timer_.ring();
+    timer_.expire();
   }
   [[nodiscard]] bool is_hurrying() const noexcept { return is_hurrying_; }
 
-  /// How long until its next step; nullopt when only a commit calls for one.
+  /// Returns the time until the next step, or nullopt if only a commit would call for one.
   [[nodiscard]] std::optional<Duration> left(Commits commits, Duration time) const {
     return is_midway_ || !commits || commits != begun_at_ ? std::optional(timer_.left(time)) : std::nullopt;
   }

@@ -13,8 +13,8 @@ using PlaceholderTexts = std::array<std::string_view, 8>;
 constexpr PlaceholderTexts kPlaceholders{"{topic}",        "{routing_key}", "{event_type}", "{aggregate_type}",
                                          "{aggregate_id}", "{event_no}",    "{origin}",     "{delivery}"};
 
-/// The same for all attempts at one delivery, and another when the event is sent again on purpose: by a subscription,
-/// which names itself and the time of its queueing as the holder; or by a route, after it was delivered once.
+/// The name is the same for all attempts at one delivery, and differs when the event is sent again on purpose. A
+/// subscription puts its id and the time of queueing into locked_by; a route's repetition has a published_time.
 std::string delivery_name(const Event& event) {
   constexpr std::string_view kOfSubscription = "subscription ";
   std::string name = std::to_string(event.id);
@@ -38,7 +38,7 @@ NameTemplate::NameTemplate(std::string_view text) {
     const std::string_view name = text.substr(brace, std::min(text.find('}'), text.size()) - brace + 1);
     const auto* found = std::find(kPlaceholders.begin(), kPlaceholders.end(), name);
     if (found == kPlaceholders.end()) {
-      std::string message = "'" + std::string{name} + "' in the address is none of";
+      std::string message = "'" + std::string{name} + "' in the address is not one of";
       for (const std::string_view known : kPlaceholders) message.append(" ").append(known);
       throw ConfigError(message);
     }

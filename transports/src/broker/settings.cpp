@@ -1,10 +1,11 @@
-// What the URLs of all brokers have in common.
+// This reads what the URLs of all brokers have in common.
 
 #include <algorithm>
 #include <array>
 #include <map>
 #include <mutex>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/text_file.hpp"
 #include "waybill/transports/broker.hpp"
 
@@ -44,7 +45,7 @@ constexpr std::array<OptionSpec, 5> kBrokerTlsOptions{{
 std::string pem_file(const Options& given, const std::string& option) {
   const std::string& path = given.text(option);
   if (!path.empty() && read_text_file(path, option).find("-----BEGIN ") == std::string::npos)
-    throw ConfigError(option + ": '" + path + "' is no PEM file");
+    throw ConfigError(option + ": '" + path + "' is not a PEM file");
   return path;
 }
 
@@ -54,7 +55,7 @@ Tls read_tls(const Options& given, bool by_scheme) {
           pem_file(given, "client_cert_file"), pem_file(given, "client_key_file")};
   if (tls.cert_file.empty() != tls.key_file.empty())
     throw ConfigError("client_cert_file and client_key_file need each other");
-  // Who names a certificate believes that the password travels encrypted.
+  // A user who names a certificate expects the password to travel encrypted.
   if (!tls.on && (given.given("verify") || !tls.ca_file.empty() || !tls.cert_file.empty()))
     throw ConfigError("ca_file, client_cert_file and verify need TLS; add tls=yes");
   return tls;
@@ -63,9 +64,8 @@ Tls read_tls(const Options& given, bool by_scheme) {
 std::vector<Host> read_host_list(const Url& url, std::uint16_t port) {
   if (url.host.find(',') == std::string::npos) return {{url.host, url.port.value_or(port)}};
   std::vector<Host> hosts;
-  for (std::size_t at = 0, end = 0; at < url.host.size(); at = end + 1) {
-    end = std::min(url.host.find(',', at), url.host.size());
-    const Url one = Url::parse("tcp://" + url.host.substr(at, end - at));
+  for (std::string_view rest = url.host; !rest.empty();) {
+    const Url one = Url::parse("tcp://" + std::string{detail::cut_word(rest, ',')});
     hosts.push_back({one.host, one.port.value_or(port)});
   }
   return hosts;
@@ -82,7 +82,7 @@ std::string read_password(const Url& url, const std::string& file) {
 }  // namespace
 
 std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
-  // Options and registries keep views of a table.
+  // Options and registries keep views of a table, so it must live as long as the program.
   static std::mutex mutex;
   static std::map<std::pair<const Broker*, Role>, std::vector<OptionSpec>> tables;
   const std::lock_guard lock(mutex);

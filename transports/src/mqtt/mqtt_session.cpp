@@ -13,14 +13,14 @@
 namespace waybill::brokers {
 namespace {
 
-// Seconds. An idle producer sends no pings: the broker hangs up in the end, and the next event connects again.
+// These are seconds. An idle producer sends no pings, so the broker hangs up and the next event connects again.
 constexpr std::uint16_t kProducerKeepAlive = 1200;
 constexpr std::uint16_t kConsumerKeepAlive = 30;
 constexpr Duration kMqttFarewell = std::chrono::milliseconds{300};
 
 MqttSession::Heard& heard_at(void* data) { return *static_cast<MqttSession::Heard*>(data); }
 
-/// Of a text that the library has allocated; an empty one may be null.
+/// Copies and frees a text that the library has allocated. An empty one may be null.
 std::string adopt_text(char*& text) {
   const std::unique_ptr<char, void (*)(void*)> owned{std::exchange(text, nullptr), std::free};
   return owned ? owned.get() : "";
@@ -58,7 +58,7 @@ const MosquittoApi& libmosquitto() {
 MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id)
     : sends_(role == Role::producer), version_3_(speaks_mqtt_3(settings)) {
   handle_.reset(api_.mosquitto_new(null_if_empty(client_id), sends_, &heard_));
-  if (!handle_) throw TransportError("client_id is no name that MQTT takes");
+  if (!handle_) throw TransportError("client_id is not a name that MQTT accepts");
   listen();
   require(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION,
                                     version_3_ ? MQTT_PROTOCOL_V311 : MQTT_PROTOCOL_V5));

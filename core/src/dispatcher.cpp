@@ -1,10 +1,10 @@
-#include "courier.hpp"
+#include "dispatcher.hpp"
 
 #include <algorithm>
 #include <map>
 #include <utility>
 
-#include "rounds.hpp"
+#include "batch_scheduler.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {
@@ -21,7 +21,7 @@ bool any_glob_matches(const std::vector<std::string>& globs, std::string_view te
   return std::any_of(globs.begin(), globs.end(), [&](const std::string& glob) { return glob_match(glob, text); });
 }
 
-/// nullptr: an event that was neither delivered nor refused is not counted.
+/// Returns nullptr for an event that was neither delivered nor refused, which is not counted.
 const char* counter_of(Outcome::Kind kind) {
   switch (kind) {
     case Outcome::Kind::delivered:
@@ -42,14 +42,14 @@ std::optional<Timestamp> earlier(std::optional<Timestamp> a, std::optional<Times
   return std::min(*a, *b);
 }
 
-/// For a route's batch, when `left` is what remains of the relay's own budget. Tries begin in the first half of that,
-/// and the last of them may take the whole timeout.
+/// Returns the time for a route's batch, given what is `left` of the relay's budget. Attempts begin in the first half
+/// of that, and the last of them may take the route's whole timeout.
 Duration budget_of(const Route& route, Duration left) {
   return route.budget ? std::min(left, *route.budget) : std::max(left, left / 2 + route.timeout);
 }
 
-/// How long the store itself must keep an event of a paused endpoint away, as claims won't: there was no room to
-/// remember the endpoint, or the store does not heed EndpointLimits.
+/// Returns how long the store must delay an event of a paused endpoint when claims would not skip it, because there was
+/// no room to remember the endpoint or the store ignores EndpointLimits.
 std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* limits, const Event& event,
                                        const Outcome& outcome) {
   constexpr Duration kShortest = std::chrono::seconds{30};
@@ -84,8 +84,8 @@ void Outcomes::add(Settlement settlement, std::size_t route, const std::string& 
   origins.push_back({route, event_type});
 }
 
-Courier::Courier(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
-                 LogSink log)
+Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random,
+                       ITelemetry& telemetry, LogSink log)
     : routes_(std::move(routes)),
       one_by_one_(routes_.size()),
       deaths_(routes_.size()),
@@ -106,13 +106,13 @@ Courier::Courier(std::vector<Route> routes, RelayOptions options, std::function<
   if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kRelayClaimBytes;
 }
 
-bool Courier::is_any_shut(const Passes& passes) const {
+bool Dispatcher::is_any_blocked(const Passes& passes) const {
   for (std::size_t at = 0; at < passes.size(); ++at)
     if (passes[at].events() > 0 && (routes_[at].gate->is_down() || routes_[at].gate->is_paused())) return true;
   return false;
 }
 
-void Courier::say_when(StepResult& result, Timestamp now) const {
+void Dispatcher::set_next_due(StepResult& result, Timestamp now) const {
   for (const Route& route : routes_) {
     if (!route.transport) continue;
     if (result.finished.empty()) result.finished = route.transport->finished();
@@ -124,7 +124,7 @@ void Courier::say_when(StepResult& result, Timestamp now) const {
   }
 }
 
-Courier::Passes Courier::admit(ClaimRequest& request, Timestamp now) {
+Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
   if (credit_ < static_cast<double>(request.limit)) request.limit = static_cast<std::size_t>(credit_);
@@ -141,13 +141,13 @@ Courier::Passes Courier::admit(ClaimRequest& request, Timestamp now) {
   return passes;
 }
 
-std::string_view Courier::name_of(std::size_t route) const {
+std::string_view Dispatcher::name_of(std::size_t route) const {
   return route < routes_.size() ? std::string_view{routes_[route].name} : std::string_view{};
 }
 
-// With order by aggregate, an event behind one that goes elsewhere waits until that is settled: the rest of its
-// aggregate is for another claim.
-std::vector<std::vector<Event>> Courier::split(std::vector<Event> claimed, Outcomes& done) const {
+// With order by aggregate, an event that follows one for another route must wait until that one is settled, so the rest
+// of its aggregate is released for a later claim.
+std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Outcomes& done) const {
   const std::size_t nowhere = routes_.size();
   std::vector<std::vector<Event>> by_route(routes_.size());
   if (routes_.size() == 1 && routes_.front().pattern == RoutePattern{}) {
@@ -169,17 +169,17 @@ std::vector<std::vector<Event>> Courier::split(std::vector<Event> claimed, Outco
   return by_route;
 }
 
-void Courier::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, Outcomes& done) {
+void Dispatcher::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, Outcomes& done) {
   if (claimed.empty()) return;
   clock_ = std::move(clock);
   done.settlements.reserve(claimed.size());
   done.origins.reserve(claimed.size());
-  // Since the claim this relay may have stood still for longer than its lease: then the events are others'.
+  // This relay may have stood still since the claim. If that outlasted the lease, the events belong to others now.
   const Timestamp now = read_clock();
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::vector<std::vector<Event>>& by_route = done.events = split(std::move(claimed), done);
   for (std::size_t at = 0; at < routes_.size(); ++at) passes[at].reduce(by_route[at].size());
-  std::size_t shut_out = 0;
+  std::size_t blocked = 0;
   const std::size_t first = turn_++;  // a slow route must not always be the first
   for (std::size_t place = 0; place < routes_.size(); ++place) {
     const std::size_t at = (first + place) % routes_.size();
@@ -188,62 +188,63 @@ void Courier::deliver(std::vector<Event> claimed, Passes& passes, Clock clock, O
     if (stop_.load(std::memory_order_relaxed) || left <= Duration{0} || routes_[at].gate->is_paused())
       for (const Event& event : by_route[at]) release(event, done);
     else
-      shut_out += deliver_route(at, by_route[at], passes[at], budget_of(routes_[at], left), done);
+      blocked += deliver_route(at, by_route[at], passes[at], budget_of(routes_[at], left), done);
   }
-  adapt_claims(done.counts, shut_out);
+  adapt_claims(done.counts, blocked);
 }
 
-// An event that is given back untried (for order, time or a rate) is written twice for nothing, and the next claim
-// would often do the same. Each costs one credit, each attempt earns half of one: so claims exceed one and a half times
-// the attempts by a batch at most. Outages cost none: their breakers keep claims small.
-void Courier::adapt_claims(const StepResult& result, std::size_t shut_out) {
+// An event that is released untried (for order, time or a rate limit) is written twice for nothing, and the next claim
+// would often do the same. Each costs one credit and each attempt earns half of one, so claims exceed 1.5 times the
+// attempts by one batch at most. Outages cost no credit, because their breakers keep claims small.
+void Dispatcher::adapt_claims(const StepResult& result, std::size_t blocked) {
   const auto attempts = static_cast<double>(result.delivered + result.retried + result.rejected);
-  const auto wasted = static_cast<double>(result.released - std::min(result.released, shut_out));
+  const auto wasted = static_cast<double>(result.released - std::min(result.released, blocked));
   credit_ = std::clamp(credit_ + attempts / 2 - wasted, 1.0, 2 * static_cast<double>(options_.claim.limit));
 }
 
-std::size_t Courier::deliver_route(std::size_t at, std::span<const Event> events, Gate::Pass& pass, Duration budget,
-                                   Outcomes& done) {
+std::size_t Dispatcher::deliver_route(std::size_t at, std::span<const Event> events, Gate::Pass& pass, Duration budget,
+                                      Outcomes& done) {
   Route& route = routes_[at];
   const Timestamp started = read_clock();
-  // A claim for several routes may bring one of them more than it takes.
+  // A claim for several routes may bring one of them more events than its gate admits.
   const std::span<const Event> admitted = events.first(std::min(events.size(), pass.events()));
-  Rounds rounds(admitted, options_.claim, route.gate->screen(admitted, started));
-  go_through(rounds, at, started, budget);
-  std::vector<Outcome>& outcomes = rounds.outcomes();
+  BatchScheduler scheduler(admitted, options_.claim, route.gate->screen(admitted, started));
+  run_batch(scheduler, at, started, budget);
+  std::vector<Outcome>& outcomes = scheduler.outcomes();
   const Timestamp now = read_clock();
   const Attempted attempted{at, now, std::max(Duration{0}, now - started), pass.endpoints().get()};
   telemetry_.observe("delivery_seconds", {route.name}, {&attempted.took, 1});
-  tell(route, route.gate->report(pass, admitted, outcomes, now));
+  log_report(route, route.gate->report(pass, admitted, outcomes, now));
   outcomes.resize(events.size(), Outcome::not_attempted("waits until its destination takes more"));
   measure(route, events, outcomes, now);
-  if (done.witness) done.witness(events, outcomes, now, attempted.took);
+  if (done.observer) done.observer(events, outcomes, now, attempted.took);
   for (std::size_t event = 0; event < events.size(); ++event) keep(attempted, events[event], outcomes[event], done);
-  return rounds.shut_out();
+  return scheduler.blocked();
 }
 
-void Courier::go_through(Rounds& rounds, std::size_t at, Timestamp started, Duration budget) {
+void Dispatcher::run_batch(BatchScheduler& scheduler, std::size_t at, Timestamp started, Duration budget) {
   const DeliveringThrough through(pause_ends_batch_ ? routes_[at].gate.get() : nullptr);
-  std::span<const Event> events = rounds.next();
-  if (!events.empty()) rounds.record(attempt(at, events, started, budget));
-  for (events = rounds.next(); !events.empty() && !stop_.load(std::memory_order_relaxed); events = rounds.next()) {
+  std::span<const Event> events = scheduler.next();
+  if (!events.empty()) scheduler.record(attempt(at, events, started, budget));
+  for (events = scheduler.next(); !events.empty() && !stop_.load(std::memory_order_relaxed);
+       events = scheduler.next()) {
     const Duration left = budget - since(started);
     if (left <= budget / 2 || (!routes_[at].budget && left <= routes_[at].timeout) || is_delivery_paused()) return;
     const Timestamp begun = last_time_;
     std::vector<Outcome> outcomes = attempt(at, events, begun, left);
-    // Who may have failed for want of the time that earlier rounds took gets another chance, with all of it.
+    // An event that may have failed only because earlier rounds used up the time is released without losing an attempt.
     const bool cut_short = since(begun) >= left - left / 50;
     for (Outcome& outcome : outcomes)
       if (cut_short && outcome.kind == Outcome::Kind::retry && !outcome.retry_after)
         outcome = Outcome::not_attempted("the batch's time was up");
-    rounds.record(std::move(outcomes));
+    scheduler.record(std::move(outcomes));
     if (cut_short) return;
   }
 }
 
-// Neighbours of one type and outcome are counted at once.
-void Courier::measure(const Route& route, std::span<const Event> events, std::span<const Outcome> outcomes,
-                      Timestamp now) const {
+// Adjacent events with the same type and outcome are counted in one call.
+void Dispatcher::measure(const Route& route, std::span<const Event> events, std::span<const Outcome> outcomes,
+                         Timestamp now) const {
   std::vector<Duration> ages;
   for (std::size_t first = 0, at = 0; first < events.size(); first = at) {
     const Outcome::Kind kind = outcomes[first].kind;
@@ -255,7 +256,7 @@ void Courier::measure(const Route& route, std::span<const Event> events, std::sp
   if (!ages.empty()) telemetry_.observe("event_age_at_delivery_seconds", {route.name}, ages);
 }
 
-void Courier::tell(const Route& route, const Gate::Report& report) const {
+void Dispatcher::log_report(const Route& route, const Gate::Report& report) const {
   const Gate::News news = report.destination;
   // Any answer closes the breaker, but only a delivery ends the pause of an outage, which is then logged.
   if (news == Gate::News::back && route.gate->probe_interval() == Duration{0})
@@ -273,8 +274,9 @@ void Courier::tell(const Route& route, const Gate::Report& report) const {
                              (state.next_try ? "; next try at " + format_time(*state.next_try) : std::string{}));
 }
 
-// Nothing when a batch made the transport throw something else than TransportError: one of its events may be the cause.
-std::optional<std::vector<Outcome>> Courier::offer(Route& route, std::span<const Event> events, Duration budget) const {
+// Returns nullopt if a batch made the transport throw anything but TransportError, since one event may be the cause.
+std::optional<std::vector<Outcome>> Dispatcher::offer(Route& route, std::span<const Event> events,
+                                                      Duration budget) const {
   std::vector<Outcome> outcomes;
   try {
     outcomes = route.transport->deliver(events, budget);
@@ -292,10 +294,10 @@ std::optional<std::vector<Outcome>> Courier::offer(Route& route, std::span<const
   return outcomes;
 }
 
-// After a batch that made the transport throw, its events go one by one, so that only the one that is the cause pays:
-// also those of the next batches, until there was time for all of one.
-std::vector<Outcome> Courier::attempt(std::size_t at, std::span<const Event> events, Timestamp started,
-                                      Duration budget) {
+// After a batch has made the transport throw, events are sent one by one, so that only the guilty one loses an attempt.
+// Later batches are sent the same way, until one of them is finished within its time.
+std::vector<Outcome> Dispatcher::attempt(std::size_t at, std::span<const Event> events, Timestamp started,
+                                         Duration budget) {
   Route& route = routes_[at];
   if (!one_by_one_[at])
     if (std::optional<std::vector<Outcome>> outcomes = offer(route, events, budget)) return std::move(*outcomes);
@@ -310,7 +312,7 @@ std::vector<Outcome> Courier::attempt(std::size_t at, std::span<const Event> eve
   return outcomes;
 }
 
-void Courier::keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+void Dispatcher::keep(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
   const Route& route = routes_[attempted.route];
   Settlement settlement{token_of(event), Command::succeed, std::nullopt, outcome.reason,
                         cancels_dead(event.event_type, attempted.route)};
@@ -347,14 +349,14 @@ void Courier::keep(const Attempted& attempted, const Event& event, const Outcome
   done.add(std::move(settlement), attempted.route, event.event_type);
 }
 
-// Due as it was: a scheduled or retried event keeps its place among those.
-void Courier::release(const Event& event, Outcomes& done) const {
+// The due time stays, so that a scheduled or retried event keeps its place in the order.
+void Dispatcher::release(const Event& event, Outcomes& done) const {
   done.add(Settlement{token_of(event), Command::release, event.next_retry_time, {}, false}, routes_.size(),
            event.event_type);
   ++done.counts.released;
 }
 
-void Courier::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {
+void Dispatcher::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {
   const std::size_t route = first_match(routes_, lease.publish_channel, lease.topic);
   Settlement settlement{lease.token, Command::expire, now, std::string(kLeaseExpired),
                         cancels_dead(lease.event_type, route)};
@@ -362,13 +364,13 @@ void Courier::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) c
   done.add(std::move(settlement), route, lease.event_type);
 }
 
-bool Courier::cancels_dead(std::string_view event_type, std::size_t route) const {
+bool Dispatcher::cancels_dead(std::string_view event_type, std::size_t route) const {
   return ((route < routes_.size() && routes_[route].cancel_dead) ||
           any_glob_matches(options_.cancel_dead, event_type)) &&
          !any_glob_matches(options_.critical, event_type);
 }
 
-void Courier::log(LogLevel level, const std::string& line) const {
+void Dispatcher::log(LogLevel level, const std::string& line) const {
   if (log_) log_(level, line);
 }
 

@@ -1,0 +1,63 @@
+#pragma once
+// A worker connects a relay to one subscription's destination, and remembers when that subscription has work.
+
+#include "../dispatcher.hpp"
+#include "records.hpp"
+#include "waybill/subscription_relay.hpp"
+
+namespace waybill::subscribed {
+
+/// All workers of a relay share this.
+struct WorkerContext {
+  SubscriptionOptions options;
+  std::function<double()> random;  ///< It must be thread-safe.
+  ITelemetry& telemetry;
+  LogSink log;
+};
+
+/// It is confined to the relay's thread, but lends its dispatcher to one delivery at a time.
+class Worker {
+ public:
+  explicit Worker(const WorkerContext& context) : context_(context) {}
+  /// A batch that is under way begins no further event.
+  ~Worker();
+  Worker(const Worker&) = delete;
+  Worker& operator=(const Worker&) = delete;
+
+  /// Adopts the stored definition. The dispatcher is replaced if more than the pause has changed.
+  void follow(const Subscription& stored, Timestamp now);
+  /// Opens the destination now and not at the first delivery. Throws as SubscriptionOptions::open does.
+  void open(Timestamp now);
+  /// Closes the destination if it was not used since the last call, unless it is from the configuration.
+  void close_if_unused();
+
+  /// Returns false if the subscription is paused, or belongs to the configuration of other relays.
+  [[nodiscard]] bool is_served() const noexcept { return served_; }
+  [[nodiscard]] const Subscription& subscription() const noexcept { return subscription_; }
+  [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
+  [[nodiscard]] OutageWatch::Destination destination() const;
+  [[nodiscard]] const std::shared_ptr<Dispatcher>& dispatcher(Timestamp now);
+
+  static constexpr Timestamp kNoWork = Timestamp::max();
+  Timestamp work_at{};  ///< A claim before this time would find nothing.
+  bool busy{false};     ///< A batch is under way.
+  std::uint64_t turn{0};
+
+ private:
+  void make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now);
+
+  const WorkerContext& context_;
+  Subscription subscription_;  ///< Its `paused` is always empty.
+  bool served_{false};
+  bool used_{false};
+  std::size_t secrets_{0};  ///< The dispatcher signs with so many secrets.
+  std::shared_ptr<Gate> gate_;
+  std::shared_ptr<Dispatcher> dispatcher_;
+};
+
+/// Puts a subscription of the relay's configuration into the store, without its secrets. Throws ConfigError when the
+/// store has one of that name which was added by hand and goes elsewhere: its events are not this destination's.
+void store_configured(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
+                      const LogSink& log);
+
+}  // namespace waybill::subscribed
