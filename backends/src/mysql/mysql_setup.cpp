@@ -7,14 +7,14 @@
 namespace waybill::mysql {
 namespace {
 
-namespace texts = sql::mysql;
+namespace queries = sql::mysql;
 using Level = Finding::Level;
 
 Finding writes_finding(Connection& connection) {
   if (connection.refusal_under_statement_log() != 0)
     return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};
-  const Query row(connection.statements().get(texts::write_settings));
-  if (row->next() && row->integer(0) != 0)  // no fault in itself: monitors ask replicas
+  const Query row(connection.statements().get(queries::write_settings));
+  if (row->next() && row->integer(0) != 0)  // This is no warning, as monitors query replicas.
     return {Level::ok, "writes", "the server is read-only: a replica, or a failover is under way",
             "for a relay, name the primary in the URL; it waits until it may write"};
   return {Level::ok,
@@ -37,7 +37,7 @@ std::vector<NeededRights> needed_rights(backends::Table& table) {
                                    {"waybill_counter", "SELECT, INSERT, UPDATE", "value"},
                                    {"waybill_attempt", "SELECT, INSERT, DELETE"}};
   const backends::TableTexts& source = table.upkeep().texts();
-  // Its owner may well keep INSERT and DELETE to himself.
+  // The owner of an adopted table may well withhold INSERT and DELETE.
   if (source.table != needed.front().table)
     needed.push_back({source.table, "SELECT, UPDATE", source.name_of("publish_status")});
   if (!table.traits().archive) return needed;
@@ -47,10 +47,11 @@ std::vector<NeededRights> needed_rights(backends::Table& table) {
   return needed;
 }
 
-/// The server judges a statement that is prepared and never run: the catalogue would not tell of roles and wildcards.
+/// Prepares statements without running them, because the catalogue does not reflect roles and wildcards.
 std::string lacking_rights(Statements& plain, const NeededRights& needed) {
   std::string lacking;
-  for (const std::string_view text : {texts::may_select, texts::may_insert, texts::may_update, texts::may_delete}) {
+  for (const std::string_view text :
+       {queries::may_select, queries::may_insert, queries::may_update, queries::may_delete}) {
     const std::string_view right = text.substr(0, text.find(' '));
     if (needed.rights.find(right) == std::string_view::npos) continue;
     try {
@@ -65,7 +66,7 @@ std::string lacking_rights(Statements& plain, const NeededRights& needed) {
 }
 
 Finding rights_finding(Statements& plain, backends::Table& table) {
-  const Query names(plain.get(texts::grant_names));
+  const Query names(plain.get(queries::grant_names));
   (void)names->next();
   const std::string database(names->text(0));
   const std::string account(names->text(1));
@@ -79,13 +80,14 @@ Finding rights_finding(Statements& plain, backends::Table& table) {
     finding.detail += between + lacking + " on " + needed.table;
     finding.advice += between + "GRANT " + lacking + " ON " + database + ".`" + needed.table + "` TO " + account;
   }
-  // The account of a monitor, as it should be.
-  if (only_reads) return {Level::ok, "rights", account + " may only read: too little for a relay", finding.advice};
+  // Read-only privileges are right for a monitor's account.
+  if (only_reads)
+    return {Level::ok, "rights", account + " may only read, which is not enough for a relay", finding.advice};
   return finding.advice.empty() ? Finding{Level::ok, "rights", account + " has what delivery needs", {}} : finding;
 }
 
 Finding engine_finding(Statements& plain, const std::string& table) {
-  const Query row(plain.get(texts::table_engine).add(std::string_view(table)));
+  const Query row(plain.get(queries::table_engine).add(std::string_view(table)));
   if (!row->next() || row->text(1) == "YES") return {Level::ok, "engine", "has transactions", {}};
   return {Level::error, "engine",
           table + " is " + std::string(row->text(0)) + ": events of transactions that roll back are delivered",

@@ -1,17 +1,16 @@
-#include "sqlite/sqlite_delivery.hpp"
-
 #include <sqlite3.h>
 
 #include <algorithm>
 #include <array>
 #include <thread>
 
-#include "common/books.hpp"
+#include "common/counters.hpp"
 #include "common/event_row.hpp"
+#include "common/settling.hpp"
 #include "common/subscription_changes.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_types.hpp"
-#include "sqlite/sqlite_upkeep.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -19,16 +18,16 @@
 namespace waybill::sqlite {
 namespace {
 
-namespace texts = sql::sqlite;
+namespace queries = sql::sqlite;
 
-constexpr std::int64_t kTrimEvery = 100;  // attempts
+using backends::Batching;
 
 bool has_wal_room(Store& store, std::uint64_t incoming) {
   return store.connection().wal_bytes() + incoming <= wal_share(store.options().max_bytes);
 }
 
-// The WAL of a bounded store starts over, and is cut, with the first commit after a complete checkpoint, unless
-// somebody reads just then. Such a commit makes the WAL longer when it does not start over: hence `restarts_left`.
+// A bounded store's WAL restarts, and is truncated, with the first commit after a complete checkpoint, unless a reader
+// is active. In that case the commit only makes the WAL longer, so `restarts_left` limits the attempts.
 void make_wal_room(Store& store, std::uint64_t incoming, int& restarts_left) {
   const bool emptied = store.guarded("append", [&] {
     return !has_wal_room(store, incoming) && store.connection().checkpoint(store.options().busy_timeout);
@@ -45,7 +44,7 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
   if (wal_need > wal_share(store.options().max_bytes))
     throw StorageError(ErrorCode::full,
                        "append on '" + store.options().path + "': " + std::to_string(batch.events.size()) +
-                           " events at once are too much for max_bytes=" + std::to_string(store.options().max_bytes) +
+                           " events at once are too many for max_bytes=" + std::to_string(store.options().max_bytes) +
                            "; append fewer, or raise it; nothing was written");
   const auto give_up = std::chrono::steady_clock::now() + std::min(store.options().busy_timeout, kLongest);
   int restarts_left = 6;
@@ -53,7 +52,7 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
   for (int attempt = 1;; ++attempt) {
     make_wal_room(store, wal_need, restarts_left);
     auto appended = store.write_for(Purpose::append, "append", [&]() -> std::optional<std::vector<AppendResult>> {
-      if (!has_wal_room(store, wal_need)) return std::nullopt;  // others have committed meanwhile, or somebody reads
+      if (!has_wal_room(store, wal_need)) return std::nullopt;  // Others wrote meanwhile, or are reading.
       return store.table().append(batch);
     });
     if (appended) return std::move(*appended);
@@ -68,23 +67,6 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
           " leaves no room behind it; end long reads and try again; nothing was written");
 }
 
-/// How settlements are written: successes of one version in one statement, which cannot say which of them were
-/// fenced, or each in its own.
-enum class Rows { together, one_by_one };
-/// Of successes written together, some were fenced. Never leaves this file.
-struct SomeFenced {};
-
-/// `work` with successes together; when some of them turn out to be fenced, the transaction is rolled back and `work`
-/// is done again row by row.
-template <class Work>
-auto settling(Work work) -> decltype(work(Rows::together)) {
-  try {
-    return work(Rows::together);
-  } catch (const SomeFenced&) {
-    return work(Rows::one_by_one);
-  }
-}
-
 std::size_t successes_in_front(std::span<const Settlement> settlements) {
   const Token& first = settlements.front().token;
   const auto end = std::find_if(settlements.begin(), settlements.end(), [&](const Settlement& one) {
@@ -93,74 +75,74 @@ std::size_t successes_in_front(std::span<const Settlement> settlements) {
   return static_cast<std::size_t>(end - settlements.begin());
 }
 
-std::string_view settle_text(Command command) {
+std::string_view settle_query(Command command) {
   switch (command) {
     case Command::succeed:
-      return texts::settle_succeed;
+      return queries::settle_succeed;
     case Command::fail:
-      return texts::settle_fail;
+      return queries::settle_fail;
     case Command::reject:
-      return texts::settle_reject;
+      return queries::settle_reject;
     case Command::release:
-      return texts::settle_release;
+      return queries::settle_release;
     case Command::expire:
-      return texts::settle_expire;
+      return queries::settle_expire;
     default:
-      throw StorageError(ErrorCode::invalid, "settle: '" + std::string(to_string(command)) + "' is no outcome");
+      throw StorageError(ErrorCode::invalid, "settle: '" + std::string(to_string(command)) + "' is not an outcome");
   }
 }
 
-void remember(Store& store, const Settlement& settlement, Timestamp now) {
+void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
   const std::string reason = clip_reason(settlement.reason);
-  Statement& row = store.rows().get(texts::add_attempt);
+  Statement& row = store.rows().get(queries::add_attempt);
   row.add(settlement.token.id, store.table().traits().name, now, to_string(settlement.command), settlement.route);
   row.add(settlement.took.count(), reason).run();
   const std::int64_t newest = row.inserted_id();
-  if (newest % kTrimEvery == 0 && newest > store.options().attempts)
-    store.rows().get(texts::trim_attempts).add(newest - store.options().attempts).run();
+  if (newest % backends::kTrimEvery == 0 && newest > store.options().attempts)
+    store.rows().get(queries::trim_attempts).add(newest - store.options().attempts).run();
 }
 
-/// Whether a power cut may take a claim: its owner goes with it. Not so where the claim's time is a place in a replay,
-/// which subscribers remember.
+/// Returns whether claims may stay unsynced: a power cut that loses one also ends its owner. They may not where the
+/// claim's time is a replay position, which subscribers record_attempt.
 bool may_lose_claims(Store& store) {
   return store.options().profile == SqliteProfile::device &&
          store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
 }
 
-/// Producers write the very rows that are claimed: no search has to bring their events in, or give them ids.
+/// Returns true if producers write the very rows that are claimed, so that no search has to register them.
 bool is_written_directly(Store& store) { return store.table().traits().other_writers; }
 
-/// A lone success rides on the next commit, once the one before it is on the disk: a power cut repeats one event.
+/// A single success is synced by the next commit if the previous one is on disk, so a power cut repeats one event.
 Sync sync_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.size() > 1 || !may_lose_claims(store)) return Sync::now;
   if (settlements.empty()) return Sync::later;
   const Settlement& lone = settlements.front();
   const bool rides = lone.command == Command::succeed && is_written_directly(store) &&
-                     lone.token.id > store.session().thrift.unsynced_behind;
+                     lone.token.id > store.session().deferred.unsynced_behind;
   return rides ? Sync::later : Sync::now;
 }
 
-/// One write transaction of `work`, which records these settlements.
+/// Runs `work`, which records these settlements, in one write transaction.
 template <class Work>
 auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<const Settlement> settlements,
                     Work work) {
   const Sync sync = sync_for(store, settlements);
   auto result = store.write_for(purpose, doing, work, sync);
   if (sync == Sync::later && !settlements.empty())
-    store.session().thrift.unsynced_behind = store.session().mark.value();
+    store.session().deferred.unsynced_behind = store.session().mark.value();
   return result;
 }
 
-/// Of a claim that was not written. True: the event is given back as it was, so there is nothing to write. Else the
-/// claim is written now, unless somebody else has had the event meanwhile.
+/// Handles the settlement of a probe whose claim was never written. Returns true if the event is released unchanged, so
+/// that nothing needs writing. Otherwise it writes the claim now, unless another owner had the event meanwhile.
 bool ends_unwritten(Store& store, const Settlement& settlement) {
-  const std::optional<Thrift::Probe>& probe = store.session().thrift.probe;
+  const std::optional<DeferredWrites::Probe>& probe = store.session().deferred.probe;
   if (!probe || probe->token != settlement.token) return false;
   const Token& token = probe->token;
-  const std::optional<Event> row = first_event(store.rows().get(texts::find_by_id).add(token.id));
+  const std::optional<Event> row = first_event(store.rows().get(queries::find_by_id).add(token.id));
   if (!row || row->version != token.version - 1) return false;
   if (settlement.command == Command::release && settlement.next_retry_time == row->next_retry_time) return true;
-  Statement& claim = store.rows().get(texts::claim_rows);
+  Statement& claim = store.rows().get(queries::claim_rows);
   claim.add(token.owner, probe->claimed.lock_until, probe->claimed.last_publish_time)
       .add_list(std::array{token.id})
       .run();
@@ -170,35 +152,35 @@ bool ends_unwritten(Store& store, const Settlement& settlement) {
 SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
   if (ends_unwritten(store, settlement)) return SettleStatus::applied;
   const Token& token = settlement.token;
-  Statement& row = store.rows().get(settle_text(settlement.command));
+  Statement& row = store.rows().get(settle_query(settlement.command));
   const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
   row.add(token.id, token.version, token.owner, now);
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
-  if (settlement.command == Command::expire) mend_books(store.rows(), token.id);  // or no token would ever fit
+  if (settlement.command == Command::expire) repair_token_columns(store.rows(), token.id);  // Or no token would match.
   if (row.run() == 0) return SettleStatus::fenced;
-  if (is_failure(settlement.command) && store.keeps_attempts()) remember(store, settlement, now);
-  if (settlement.cancel_if_dead) store.rows().get(texts::cancel_dead).add(token.id, now).run();
+  if (is_failure(settlement.command) && store.keeps_attempts()) record_attempt(store, settlement, now);
+  if (settlement.cancel_if_dead) store.rows().get(queries::cancel_dead).add(token.id, now).run();
   store.scanner().hint(token.id);
   return SettleStatus::applied;
 }
 
 void succeed_together(Store& store, std::span<const Settlement> settlements, Timestamp now) {
   const Token& token = settlements.front().token;
-  Statement& rows = store.rows().get(texts::settle_succeed_rows);
+  Statement& rows = store.rows().get(queries::settle_succeed_rows);
   rows.add_list(settlements, [](const Settlement& one) { return one.token.id; }).add(token.version, token.owner, now);
-  if (rows.run() != settlements.size()) throw SomeFenced{};
+  if (rows.run() != settlements.size()) throw backends::SomeFenced{};
   for (const Settlement& settlement : settlements) store.scanner().hint(settlement.token.id);
 }
 
-std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Rows rows) {
+std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Batching rows) {
   std::vector<SettleStatus> statuses;
   statuses.reserve(settlements.size());
   store.reserve().expect_rows(settlements.size());
   const Timestamp time = store.now();
   const std::span<const Settlement> all = settlements;
   while (!settlements.empty()) {
-    const std::size_t run = rows == Rows::together ? successes_in_front(settlements) : 0;
+    const std::size_t run = rows == Batching::together ? successes_in_front(settlements) : 0;
     if (run > 1) {
       succeed_together(store, settlements.first(run), time);
       statuses.insert(statuses.end(), run, SettleStatus::applied);
@@ -212,11 +194,12 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
   return statuses;
 }
 
-// As append() would have answered: a duplicate is dropped, a conflict waits for an operator.
+// Treats a number that exists both as text and as BLOB like append(): a duplicate is cancelled, a conflict is dead.
 void set_twins_aside(Store& store, ClaimResult& claimed) {
   if (claimed.events.empty() || !has_byte_numbers(store.rows())) return;
   const auto set_aside = [&](const Event& event) {
-    const std::optional<Event> twin = first_event(store.rows().get(texts::earlier_twin).add(event.id, event.event_no));
+    const std::optional<Event> twin =
+        first_event(store.rows().get(queries::earlier_twin).add(event.id, event.event_no));
     if (!twin) return false;
     const bool same = content_difference(*twin, event).empty();
     const std::string reason = std::string(same ? "duplicate of" : "conflict with") + " event " +
@@ -228,11 +211,11 @@ void set_twins_aside(Store& store, ClaimResult& claimed) {
   if (std::erase_if(claimed.events, set_aside) != 0) claimed.more = true;
 }
 
-/// After a claim. Searches and sweeps come again after a while.
+/// Returns true if nothing can become claimable without a commit. Searches and sweeps would have to run again.
 bool is_at_rest(Store& store, const ClaimResult& claimed) {
   return claimed.events.empty() && !claimed.more && !claimed.next_due && !claimed.rescan_in &&
          is_written_directly(store) && !store.scanner().has_passed_rows() &&
-         !first_integer(store.rows().get(texts::expired).add(Timestamp::max(), 1));
+         !first_integer(store.rows().get(queries::expired).add(Timestamp::max(), 1));
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
@@ -243,13 +226,13 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
   if (has_news) store.table().note_commit();
   if (has_news) store.scanner().note_commit();
   ClaimResult result = store.table().claim(request, [&] {
-    // Only here: the rows that an adopted table has just registered count too.
+    // The changes are counted only here, to include the rows that an adopted table has just registered.
     const int changes = sqlite3_total_changes(store.connection().handle());
     if (std::exchange(store.session().seen_changes, changes) != changes || has_news) store.scanner().note_change();
     return store.scanner().claim(request, store.now(), writes);
   });
   if (!writes && !result.events.empty()) {
-    store.session().thrift.probe = Thrift::Probe{token_of(result.events.front()), result.events.front()};
+    store.session().deferred.probe = DeferredWrites::Probe{token_of(result.events.front()), result.events.front()};
     store.scanner().hint(result.events.front().id);
   }
   if (store.table().traits().other_writers) set_twins_aside(store, result);
@@ -263,12 +246,12 @@ void prepare_claim(Store& store, const ClaimRequest& request) {
   if (request.ordering != Ordering::aggregate) return;
   if (store.guarded("claim", [&] { return store.session().order_index; })) return;
   store.fitting(1, purge_for_room, [&](std::size_t) {
-    store.write("claim", [&] { ensure_index(store.rows(), "idx_outbox_order", texts::order_index); });
+    store.write("claim", [&] { ensure_index(store.rows(), "idx_outbox_order", queries::order_index); });
   });
   store.session().order_index = true;
 }
 
-/// `step` for all items, in as few parts as the disk has room for.
+/// Calls `step` for all items, in as few parts as the disk has room for.
 template <class Item, class Step>
 std::vector<SettleStatus> all_fitting(Store& store, std::span<const Item> items, Step step) {
   std::vector<SettleStatus> statuses;
@@ -320,7 +303,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};
   auto statuses = all_fitting(store, settlements, [&](std::span<const Settlement> part) {
-    return settling([&](Rows rows) {
+    return backends::settle_with_fallback([&](Batching rows) {
       return write_delivery(store, Purpose::settle, "settle", part, [&] { return settle_within(store, part, rows); });
     });
   });
@@ -332,7 +315,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   prepare_claim(store, request);
   const auto apart = [&]() -> ExchangeResult {
     if (settlements.empty()) return {{}, claim_events(store, request)};
-    // The claim is left to the next call: were it to fail here, the caller would not hear what was settled.
+    // The claim is left to the next call: if it failed here, the caller would not learn what was settled.
     ExchangeResult half{settle_events(store, settlements), {}};
     half.claimed.more = true;
     return half;
@@ -340,7 +323,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   if (store.guarded("exchange", [&] { return store.session().claim_room; }) < request.limit) return apart();
   ExchangeResult result;
   try {
-    result = settling([&](Rows rows) {
+    result = backends::settle_with_fallback([&](Batching rows) {
       return write_delivery(store, Purpose::change, "exchange", settlements, [&] {
         ExchangeResult both;
         both.settled = settle_within(store, settlements, rows);
@@ -362,7 +345,7 @@ std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tok
       std::vector<SettleStatus> statuses;
       const Timestamp time = store.now();
       for (const Token& token : part) {
-        Statement& row = store.rows().get(texts::extend);
+        Statement& row = store.rows().get(queries::extend);
         row.add(token.id, token.version, token.owner, time, time + lease);
         statuses.push_back(row.run() == 0 ? SettleStatus::fenced : SettleStatus::applied);
       }

@@ -33,7 +33,7 @@ struct Socket {
   Socket& operator=(const Socket&) = delete;
 };
 
-/// One request at a time.
+/// An HTTP connection with one request at a time.
 class Client {
  public:
   explicit Client(std::uint16_t port) {
@@ -50,7 +50,7 @@ class Client {
     if (::send(socket_.fd, request.data(), request.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(request.size()))
       throw std::runtime_error("a request was not taken");
   }
-  /// Whether the answer is whole now.
+  /// Reads what has arrived, and returns whether the answer is complete.
   bool read() {
     std::array<char, 4096> part{};
     const ssize_t size = ::recv(socket_.fd, part.data(), part.size(), 0);
@@ -73,6 +73,16 @@ class Client {
   std::string answer_;
 };
 
+std::uint16_t free_port() {
+  const Socket socket;
+  sockaddr_in address = loopback(0);
+  socklen_t size = sizeof(address);
+  auto* const name = reinterpret_cast<sockaddr*>(&address);
+  if (::bind(socket.fd, name, size) != 0 || ::getsockname(socket.fd, name, &size) != 0)
+    throw std::runtime_error("no port is free");
+  return ntohs(address.sin_port);
+}
+
 }  // namespace
 
 void send_requests(std::uint16_t port, const std::vector<std::string>& requests, std::size_t connections) {
@@ -93,20 +103,13 @@ void send_requests(std::uint16_t port, const std::vector<std::string>& requests,
   }
 }
 
-std::uint16_t free_port() {
-  const Socket socket;
-  sockaddr_in address = loopback(0);
-  socklen_t size = sizeof(address);
-  auto* const name = reinterpret_cast<sockaddr*>(&address);
-  if (::bind(socket.fd, name, size) != 0 || ::getsockname(socket.fd, name, &size) != 0)
-    throw std::runtime_error("no port is free");
-  return ntohs(address.sin_port);
-}
-
-bool answers(std::uint16_t port) {
-  const Socket socket;
-  const sockaddr_in address = loopback(port);
-  return ::connect(socket.fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+LoopbackServer::LoopbackServer(const std::string& name, const std::function<void(const std::string&)>& run)
+    : port_(free_port()), child_([&] { run(std::to_string(port_)); }) {
+  const sockaddr_in address = loopback(port_);
+  const auto listens = [&] {
+    return ::connect(Socket{}.fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+  };
+  child_.wait_until(listens, kChildTimeout, name + " listened");
 }
 
 }  // namespace waybill::bench

@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <ctime>
 #include <fstream>
+#include <future>
 #include <stdexcept>
 #include <system_error>
 #include <thread>
@@ -33,7 +34,7 @@ double seconds_of(const timeval& time) {
   throw std::system_error(error, std::generic_category(), what);
 }
 
-/// 0 when the process is gone.
+/// Returns 0 if the process is gone.
 std::uint64_t peak_rss_of(pid_t process) {
   std::ifstream status("/proc/" + std::to_string(process) + "/status");
   for (std::string line; std::getline(status, line);)
@@ -48,7 +49,7 @@ std::vector<char*> pointers(std::vector<std::string>& words) {
   return list;
 }
 
-/// Without the settings of a service, which are there when the bench runs in its container.
+/// Drops the WAYBILL_ settings of a service, which are present when the bench runs in its container.
 std::vector<char*> environment_for_measuring() {
   std::vector<char*> kept;
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -59,7 +60,7 @@ std::vector<char*> environment_for_measuring() {
   return kept;
 }
 
-/// posix_spawn, so that the memory of this process is never the child's.
+/// Uses posix_spawn, so that this process's memory never counts as the child's.
 pid_t spawn(const std::vector<std::string>& command, const std::filesystem::path& output,
             const std::filesystem::path& errors) {
   std::vector<std::string> words = command;
@@ -103,6 +104,14 @@ std::int64_t monotonic_ns() {
 
 double seconds_since(steady_clock::time_point start) {
   return std::chrono::duration<double>(steady_clock::now() - start).count();
+}
+
+double seconds_in_threads(std::size_t count, const std::function<void(std::size_t)>& work) {
+  const auto start = steady_clock::now();
+  std::vector<std::future<void>> threads;
+  for (std::size_t i = 0; i < count; ++i) threads.push_back(std::async(std::launch::async, work, i));
+  for (std::future<void>& thread : threads) thread.get();
+  return seconds_since(start);
 }
 
 std::int64_t now_microseconds() {
@@ -197,6 +206,12 @@ ProgramRun run_program(const std::vector<std::string>& command, const std::files
   run.exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
   run.cpu_seconds = seconds_of(usage.ru_utime) + seconds_of(usage.ru_stime);
   return run;
+}
+
+std::string first_line(const std::filesystem::path& file) {
+  std::string line;
+  std::getline(std::ifstream(file), line);
+  return line;
 }
 
 }  // namespace waybill::bench

@@ -19,11 +19,11 @@ if(WAYBILL_WITH_SERVE)
     ../metrics/traffic.cpp
     ../metrics/watch_pages.cpp
     access.cpp
+    connection_limiter.cpp
+    eviction.cpp
     http_server.cpp
-    seats.cpp
     sockets.cpp
     spool.cpp
-    usher.cpp
     workers.cpp)
   target_link_libraries(waybill_server PRIVATE PkgConfig::WAYBILL_MICROHTTPD OpenSSL::Crypto)
 endif()

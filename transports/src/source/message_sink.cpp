@@ -1,12 +1,10 @@
 #include "source/message_sink.hpp"
 
-#include <array>
-#include <cstdio>
-#include <random>
 #include <set>
 #include <utility>
 
 #include "source/unreadable.hpp"
+#include "waybill/detail/hash.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"
@@ -19,13 +17,6 @@ namespace {
 /// Senders number their events each for itself; the remark of a received event names its origin.
 std::string inbox_number(const NewEvent& event) {
   return fitted(event.event_no + " " + event.event_source + " " + event.remark.value_or(""));
-}
-
-std::string random_run_name() {
-  std::random_device chance;
-  std::array<char, 25> name{};
-  std::snprintf(name.data(), name.size(), "%08x%08x%08x", chance(), chance(), chance());
-  return name.data();
 }
 
 IConsumingStore& as_consuming(IEventRepository& store) {
@@ -45,7 +36,7 @@ MessageSink::MessageSink(const BrokerSourceOptions& options, const SourceContext
       plain_store_(*store_),
       consuming_(as_consuming(*store_)),
       reader_(brokers::broker_of(Url::parse(options.url)), Url::parse(options.url), store_->store_traits().limits),
-      run_(random_run_name()) {
+      run_(detail::random_hex(24)) {
   store_ = receiving(std::move(store_));
   if (context.wrap_store) store_ = context.wrap_store(std::move(store_));
 }
