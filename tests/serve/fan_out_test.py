@@ -171,7 +171,7 @@ class FanOutTest(DaemonTest):
     def test_a_relay_without_routes_finishes_no_event_that_may_have_another_way(self):
         self.configure("")
         self.put([1])
-        self.assertIn("where to?", self.succeed("relay", "--drain", status=2).stderr)
+        self.assertIn("there is no route", self.succeed("relay", "--drain", status=2).stderr)
         self.assertIn("the store has no subscriptions", self.succeed("relay", "--drain", *LOOPBACK, status=1).stderr)
         self.succeed("relay", "--drain", "--to", "other.*=stdout:")
         self.succeed("subscriptions", "add", "one", "--to", "https://example.invalid/", "--topic", "none")

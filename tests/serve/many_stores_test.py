@@ -179,7 +179,7 @@ class Settings(StoresTest):
             "has a name and a URL": '[[store]]\nname = "a"\n',
             "did you mean 'route'": store("a", "[[store.routes]]\n"),
             "with two brackets": '[store]\nname = "a"\n',
-            "store b: where to?": store("a", '[[store.route]]\nto = "stdout:"\n') + store("b"),
+            "store b: there is no route": store("a", '[[store.route]]\nto = "stdout:"\n') + store("b"),
             "store b: unknown": STDOUT + store("a") + store("b", url="nosuch://app:hunter2@127.0.0.1/x"),
             "store a: a route's deadline": store("a", '[[store.route]]\nto = "stdout:"\ndeadline = "1h"\n'),
             "256 stores at most": STDOUT + stores(*(f"s{n}" for n in range(257))),

@@ -4,12 +4,12 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "../relay_list.hpp"
-#include "../route_control.hpp"
-#include "../route_history.hpp"
 #include "api.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
+#include "waybill/detail/relay_list.hpp"
+#include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/route_history.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::cli::api {

@@ -2,11 +2,11 @@
 
 #include <nlohmann/json.hpp>
 
-#include "../arguments.hpp"
-#include "../filter.hpp"
-#include "../manual_change.hpp"
 #include "api.hpp"
 #include "choice.hpp"
+#include "config/arguments.hpp"
+#include "config/filter.hpp"
+#include "manual_change.hpp"
 #include "parameters.hpp"
 #include "subscriptions/report.hpp"
 #include "waybill/error.hpp"

@@ -5,8 +5,8 @@
 #include <limits>
 #include <vector>
 
-#include "../arguments.hpp"
-#include "../filter.hpp"
+#include "config/arguments.hpp"
+#include "config/filter.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::cli::api {

@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "../search.hpp"
 #include "api.hpp"
+#include "search.hpp"
 
 namespace waybill::cli::api {
 

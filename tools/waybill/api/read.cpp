@@ -4,9 +4,9 @@
 #include <limits>
 #include <nlohmann/json.hpp>
 
-#include "../store_counts.hpp"
 #include "api.hpp"
 #include "api_description.hpp"
+#include "output/store_counts.hpp"
 #include "parameters.hpp"
 #include "subscriptions/report.hpp"
 #include "waybill/codec.hpp"

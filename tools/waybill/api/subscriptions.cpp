@@ -4,9 +4,9 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "../arguments.hpp"
 #include "api.hpp"
 #include "choice.hpp"
+#include "config/arguments.hpp"
 #include "parameters.hpp"
 #include "subscriptions/fields.hpp"
 #include "subscriptions/manager.hpp"

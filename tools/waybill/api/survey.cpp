@@ -5,9 +5,9 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "../cause.hpp"
-#include "../failure_groups.hpp"
 #include "api.hpp"
+#include "cause.hpp"
+#include "failure_groups.hpp"
 #include "parameters.hpp"
 
 namespace waybill::cli::api {

@@ -11,7 +11,7 @@
 namespace waybill::cli {
 namespace {
 
-constexpr Duration kProgressEvery = std::chrono::seconds{1};
+constexpr Duration kRedrawEvery = std::chrono::seconds{1};
 
 void clear_progress() noexcept { std::fputs("\r\x1b[K", stderr); }
 
@@ -36,9 +36,9 @@ LogSink DrainProgress::beside(LogSink log) {
 DrainProgress::DrainProgress(const RelayService& service, const Session& store) {
   const auto task = [this, &service, &store](bool /*woken*/) {
     show(service.status().total, store);
-    return kProgressEvery;
+    return kRedrawEvery;
   };
-  showing_.start(task, kProgressEvery);
+  showing_.start(task, kRedrawEvery);
 }
 
 DrainProgress::~DrainProgress() {

@@ -125,7 +125,7 @@ std::vector<Finding> examine(IEventRepository& store, const Session& session) {
   return findings;
 }
 
-Finding relays_finding(IEventRepository& store, const Session& session) {
+Finding relays_finding(IEventRepository& store) {
   std::size_t running = 0;
   std::string lost;
   for (const ListedRelay& relay : listed_relays(store)) {
@@ -148,7 +148,7 @@ std::vector<Finding> examine_delivery(IEventRepository& store, const Session& se
     for (const RouteTrouble& trouble : troubles)
       findings.push_back({Level::warning, "destination", trouble.detail, trouble.advice});
     if (findings.empty()) findings.push_back({Level::ok, "destination", "none is noted as down or paused", {}});
-    findings.push_back(relays_finding(store, session));
+    findings.push_back(relays_finding(store));
   } catch (const StorageError& error) {
     findings.push_back(failure("destination", error, session));
   }

@@ -143,11 +143,11 @@ int init_each_store(const InitOptions& options, const Session& session) {
   // An origin is one store's, and so are the statements.
   if (session.common.listed.empty() || !options.origin.empty() || options.print_sql) return run(options, session);
   int status = kDone;
-  for (const ListedStore& store : session.common.listed) {
+  for (const Session& store : store_sessions(session)) {
     try {
-      (void)run(options, session_for(session, store));
+      (void)run(options, store);
     } catch (const StorageError& error) {
-      session.complain("init", "store " + store.name + ": " + error.what());
+      session.complain("init", store.common.log_prefix + error.what());
       status = kFailed;
     }
   }
