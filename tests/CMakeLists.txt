@@ -55,6 +55,10 @@ foreach(part IN ITEMS audit cases)
 endforeach()
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ
    AND WAYBILL_WITH_SUBSCRIPTIONS)
+  add_executable(waybill_embedded_relay soak/embedded_relay.cpp)
+  waybill_target(waybill_embedded_relay)
+  waybill_quick_to_build(waybill_embedded_relay)
+  target_link_libraries(waybill_embedded_relay PRIVATE waybill::waybill)
   add_test(NAME soak.promise COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/soak/soak.py
     --waybill $<TARGET_FILE:waybill_command> --given-servers --first 24 --jobs 3 --lease 4 --patience 30 --pause-delay 1)
   set_tests_properties(soak.promise PROPERTIES TIMEOUT 1200 COST 100 PROCESSORS 2)

@@ -19,6 +19,11 @@ class Block:
         return self.language == "cpp" and "int main(" in self.text
 
     @property
+    def is_service(self):
+        """A program that waits for a signal runs beside the blocks that follow it."""
+        return self.is_program and "StopOnSignals" in self.text
+
+    @property
     def runs(self):
         return self.is_program or self.language in ("sh", "python", "sql", "mysql")
 

@@ -73,7 +73,7 @@ def run(page, programs_folder, shop=None):
             process = subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL,
                                        process_group=0)
             ends.callback(end_group, process.pid)
-            status = process.wait(timeout=SECONDS)
+            status = 0 if block.is_service else process.wait(timeout=SECONDS)
             if status != 0:
                 sys.exit(f"{page}:{block.line}: exit status {status}")
             ran += 1

@@ -21,6 +21,7 @@ FACTORS = {
     "retention": "no-retention retention",
     "bounds": "unbounded reject drop max-bytes",
     "relays": "one-relay two-relays unlike-relays",
+    "program": "command embedded",
     "transport": "http http-batch exec stdout zmq-ack zmq-pub",
     "incident": "calm kill freeze restart reload failing pause cancel replay backup clock-back clock-forward "
                 "locked-row disconnect",
@@ -44,6 +45,8 @@ INFEASIBLE = [
     ("failing", "stdout", "a file as standard output does not fail and recover"),
     ("zmq-ack zmq-pub", "subscriptions", "a ZeroMQ endpoint belongs to a route"),
     ("zmq-ack zmq-pub", "two-relays unlike-relays workers", "one relay with one worker binds a ZeroMQ endpoint"),
+    ("embedded", "reload", "a program has no configuration file to read again"),
+    ("embedded", f"two-filters {EXISTING_TABLES}", "the trial describes its tables in TOML, which only the command reads"),
     ("zmq-pub", "many-stores two-filters", "positions are those of one store"),
     ("zmq-pub", f"jobs {EXISTING_TABLES}", "only Waybill's outbox records the order of publication"),
     ("zmq-pub", "retention max-bytes put-back key-reused", "a subscriber cannot catch up on rows that are gone"),

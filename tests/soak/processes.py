@@ -4,10 +4,12 @@ import json
 import os
 import signal
 import subprocess
+from pathlib import Path
 
 STOP_SECONDS = 60
 BATCH = 5
 WORKERS = 3
+EMBEDDED = "waybill_embedded_relay"  # It is built beside the command.
 RETRY, BREAKER = "100ms,300ms", "100ms,500ms"
 
 
@@ -21,13 +23,13 @@ class Process:
     def __init__(self, trial, name, words, output):
         self.trial, self.name, self.words, self.output = trial, name, words, output
         self.log = trial.folder / f"{name}.log"
-        self.process = None
+        self.program, self.process = trial.options.waybill, None
         trial.processes.append(self)
         trial.stack.callback(self.kill)
 
     def start(self):
         with self.log.open("ab") as log, self.output.open("ab") as output:
-            self.process = subprocess.Popen([self.trial.options.waybill, *map(str, self.words)], cwd=self.trial.folder,
+            self.process = subprocess.Popen([self.program, *map(str, self.words)], cwd=self.trial.folder,
                                             env=self.trial.environment, stdin=subprocess.DEVNULL, stdout=output,
                                             stderr=log, start_new_session=True)
 
@@ -66,13 +68,17 @@ class Process:
 
 
 class Relay(Process):
-    """An unlike relay has the opposite of each option in which relays may differ."""
+    """An unlike relay has the opposite of each option in which relays may differ. In an embedded case, the first relay
+    is a program that runs a RelayService, and a second one is the command."""
 
     def __init__(self, trial, name, is_unlike):
         super().__init__(trial, name, ["relay", "--config", f"{name}.toml"], trial.folder / "stdout.ndjson")
         self.is_unlike = is_unlike
         self.batch, self.old_threads = BATCH, set()
-        self.configure(BATCH)
+        if "embedded" in trial.case and not trial.relays:
+            self.program, self.words = Path(self.program).with_name(EMBEDDED), self.arguments()
+        else:
+            self.configure(BATCH)
 
     def has(self, value):
         return (value in self.trial.case) != self.is_unlike
@@ -90,6 +96,16 @@ class Relay(Process):
             if not trial.stores[0].existing:
                 settings["archive-after"] = "300ms"
         return settings
+
+    def arguments(self):
+        stores, receivers = self.trial.stores, self.trial.receivers
+        pairs = [(key, one) for key, value in self.settings(BATCH).items()
+                 for one in (value if isinstance(value, list) else [value])]
+        for store in stores:
+            pairs += [("name", store.name if len(stores) > 1 else ""), ("store", store.url)]
+        if "route" in receivers:
+            pairs += [("to", receivers["route"].url), ("breaker", BREAKER)]
+        return [f"{key}={value}" for key, value in pairs]
 
     def configure(self, batch):
         self.batch = batch

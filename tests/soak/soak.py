@@ -21,7 +21,7 @@ from pathlib import Path
 import audit
 from cases import VALUES, case_of, covering_cases, name_of
 from factors import FACTORS, LONG_CASES
-from processes import Abandoned
+from processes import EMBEDDED, Abandoned
 from stores import kind_of
 from trial import Trial
 
@@ -86,6 +86,8 @@ def arguments():
         if not options.waybill or not shutil.which(options.waybill):
             parser.error("--waybill PATH is to be the waybill command")
         options.waybill = str(Path(shutil.which(options.waybill)).resolve())
+        if any("embedded" in case for case in options.cases) and not Path(options.waybill).with_name(EMBEDDED).exists():
+            parser.error(f"{EMBEDDED} is not beside the command; build it, or say --only command")
     return options
 
 

@@ -2,7 +2,7 @@
 
 function(waybill_target name)
   target_compile_features(${name} PUBLIC cxx_std_20)
-  # The headers take longer to read than the sources themselves: eight of these are read as one.
+  # The headers take longer to read than the sources themselves: several of these are read as one.
   set_target_properties(${name} PROPERTIES
     UNITY_BUILD ON CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON)
   if(WAYBILL_STRICT)
@@ -26,6 +26,12 @@ function(waybill_quick_to_build name)
   if(CMAKE_BUILD_TYPE STREQUAL Debug OR WAYBILL_SANITIZE MATCHES "^(address|thread)")
     target_compile_options(${name} PRIVATE -O0)
   endif()
+endfunction()
+
+# In a release build, a target whose code only parses options, prints and calls the libraries. Optimising it fully would
+# take longer than building all the libraries.
+function(waybill_lightly_optimised name)
+  target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1>)
 endfunction()
 
 # A module's library: waybill_<name>, alias waybill::<name>, public headers in include/.

@@ -52,6 +52,7 @@ add_executable(waybill_command
   verbs/urls.cpp)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
+waybill_lightly_optimised(waybill_command)
 set_target_properties(waybill_command PROPERTIES OUTPUT_NAME waybill)
 target_compile_definitions(waybill_command PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
 if(WAYBILL_SANITIZE)

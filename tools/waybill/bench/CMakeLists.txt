@@ -16,6 +16,7 @@ add_library(waybill_bench STATIC
 add_library(waybill::bench ALIAS waybill_bench)
 waybill_target(waybill_bench)
 waybill_quick_to_build(waybill_bench)
+waybill_lightly_optimised(waybill_bench)
 # Included as "bench/bench.hpp".
 target_include_directories(waybill_bench PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/.." PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(waybill_bench PUBLIC waybill::core waybill::backends PRIVATE nlohmann_json::nlohmann_json)

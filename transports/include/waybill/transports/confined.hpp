@@ -11,37 +11,40 @@
 
 namespace waybill {
 
-/// Where the operator lets confined transports go. Immutable, thread-safe.
+/// The allow list for destinations that less trusted people name. It is immutable and thread-safe.
 class AllowedDestinations {
  public:
-  /// Nothing is allowed.
+  /// Allows nothing.
   AllowedDestinations() = default;
   /// Each is `*` (public http and https), `SCHEME://HOST[:PORT][/PATH]` or a whole address such as `exec:PROGRAM`.
   /// Throws ConfigError for a senseless glob.
   explicit AllowedDestinations(std::vector<std::string> globs);
 
-  /// As they were given.
+  /// Returns the globs as they were given.
   [[nodiscard]] const std::vector<std::string>& globs() const noexcept { return globs_; }
   [[nodiscard]] bool empty() const noexcept { return globs_.empty(); }
 
-  /// Why the URL is not allowed, with the glob that would allow it; empty: it is. Its options are not looked at.
+  /// Returns why the URL is not allowed and which glob would allow it, or "" when it is. Its options are ignored.
   [[nodiscard]] std::string refusal(const Url& url) const;
-  /// The same for a connection to `address` (IPv4 or IPv6, in digits), to which the host of an http(s) URL has led.
+  /// Does the same for a connection to `address` (IPv4 or IPv6, in digits), to which the host of an http(s) URL has led.
   [[nodiscard]] std::string refusal(const Url& url, std::string_view address) const;
 
  private:
   std::vector<std::string> globs_;
-  std::vector<Url> patterns_;  ///< port 0: any
+  std::vector<Url> patterns_;  ///< Port 0 stands for any port.
 };
 
-/// All that can be told without connecting, reading a file or running anything: scheme, options, fields, template.
-/// With `allowed` also whether it is allowed. Throws ConfigError that names the cause (and the glob that would allow
-/// it).
+/// Checks the scheme, options, fields and template of a URL without connecting, reading a file or running anything.
+/// Unless `allowed` is null, the URL must also be allowed. Throws ConfigError that names the cause.
 void check_confined(const TransportRegistry& registry, std::string_view url, const AllowedDestinations* allowed);
 
 /// Checks, then opens; the transport connects to nothing that `allowed` does not allow. A refused address makes its
 /// events `unavailable`, so no attempt is spent. `allowed` need not outlive the transport.
 [[nodiscard]] std::unique_ptr<ITransport> open_confined(const TransportRegistry& registry, std::string_view url,
                                                         const AllowedDestinations& allowed, OpenContext context);
+
+/// These are the same two functions under the usual term.
+inline constexpr auto& check_allow_listed = check_confined;
+inline constexpr auto& open_allow_listed = open_confined;
 
 }  // namespace waybill
