@@ -1,11 +1,13 @@
 waybill_library(core SOURCES
   src/appender.cpp
+  src/batch_scheduler.cpp
   src/binary_body.cpp
   src/breaker.cpp
   src/cloudevents.cpp
   src/codec.cpp
-  src/courier.cpp
   src/death_runs.cpp
+  src/delivery_policy.cpp
+  src/dispatcher.cpp
   src/endpoint.cpp
   src/endpoint_breakers.cpp
   src/envelope.cpp
@@ -26,7 +28,6 @@ waybill_library(core SOURCES
   src/outage_watch.cpp
   src/owner.cpp
   src/partition_lease.cpp
-  src/partitions.cpp
   src/product_layouts.cpp
   src/published.cpp
   src/quick_json.cpp
@@ -36,7 +37,6 @@ waybill_library(core SOURCES
   src/relay.cpp
   src/relay_runner.cpp
   src/retry_policy.cpp
-  src/rounds.cpp
   src/routing.cpp
   src/snowflake.cpp
   src/stop_on_signals.cpp
@@ -45,9 +45,22 @@ waybill_library(core SOURCES
   src/time.cpp
   src/url.cpp
   src/wait.cpp
+  src/wording.cpp
   src/writer_findings.cpp)
-set(subscription_sources deliveries expiry history intake lane ledger marks queue records scans subscription
-  subscription_relay subscription_runner subscriptions)
+set(control_sources json_note relay_list route_commands route_history route_state source_notes)
+list(TRANSFORM control_sources REPLACE ".+" "src/control/\\0.cpp")
+set(service_sources background_maintenance periodic_task relay_service route_share shared_destination source_threads
+  status_writer store_plan store_service store_supervisor)
+if(WAYBILL_WITH_SUBSCRIPTIONS)
+  list(APPEND service_sources subscription_service)
+  target_compile_definitions(waybill_core PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
+endif()
+list(TRANSFORM service_sources REPLACE ".+" "src/service/\\0.cpp")
+target_sources(waybill_core PRIVATE ${control_sources} ${service_sources})
+target_include_directories(waybill_core PRIVATE src)
+target_compile_definitions(waybill_core PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
+set(subscription_sources deliveries expiry fan_out fan_out_record history queue records scans subscription
+  subscription_relay subscription_runner subscriptions transaction worker)
 list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")
 target_sources(waybill_core PRIVATE ${subscription_sources})
 target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)

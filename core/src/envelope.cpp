@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 
 #include "ascii.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/quoting.hpp"
@@ -18,7 +19,7 @@ constexpr std::size_t kColumnWidth = 64;
 constexpr std::string_view kReceiptOrigin = "waybill:origin=";
 constexpr std::string_view kReceiptNumber = " id=";
 
-/// How many characters in front hold no colon but a scheme's: there, RFC 3986 allows none.
+/// Returns the length of the prefix in which RFC 3986 allows no colon, which is 0 if the text has a scheme.
 std::size_t colon_free_prefix(std::string_view text) {
   const std::size_t end = std::min(text.find_first_of("/?#"), text.size());
   const std::string_view scheme = text.substr(0, text.find(':'));
@@ -36,8 +37,8 @@ bool is_own_content_type(std::string_view type) {
   return type != kJsonType && is_json_type(type) && is_content_type(type);
 }
 
-/// Where the header goes if it stands for a core attribute, else nullptr. Id, source and type must be what their column
-/// was made of, so that no header makes an event pass for another.
+/// Returns the member for a header that stands for a core attribute, or else nullptr. Id, source and type count only if
+/// their column was made from them, so that no header can make an event pass for another.
 std::optional<std::string>* core_place(const JsonMember& header, const EventContent& event, Envelope& envelope) {
   const std::string& text = header.text;
   if (header.kind != JsonKind::string || !utf8_length(text)) return nullptr;
@@ -60,7 +61,7 @@ bool may_be_extension(const JsonMember& header, const std::string& source) {
   return name == "dataschema" ? !header.text.empty() : header.kind != JsonKind::null;
 }
 
-/// Gives the header one of CloudEvents' types. False when that has changed it.
+/// Converts the header to one of CloudEvents' types. Returns false if that has changed its value.
 bool give_type(JsonMember& header) {
   if (header.kind == JsonKind::string) {
     if (utf8_length(header.text)) return true;
@@ -96,12 +97,7 @@ std::string uri_reference(std::string_view text) {
   return uri;
 }
 
-std::optional<std::int32_t> parse_int(std::string_view text) {
-  std::int32_t value = 0;
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  return error == std::errc{} && stop == end ? std::optional{value} : std::nullopt;
-}
+std::optional<std::int32_t> parse_int(std::string_view text) { return detail::parse_number<std::int32_t>(text); }
 
 bool is_own_subject(const std::string& subject, const EventContent& event) {
   if (subject.empty()) return event.aggregate_type == event.event_source;
@@ -117,11 +113,7 @@ bool has_column(std::string_view attribute) {
 
 std::string with_digest(std::string_view text, const std::string& whole) {
   constexpr std::size_t kDigits = 16;
-  std::uint64_t digest = 0xCBF29CE484222325;  // FNV-1a
-  for (const char c : whole) digest = (digest ^ static_cast<unsigned char>(c)) * 0x100000001B3;
-  std::string result = valid_head(text, kColumnWidth - kDigits - 1) + '~';
-  for (std::size_t digit = kDigits; digit-- > 0;) result += "0123456789abcdef"[(digest >> (4 * digit)) & 15U];
-  return result;
+  return valid_head(text, kColumnWidth - kDigits - 1) + '~' + detail::hex_digits(detail::fnv1a(whole));
 }
 
 std::string fitted(std::string text) {
@@ -149,7 +141,7 @@ Envelope envelope_of(const EventContent& event) {
   Envelope envelope;
   if (!event.event_headers) return envelope;
   auto headers = stored_members(*event.event_headers);
-  if (!headers) return envelope;  // a foreign writer's; nothing to take out of it
+  if (!headers) return envelope;  // Another program has written something that is not an object.
   std::set<std::string> names;
   for (JsonMember& header : *headers) {
     if (auto* place = core_place(header, event, envelope)) *place = header.text;

@@ -1,17 +1,16 @@
 #include "waybill/partition_lease.hpp"
 
-#include <algorithm>
 #include <bit>
-#include <charconv>
 #include <map>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
 namespace {
 
 struct Holding {
-  std::int64_t since{0};  ///< microseconds, as `until`
+  std::int64_t since{0};  ///< Both times are in microseconds.
   std::int64_t until{0};
   std::uint64_t bits{0};
 };
@@ -23,12 +22,11 @@ void read_number(std::string_view& line, Number& number) {
   line.remove_prefix(std::min(static_cast<std::size_t>(end - line.data()) + 1, line.size()));
 }
 
-/// A line each: `SINCE UNTIL BITS OWNER`. Those that have run out, or began by another clock, are left out.
+/// Parses lines of the form `SINCE UNTIL BITS OWNER`, and leaves out leases that have run out or began in the future.
 Holdings living_in(std::string_view note, Timestamp now) {
   Holdings holdings;
   while (!note.empty()) {
-    std::string_view line = note.substr(0, note.find('\n'));
-    note.remove_prefix(std::min(line.size() + 1, note.size()));
+    std::string_view line = detail::cut_word(note, '\n');
     Holding one;
     read_number(line, one.since);
     read_number(line, one.until);
@@ -53,7 +51,7 @@ int share_of(const Holdings& holdings, const std::string& owner) {
          (place < Partitions::kCount % holdings.size() ? 1 : 0);
 }
 
-/// `bits`, less or more: as near to `share` of them as those that are `free` allow.
+/// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible.
 std::uint64_t balanced(std::uint64_t bits, std::uint64_t free, int share) {
   while (std::popcount(bits) > share) bits &= bits - 1;
   for (; std::popcount(bits) < share && free != 0; free &= free - 1) bits |= free & ~(free - 1);
@@ -61,6 +59,16 @@ std::uint64_t balanced(std::uint64_t bits, std::uint64_t free, int share) {
 }
 
 }  // namespace
+
+std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
+  constexpr std::uint32_t kPolynomial = 0xEDB88320U;
+  std::uint32_t crc = ~std::uint32_t{0};
+  for (const char byte : aggregate_id) {
+    crc ^= static_cast<unsigned char>(byte);
+    for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1U) != 0 ? kPolynomial : 0U);
+  }
+  return ~crc;
+}
 
 PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length)
     : note_("partitions " + std::string(group)), owner_(std::move(owner)), length_(length) {
@@ -77,7 +85,7 @@ bool PartitionLease::renew(IEventRepository& store) {
     for (const auto& [owner, one] : holdings) taken |= one.bits;
     const int share = share_of(holdings, owner_);
     const std::uint64_t bits = balanced(own.bits, ~taken, share);
-    held_ &= bits & own.bits;  // before anybody can hear that the others are free
+    held_ &= bits & own.bits;  // Stop using partitions before others can see that they are free.
     if (bits != own.bits || Timestamp{Duration{own.until}} - now < length_ * 3 / 4) {
       own = {now.time_since_epoch().count(), (now + length_).time_since_epoch().count(), bits};
       if (!store.replace_note(note_, seen, note_of(holdings))) continue;

@@ -9,13 +9,19 @@ set(archives waybill_backends waybill_transports waybill_subscriber waybill_core
 if(NOT TARGET waybill_subscriber)
   list(REMOVE_ITEM archives waybill_subscriber)
 endif()
-install(TARGETS waybill_libraries ${archives} EXPORT waybill
+# It is no part of waybill::waybill, so that programs without sources need none of its libraries.
+set(sources_archive "")
+if(TARGET waybill_sources)
+  set(sources_archive waybill_sources)
+endif()
+install(TARGETS waybill_libraries ${archives} ${sources_archive} EXPORT waybill
   ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(DIRECTORY core/include/ backends/include/ transports/include/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(EXPORT waybill NAMESPACE waybill:: DESTINATION ${waybill_cmake_dir} FILE waybill-targets.cmake)
 configure_package_config_file(tools/cmake/waybill-config.cmake.in "${PROJECT_BINARY_DIR}/waybill-config.cmake"
   INSTALL_DESTINATION ${waybill_cmake_dir})
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/waybill-config-version.cmake" COMPATIBILITY SameMinorVersion)
+# A program written for an earlier minor version still builds, so a request for that version is satisfied.
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/waybill-config-version.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/waybill-config.cmake" "${PROJECT_BINARY_DIR}/waybill-config-version.cmake"
   DESTINATION ${waybill_cmake_dir})
 include(WaybillPkgConfig)

@@ -2,7 +2,7 @@
 
 function(waybill_target name)
   target_compile_features(${name} PUBLIC cxx_std_20)
-  # The headers take longer to read than the sources themselves: eight of these are read as one.
+  # The headers take longer to read than the sources themselves: several of these are read as one.
   set_target_properties(${name} PROPERTIES
     UNITY_BUILD ON CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON)
   if(WAYBILL_STRICT)
@@ -28,6 +28,12 @@ function(waybill_quick_to_build name)
   endif()
 endfunction()
 
+# In a release build, a target whose code only parses options, prints and calls the libraries. Optimising it fully would
+# take longer than building all the libraries.
+function(waybill_lightly_optimised name)
+  target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+endfunction()
+
 # A module's library: waybill_<name>, alias waybill::<name>, public headers in include/.
 function(waybill_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES" ${ARGN})
@@ -35,7 +41,9 @@ function(waybill_library name)
   add_library(waybill::${name} ALIAS waybill_${name})
   waybill_target(waybill_${name})
   set_target_properties(waybill_${name} PROPERTIES EXPORT_NAME ${name})
-  target_include_directories(waybill_${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
+  if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/include")
+    target_include_directories(waybill_${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
+  endif()
   if(NOT PROJECT_IS_TOP_LEVEL)
     # As when installed: an outer project's warnings are not for our headers.
     set_target_properties(waybill_${name} PROPERTIES SYSTEM ON)

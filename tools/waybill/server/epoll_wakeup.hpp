@@ -5,9 +5,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include <optional>
-
-#include "server/repeater.hpp"
+#include "waybill/detail/periodic_task.hpp"
 
 namespace waybill::server {
 
@@ -18,10 +16,13 @@ class EpollWakeup {
     epoll_event event{};
     event.events = EPOLLIN | EPOLLET;
     if (::epoll_ctl(epoll, EPOLL_CTL_ADD, event_fd_, &event) == 0)
-      timer_.emplace(std::chrono::milliseconds{250}, [this] { ::eventfd_write(event_fd_, 1); });
+      timer_.start([this](bool /*woken*/) {
+        ::eventfd_write(event_fd_, 1);
+        return Duration{std::chrono::milliseconds{250}};
+      });
   }
   ~EpollWakeup() {
-    timer_.reset();
+    timer_.end();
     if (event_fd_ >= 0) ::close(event_fd_);
   }
   EpollWakeup(const EpollWakeup&) = delete;
@@ -29,7 +30,7 @@ class EpollWakeup {
 
  private:
   const int event_fd_;
-  std::optional<Repeater> timer_;
+  PeriodicTask timer_;
 };
 
 }  // namespace waybill::server

@@ -4,16 +4,16 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "command_line.hpp"
-#include "roster.hpp"
-#include "route_findings.hpp"
-#include "routes.hpp"
+#include "config/command_line.hpp"
+#include "output/route_findings.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
-#include "store_file.hpp"
+#include "store/store_file.hpp"
 #include "subscriptions/report.hpp"
-#include "text.hpp"
 #include "verb.hpp"
 #include "waybill/backlog_age.hpp"
+#include "waybill/detail/relay_list.hpp"
+#include "waybill/detail/route_state.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -125,10 +125,10 @@ std::vector<Finding> examine(IEventRepository& store, const Session& session) {
   return findings;
 }
 
-Finding relays_finding(IEventRepository& store, const Session& session) {
+Finding relays_finding(IEventRepository& store) {
   std::size_t running = 0;
   std::string lost;
-  for (const ListedRelay& relay : listed_relays(store, store_file(session.store_url()).path)) {
+  for (const ListedRelay& relay : listed_relays(store)) {
     if (relay.running)
       ++running;
     else
@@ -148,7 +148,7 @@ std::vector<Finding> examine_delivery(IEventRepository& store, const Session& se
     for (const RouteTrouble& trouble : troubles)
       findings.push_back({Level::warning, "destination", trouble.detail, trouble.advice});
     if (findings.empty()) findings.push_back({Level::ok, "destination", "none is noted as down or paused", {}});
-    findings.push_back(relays_finding(store, session));
+    findings.push_back(relays_finding(store));
   } catch (const StorageError& error) {
     findings.push_back(failure("destination", error, session));
   }

@@ -1,12 +1,16 @@
 #pragma once
-// librdkafka 1.9 or later, loaded at first use.
+// Waybill needs librdkafka 1.9 or later, and loads it at first use.
 
 #include <librdkafka/rdkafka.h>
 
 #include <memory>
 #include <span>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "broker/shared_library.hpp"
+#include "waybill/transports/broker_client.hpp"
 
 namespace waybill::brokers {
 
@@ -85,7 +89,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_yield);
 };
 
-/// Throws ConfigError.
+/// Throws ConfigError if the library is missing or too old.
 inline const KafkaApi& rdkafka() {
   static const KafkaApi api;
   return api;
@@ -99,5 +103,11 @@ template <class Element>
 [[nodiscard]] std::span<Element> elements(Element* first, int count) {
   return {first, static_cast<std::size_t>(count)};
 }
+
+using KafkaProperties = std::vector<std::pair<std::string, std::string>>;
+
+/// Returns the settings of `librdkafka_file` and then of `librdkafka`. Throws a ConfigError, which quotes no value, for
+/// one that would lose events or their order, or that an option of the URL stands for.
+[[nodiscard]] KafkaProperties passed_properties(const Settings& settings);
 
 }  // namespace waybill::brokers

@@ -1,4 +1,4 @@
-// MQTT 5 and 3.1.1 at QoS 1.
+// This is the producer for MQTT 5 and 3.1.1, which publishes at QoS 1.
 
 #include <algorithm>
 #include <array>
@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
-#include "mqtt/mqtt_consumer.hpp"
 #include "mqtt/mqtt_session.hpp"
 
 namespace waybill::brokers {
@@ -33,7 +32,7 @@ bool blames_the_packet(int code) {
          code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_MALFORMED_PACKET;
 }
 
-/// With all lengths at their longest. The library's own check is a few bytes short, and then drops it without a word.
+/// Returns an upper bound, because the library's own check is a few bytes short and then drops the packet silently.
 std::size_t mqtt_packet_bytes(const Message& message, bool with_properties) {
   std::size_t bytes = 16 + message.topic.size() + message.body.size();
   if (!with_properties) return bytes;
@@ -71,7 +70,7 @@ class MqttProducer final : public IProducer {
         api_.mosquitto_publish_v5(session_.handle(), &id, message.topic.c_str(), static_cast<int>(message.body.size()),
                                   message.body.data(), 1, retain_, properties.list);
     if (status == MOSQ_ERR_INVAL || status == MOSQ_ERR_MALFORMED_UTF8)
-      return refuse("'" + message.topic + "' is no topic: it has +, # or a control character");
+      return refuse("'" + message.topic + "' is not a topic: it has +, # or a control character");
     session_.require(status);
     pending_[id] = {tag, &message};
   }
@@ -127,7 +126,7 @@ class MqttProducer final : public IProducer {
   bool retain_;
   bool needs_subscriber_;
   bool system_topics_;
-  std::uint64_t largest_;                         ///< of a packet
+  std::uint64_t largest_;                         ///< No packet may be larger.
   std::unordered_map<int, Unconfirmed> pending_;  ///< by packet identifier
   std::vector<Receipt> refused_;
 };
@@ -146,7 +145,7 @@ void check_mqtt_producer(const Settings& settings) {
 
 void check_mqtt_consumer(const Settings& settings) {
   if (libmosquitto().mosquitto_sub_topic_check(settings.path.c_str()) != MOSQ_ERR_SUCCESS)
-    throw ConfigError("mqtt: '" + settings.path + "' is no topic filter; write orders/+/paid or orders/%23");
+    throw ConfigError("mqtt: '" + settings.path + "' is not a topic filter; write it like orders/+/paid or orders/%23");
   if (settings.options.given("client_id") && settings.options.text("client_id").empty())
     throw ConfigError("mqtt: a consumer's client_id can't be empty; name one, or leave the option out");
 }

@@ -1,10 +1,10 @@
 #pragma once
-// The options `template` and `template_file`: Mustache, parsed and rendered by Kainjow's library.
+// The options `template` and `template_file` take Mustache, which Kainjow's library parses and renders.
 
 #include <memory>
 #include <string>
 
-#include "common/body_type.hpp"
+#include "common/http_text.hpp"
 #include "waybill/event.hpp"
 
 namespace waybill::transports {

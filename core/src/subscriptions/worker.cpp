@@ -1,0 +1,135 @@
+#include "worker.hpp"
+
+#include <algorithm>
+
+#include "waybill/delivery_policy.hpp"
+#include "waybill/subscriptions.hpp"
+#include "waybill/url.hpp"
+
+namespace waybill::subscribed {
+namespace {
+
+// A batch is kept small because hundreds may be under way at once.
+constexpr std::size_t kWorkerClaimBytes = 1U << 20;
+
+/// The delivering thread opens the transport, so a destination that opens slowly or not at all holds up no other.
+class OpenedOnDemand final : public ITransport {
+ public:
+  explicit OpenedOnDemand(std::function<std::unique_ptr<ITransport>()> open) : open_(std::move(open)) {}
+
+  std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
+    try {
+      if (!transport_) transport_ = open_();
+    } catch (const std::exception& error) {
+      throw TransportError(error.what());
+    }
+    return transport_->deliver(events, budget);
+  }
+
+ private:
+  std::function<std::unique_ptr<ITransport>()> open_;
+  std::unique_ptr<ITransport> transport_;
+};
+
+Subscription without_secrets(Subscription subscription) {
+  subscription.to = redact_url(subscription.to);
+  subscription.secret.clear();
+  subscription.old_secret.clear();
+  subscription.configured = true;
+  return subscription;
+}
+
+}  // namespace
+
+void store_configured(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
+                      const LogSink& log) {
+  const Subscription listed = without_secrets(subscription);
+  bool was_stored = false;
+  const auto restate = [&](Subscription& stored) {
+    was_stored = !stored.configured;
+    if (was_stored && stored.to != kUnknownDestination && redact_url(stored.to) != listed.to)
+      throw ConfigError("subscription '" + listed.name + "': the store has one of that name that goes to " +
+                        redact_url(stored.to) + ". Give the one in the configuration another name, or hand the " +
+                        "backlog over with `waybill subscriptions change " + listed.name + " --to URL`");
+    std::optional<Subscription::Pause> pause = std::move(stored.paused);
+    stored = listed;
+    stored.paused = std::move(pause);
+  };
+  Subscriptions subscriptions(store);
+  while (!subscriptions.change(listed.name, restate) && !subscriptions.add(listed, start)) continue;
+  if (was_stored && log)
+    log(LogLevel::warning, "subscription '" + listed.name +
+                               "': the configuration replaces the stored one of that name, and takes over its backlog");
+}
+
+Worker::~Worker() {
+  if (gate_ != nullptr) gate_->set_paused(true);
+}
+
+void Worker::follow(const Subscription& stored, Timestamp now) {
+  const auto& configured = context_.options.configured;
+  const auto own = std::find_if(configured.begin(), configured.end(),
+                                [&](const auto& one) { return one.first.name == stored.name; });
+  const bool is_own = own != configured.end() && stored.configured;
+  Subscription next = is_own ? own->first : stored;
+  next.configured = is_own;
+  next.paused.reset();
+  const bool was_served = std::exchange(served_, !stored.paused && (next.configured || !stored.configured));
+  if (gate_ == nullptr || next != subscription_) {
+    if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
+    gate_ = policy_of(next).make_gate();
+    dispatcher_.reset();
+    subscription_ = std::move(next);
+    work_at = Timestamp{};
+  } else if (served_ && !was_served) {
+    gate_->try_now(now);
+    work_at = Timestamp{};
+  }
+  gate_->set_paused(!served_);
+}
+
+OutageWatch::Destination Worker::destination() const {
+  const std::string key = Outage::key_of_subscription(subscription_.name);
+  return {key, key, gate_, subscription_.pause_after};
+}
+
+void Worker::open(Timestamp now) { make_dispatcher(context_.options.open(subscription_, now), now); }
+
+void Worker::close_if_unused() {
+  if (!std::exchange(used_, false) && !subscription_.configured) dispatcher_.reset();
+}
+
+const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
+  used_ = true;
+  const bool has_lost_secret = secrets_ > 1 && now >= subscription_.old_secret_until;
+  if (dispatcher_ == nullptr || has_lost_secret)
+    make_dispatcher(std::make_unique<OpenedOnDemand>(
+                        [open = context_.options.open, one = subscription_, now] { return open(one, now); }),
+                    now);
+  return dispatcher_;
+}
+
+void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp now) {
+  const Subscription& one = subscription_;
+  RelayOptions options = context_.options.relay;
+  options.claim.ordering = one.order.value_or(options.claim.ordering);
+  options.claim.dead_head = one.dead_head.value_or(options.claim.dead_head);
+  if (options.claim.max_bytes == 0) options.claim.max_bytes = kWorkerClaimBytes;
+  std::vector<Route> routes(1);
+  Route& route = routes.front();
+  route.name = "subscription:" + one.name;
+  route.transport = std::move(transport);
+  route.retry = !one.retry.empty() ? RetryPolicy::parse(one.retry)
+                : one.is_webhook() ? RetryPolicy::parse(kWebhookRetry)
+                                   : context_.options.retry;
+  route.gate = gate_;
+  if (one.deadline) route.budget = std::min(*one.deadline, options.delivery_budget);
+  route.cancel_dead = one.cancel_dead;
+  route.advice = "`waybill retry --subscription " + one.name + " --status dead` gives dead deliveries a fresh start";
+  secrets_ = one.secrets(now).size();
+  dispatcher_ = std::make_shared<Dispatcher>(std::move(routes), std::move(options), context_.random, context_.telemetry,
+                                             context_.log);
+  dispatcher_->let_pause_end_batch();
+}
+
+}  // namespace waybill::subscribed
