@@ -23,7 +23,9 @@ struct Settings {
 void set(Settings& settings, const std::string& key, const std::string& value) {
   waybill::ServiceOptions& options = settings.options;
   const auto duration = [&] { return waybill::parse_duration(value).value(); };
-  const auto add_store = [&] { options.stores.push_back({.store = waybill::open_store(value), .name = settings.name}); };
+  const auto add_store = [&] {
+    options.stores.push_back({.store = waybill::open_store(value), .name = settings.name});
+  };
   const std::map<std::string, std::function<void()>> setters{
       {"name", [&] { settings.name = value; }},
       {"store", add_store},

@@ -46,7 +46,7 @@ INFEASIBLE = [
     ("zmq-ack zmq-pub", "subscriptions", "a ZeroMQ endpoint belongs to a route"),
     ("zmq-ack zmq-pub", "two-relays unlike-relays workers", "one relay with one worker binds a ZeroMQ endpoint"),
     ("embedded", "reload", "a program has no configuration file to read again"),
-    ("embedded", f"two-filters {EXISTING_TABLES}", "the trial describes its tables in TOML, which only the command reads"),
+    ("embedded", f"two-filters {EXISTING_TABLES}", "the trial describes tables in TOML, which only the command reads"),
     ("zmq-pub", "many-stores two-filters", "positions are those of one store"),
     ("zmq-pub", f"jobs {EXISTING_TABLES}", "only Waybill's outbox records the order of publication"),
     ("zmq-pub", "retention max-bytes put-back key-reused", "a subscriber cannot catch up on rows that are gone"),

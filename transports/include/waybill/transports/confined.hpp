@@ -26,7 +26,8 @@ class AllowedDestinations {
 
   /// Returns why the URL is not allowed and which glob would allow it, or "" when it is. Its options are ignored.
   [[nodiscard]] std::string refusal(const Url& url) const;
-  /// Does the same for a connection to `address` (IPv4 or IPv6, in digits), to which the host of an http(s) URL has led.
+  /// Does the same for a connection to `address` (IPv4 or IPv6, in digits), to which the host of an http(s) URL has
+  /// led.
   [[nodiscard]] std::string refusal(const Url& url, std::string_view address) const;
 
  private:
