@@ -183,7 +183,7 @@ std::string listed_products() {
 void require_complete(const std::string& where, const TableModel& model) {
   if (!model.layout.empty()) {
     if (!product_layouts(model.layout).empty()) return;
-    throw ConfigError(where + ": layout: '" + model.layout + "' is none of " + listed_products());
+    throw ConfigError(where + ": layout: '" + model.layout + "' is not one of " + listed_products());
   }
   const auto require_column = [&](const std::string& name, const char* example) {
     if (!model.columns.contains(name))

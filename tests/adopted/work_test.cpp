@@ -135,7 +135,7 @@ TEST_CASE_METHOD(Working, "work: without a program, or with one that is not ther
   add_message("1");
   const ProcessResult none = command.run({"work", "--drain"});
   CHECK(none.exit_code == 2);
-  CHECK_THAT(none.err, Contains("which program? Say --exec PROGRAM"));
+  CHECK_THAT(none.err, Contains("no program is given"));
   const ProcessResult missing = command.run({"work", "--drain", "--exec", "./nobody", "--retry", "1h"});
   INFO(missing.err);
   CHECK(missing.exit_code != 0);

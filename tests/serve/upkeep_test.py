@@ -68,7 +68,7 @@ class Upkeep(DaemonTest):
     def test_what_would_delete_by_mistake_is_refused(self):
         for words in (["0s"], ["30"], ["1d", "--archive-after", "7d"], ["1d", "--archive-after", "7d", "--check"]):
             done = self.world.waybill("relay", "--to", "stdout:", "--purge-after", *words, status=2)
-            self.assertIn("--purge-after", done.stderr)
+            self.assertIn("purge-after", done.stderr)
         self.assertEqual(self.kept(), [100, 0])
 
 

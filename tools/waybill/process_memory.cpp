@@ -18,7 +18,7 @@ void keep_memory_between_batches() {
 #endif
 }
 
-/// Of all threads, ZeroMQ's too. The usual 8 MiB count in full against `ulimit -d` and without overcommit, used or not.
+/// The stack of each thread. The usual 8 MiB count in full against `ulimit -d` and without overcommit, used or not.
 [[maybe_unused]] void use_small_stacks() {
   pthread_attr_t attributes;
   if (::pthread_attr_init(&attributes) != 0) return;

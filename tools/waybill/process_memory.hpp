@@ -3,7 +3,7 @@
 
 namespace waybill::cli {
 
-/// Once, before any thread starts.
+/// Call it once, before any thread starts.
 void set_up_memory();
 
 }  // namespace waybill::cli

@@ -27,7 +27,7 @@ namespace fs = std::filesystem;
 
 /// A socket or a lock file that somebody has open.
 struct HeldFile {
-  std::string link;  ///< as /proc/PID/fd shows it
+  std::string link;  ///< The target of its link in /proc/PID/fd.
   uid_t user;
 };
 
@@ -43,7 +43,7 @@ struct HeldFile {
   refuse_place(place, "it would be bound twice; each route needs an address of its own, and a ZeroMQ route one worker");
 }
 
-/// As far as it can be read: processes come and go.
+/// Errors are ignored, because processes come and go while they are read.
 std::vector<fs::path> entries_in(const fs::path& folder) {
   std::vector<fs::path> entries;
   std::error_code error;
@@ -105,7 +105,7 @@ std::vector<HeldFile> sockets_listening_on(std::uint16_t port) {
   return sockets;
 }
 
-/// 0, or errno. Bound without listening, it is in nobody's way.
+/// Returns 0 or errno. The socket is bound but does not listen, so it is in nobody's way.
 int try_to_bind(const addrinfo& address) {
   const int socket = ::socket(address.ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (socket < 0) return errno;

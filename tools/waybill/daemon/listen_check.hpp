@@ -12,14 +12,14 @@
 
 namespace waybill::cli {
 
-/// The places of one configuration. Thread-confined. Each must be free, or in use by a waybill that runs the same verb
-/// (in a reload: by the one that asks), and none may come twice; else ConfigError is thrown. None is taken.
+/// Checks the addresses of one configuration without taking them. Each must come once, and be free or in use by a
+/// waybill that runs the same verb (in a reload, by the one that asks); else ConfigError is thrown. Thread-confined.
 class ListenCheck {
  public:
   ListenCheck(std::string verb, LogSink log) : verb_(std::move(verb)), log_(std::move(log)) {}
 
   void address(const server::ListenAddress& address);
-  /// `tcp://ADDRESS:PORT` or `ipc://PATH`.
+  /// Takes `tcp://ADDRESS:PORT` or `ipc://PATH`.
   void zmq_endpoint(const std::string& endpoint);
 
  private:
@@ -27,7 +27,7 @@ class ListenCheck {
 
   std::string verb_;
   LogSink log_;
-  std::vector<server::ListenAddress> addresses_;  ///< hosts as numbers
+  std::vector<server::ListenAddress> addresses_;  ///< Their hosts are numeric.
   std::set<std::string> paths_;
 };
 

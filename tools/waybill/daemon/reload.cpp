@@ -22,14 +22,14 @@
 namespace waybill::cli {
 namespace {
 
-/// Names a file in memory. The texts themselves hold secrets, and may be longer than a variable.
+/// This variable names a file in memory, because the texts hold secrets and may be too long for a variable.
 constexpr const char* kHandoverVariable = "WAYBILL_RELOAD_FD";
 constexpr const char* kOwnProgram = "/proc/self/exe";
 
 using TextsByPath = std::map<std::string, std::string>;
 
 struct Handover {
-  TextsByPath old;  ///< of the last run that worked; empty: there is no way back
+  TextsByPath old;  ///< The texts of the last run that worked; empty when there is no way back.
   bool use_old{false};
 };
 
@@ -65,7 +65,7 @@ ThisRun& this_run() {
   return run;
 }
 
-/// By its name, so that it keeps it; where an upgrade has replaced it, the new one.
+/// The program is run by its path, so that it keeps its name and an upgraded one takes over.
 std::string this_program() {
   constexpr std::string_view kGone = " (deleted)";
   std::error_code without_proc;
@@ -93,11 +93,11 @@ std::vector<char*> pointers_to(std::vector<std::string>& arguments) {
 
 bool file_differs(const std::string& path, const std::string& text) {
   std::error_code gone;
-  if (std::filesystem::is_other(path, gone)) return false;  // a pipe has said all, and may block
+  if (std::filesystem::is_other(path, gone)) return false;  // A pipe can't be read twice.
   try {
     return read_text_file(path, {}) != text;
   } catch (const ConfigError&) {
-    return true;  // the check says what is wrong with it
+    return true;  // The check will say what is wrong with it.
   }
 }
 
@@ -107,7 +107,7 @@ bool is_told_to_end_within(time_t seconds) {
   sigaddset(&ends, SIGINT);
   sigaddset(&ends, SIGTERM);
   const timespec wait{seconds, 0};
-  return ::sigtimedwait(&ends, nullptr, &wait) > 0;  // they are blocked, from the first run on
+  return ::sigtimedwait(&ends, nullptr, &wait) > 0;  // They are blocked since the first run.
 }
 
 }  // namespace

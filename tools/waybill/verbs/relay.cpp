@@ -71,7 +71,8 @@ struct WorkArguments {
 
 /// The exec: URL of the program.
 std::string exec_url(const WorkArguments& arguments) {
-  if (arguments.program.empty()) throw ConfigError("which program? Say --exec PROGRAM, such as --exec ./handle-order");
+  if (arguments.program.empty())
+    throw ConfigError("no program is given; name it with --exec, as in --exec ./handle-order");
   Url url;
   url.scheme = "exec";
   url.path = arguments.program;

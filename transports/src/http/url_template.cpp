@@ -72,8 +72,7 @@ void UrlTemplate::add(std::string_view text, const PlainCharacters& plain) {
     const std::string_view name = text.substr(0, std::min(text.find('}'), text.size() - 1) + 1);
     const HttpPlaceholder* found = placeholder_at(name);
     if (found == nullptr || found->in_address == nullptr)
-      throw ConfigError("'" + std::string(name) +
-                        "' in the address is none of {topic}, {event_type} and {routing_key}");
+      throw ConfigError("'" + std::string(name) + "' in the address is not {topic}, {event_type} or {routing_key}");
     parts_.back().field = found;
     fields_.*(found->in_address) = true;
     text.remove_prefix(name.size());
