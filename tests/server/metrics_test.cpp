@@ -32,12 +32,35 @@ TEST_CASE("a page escapes what labels hold, and leaves out empty ones") {
   page.metric("temperature", MetricsPage::Type::gauge, "In degrees.")
       .sample(-1.5, {{"place", "a \"b\" \\c\nd"}, {"empty", ""}, {"room", "ü"}})
       .sample(1e300, {{"empty", ""}})
-      .sample(12345678901);
+      .sample(12345678901, {{"room", "b"}});
   REQUIRE(page.text() ==
           "# HELP temperature In degrees.\n# TYPE temperature gauge\n"
           "temperature{place=\"a \\\"b\\\" \\\\c\\nd\",room=\"ü\"} -1.5\n"
           "temperature 1e+300\n"
-          "temperature 12345678901\n");
+          "temperature{room=\"b\"} 12345678901\n");
+}
+
+TEST_CASE("labels whose bytes become the same text make one series, also when pages are merged") {
+  Metrics metrics;
+  for (const char* name : {"A\xe4", "A\xf6", "A?"}) {
+    metrics.count("events_dead_total", {"r", name}, 2);
+    metrics.observe("delivery_seconds", {name}, std::array<Duration, 1>{2s});
+  }
+  MetricsPage own;
+  metrics.write(own);
+  own.metric("up", MetricsPage::Type::gauge, "It is up.", MetricsPage::Combine::least);
+  own.sample(1, {{"route", "A\xe4"}}).sample(0, {{"route", "A\xf6"}}).sample(1, {{"route", "A?"}});
+  MetricsPage page;
+  for (int round = 0; round < 2; ++round)
+    for (const MetricsPage::Family& family : own.families()) page.merge(family);
+  has_line(page.text(), "waybill_events_dead_total{route=\"r\",event_type=\"A?\"} 12");
+  has_line(page.text(), "waybill_delivery_seconds_bucket{route=\"A?\",le=\"2.5\"} 6");
+  has_line(page.text(), "waybill_delivery_seconds_sum{route=\"A?\"} 12");
+  // OTLP is made from the samples, not from the text.
+  const std::vector<MetricsPage::Sample>& up = page.families().back().samples;
+  REQUIRE(up.size() == 1);
+  CHECK(up.front().labels.front().second == "A?");
+  CHECK(up.front().value == 0);
 }
 
 TEST_CASE("a hundred event types have numbers of their own, the others one together") {

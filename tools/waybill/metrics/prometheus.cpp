@@ -13,39 +13,64 @@ constexpr std::size_t kMostTypes = 100;
 constexpr std::string_view kOtherTypes = "other";
 constexpr const char* kPrefix = "waybill_";
 
+/// Says when a counter's series begin at 0.
+enum class Zero {
+  at_start,        ///< It has no labels.
+  with_route,      ///< Each known route has a series without an event type.
+  with_each_type,  ///< So has each event type that the route has delivered. It is part of waybill_route_failures_total.
+  never
+};
+
 struct Description {
   std::string_view name;
   std::string_view help;
-  bool labelled{false};  ///< by route: nothing is said before the first event
+  Zero zero{Zero::at_start};
+  std::string_view kind{};  ///< It is the label of Zero::with_each_type in waybill_route_failures_total.
 };
 
-/// All that the engine counts. What is not here is not shown.
+constexpr std::string_view kDelivered = "events_delivered_total";
+/// A counter of the engine that is not listed here is not exposed.
 constexpr auto kCounters = std::to_array<Description>({
-    {"events_delivered_total", "Events that a destination has taken.", true},
-    {"events_failed_total", "Deliveries that failed and count as an attempt.", true},
-    {"events_rejected_total", "Events that a destination refused for good.", true},
-    {"events_dead_total", "Events that became dead: refused, or their budget is used up.", true},
-    {"events_fenced_total", "Outcomes that came after the lease was lost; such an event is delivered again.", true},
-    {"events_unwanted_total", "New events that no subscription wanted.", true},
-    {"destination_unavailable_total", "Times a destination was found to be down.", true},
-    {"leases_recovered_total", "Expired leases of relays that died or stood still.", true},
-    {"leases_extended_total", "Leases extended by heartbeats."},
-    {"relay_steps_total", "Rounds of recover, settle, claim and deliver."},
-    {"store_errors_total", "Rounds that ended with an error of the store."},
+    {kDelivered, "A destination has accepted this many events.", Zero::never},
+    {"events_failed_total", "This many deliveries failed and used up an attempt.", Zero::with_each_type, "failed"},
+    {"events_rejected_total", "A destination has rejected this many events for good.", Zero::with_each_type,
+     "rejected"},
+    {"events_dead_total", "This many events became dead, because they were rejected or had no attempts left.",
+     Zero::with_each_type, "dead"},
+    {"events_fenced_total", "This many outcomes came after the lease was lost, so the event may be delivered again.",
+     Zero::with_route},
+    {"events_unwanted_total", "This many new events matched no subscription."},
+    {"destination_unavailable_total", "A destination was found to be down this many times.", Zero::with_route},
+    {"leases_recovered_total", "This many expired leases were taken back from relays that crashed or stalled.",
+     Zero::with_route},
+    {"leases_extended_total", "Heartbeats have extended this many leases."},
+    {"relay_steps_total", "The workers have run this many rounds of claiming, delivering and recording."},
+    {"store_errors_total", "This many rounds ended with an error of the store."},
 });
+constexpr Description kFailures{"route_failures_total",
+                                "A route has had this many failed, rejected and dead events, of all event types."};
 constexpr auto kHistograms = std::to_array<Description>({
-    {"delivery_seconds", "How long a batch took to deliver."},
-    {"event_age_at_delivery_seconds", "From an event's create_time to its delivery."},
+    {"delivery_seconds", "Delivering a batch took this long."},
+    {"event_age_at_delivery_seconds", "This much time passed between an event's create_time and its delivery."},
 });
 
-std::string escaped(std::string_view value) {
-  if (!utf8_length(value)) return escaped(printable_line(value));  // one stray byte fails the whole scrape
-  std::string text;
-  for (const char c : value) {
-    if (c == '\\' || c == '"') text += '\\';
-    text += c == '\n' ? std::string{"\\n"} : std::string{c};
+MetricsPage& counter_on(MetricsPage& page, const Description& description) {
+  return page.metric(kPrefix + std::string{description.name}, MetricsPage::Type::counter, description.help);
+}
+
+/// Returns a sample's line up to its value.
+std::string series_text(const std::string& name, const MetricsPage::Sample& sample) {
+  std::string text = name + sample.suffix;
+  char before = '{';
+  for (const auto& [label, value] : sample.labels) {
+    text.append(1, std::exchange(before, ',')).append(label).append("=\"");
+    for (const char c : value) {
+      if (c == '\\' || c == '"' || c == '\n') text += '\\';
+      text += c == '\n' ? 'n' : c;
+    }
+    text += '"';
   }
-  return text;
+  return sample.labels.empty() ? text : text + '}';
 }
 
 std::string number(double value) {
@@ -55,26 +80,33 @@ std::string number(double value) {
 
 }  // namespace
 
-MetricsPage& MetricsPage::metric(std::string_view name, Type type, std::string_view help) {
-  families_.push_back({std::string{name}, type, std::string{help}, {}});
+MetricsPage& MetricsPage::metric(std::string_view name, Type type, std::string_view help, Combine combine) {
+  for (current_ = 0; current_ < families_.size(); ++current_)
+    if (families_[current_].name == name) return *this;
+  families_.push_back({std::string{name}, type, std::string{help}, combine, {}});
   return *this;
 }
 
 MetricsPage& MetricsPage::sample(double value, const LabelList& labels, std::string_view suffix) {
   Sample added{value, {}, std::string{suffix}};
-  for (const auto& [name, label] : labels)
-    if (!label.empty()) added.labels.emplace_back(name, label);
-  families_.back().samples.push_back(std::move(added));
+  for (const auto& [name, label] : labels)  // One byte that is not UTF-8 would fail the whole scrape.
+    if (!label.empty())
+      added.labels.emplace_back(name, utf8_length(label) ? std::string{label} : printable_line(label));
+  Family& family = families_[current_];
+  const auto [position, is_new] = positions_.try_emplace(series_text(family.name, added), family.samples.size());
+  if (is_new) {
+    family.samples.push_back(std::move(added));
+  } else if (double& known = family.samples[position->second].value; family.combine == Combine::sum) {
+    known += value;
+  } else {
+    known = family.combine == Combine::least ? std::min(known, value) : std::max(known, value);
+  }
   return *this;
 }
 
-void MetricsPage::merge(Family family) {
-  for (Family& known : families_) {
-    if (known.name != family.name) continue;
-    for (Sample& one : family.samples) known.samples.push_back(std::move(one));
-    return;
-  }
-  families_.push_back(std::move(family));
+void MetricsPage::merge(const Family& family) {
+  metric(family.name, family.type, family.help, family.combine);
+  for (const Sample& one : family.samples) sample(one.value, {one.labels.begin(), one.labels.end()}, one.suffix);
 }
 
 std::string MetricsPage::text() const {
@@ -84,13 +116,8 @@ std::string MetricsPage::text() const {
     out.append("# HELP ").append(family.name).append(" ").append(family.help);
     out.append("\n# TYPE ").append(family.name).append(" ").append(kTypes[static_cast<std::size_t>(family.type)]);
     out.append("\n");
-    for (const Sample& one : family.samples) {
-      out.append(family.name).append(one.suffix);
-      char before = '{';
-      for (const auto& [name, label] : one.labels)
-        out.append(1, std::exchange(before, ',')).append(name).append("=\"").append(escaped(label)).append("\"");
-      out.append(one.labels.empty() ? " " : "} ").append(number(one.value)).append("\n");
-    }
+    for (const Sample& one : family.samples)
+      out.append(series_text(family.name, one)).append(" ").append(number(one.value)).append("\n");
   }
   return out;
 }
@@ -127,7 +154,7 @@ void Metrics::observe(std::string_view name, const Labels& labels, std::span<con
   const std::lock_guard lock(mutex_);
   Histogram& histogram = place(histograms_, name, labels);
   for (const Duration value : values) {
-    const double seconds = std::max(0.0, std::chrono::duration<double>(value).count());
+    const double seconds = std::max(0.0, in_seconds(value));
     const auto bucket = std::lower_bound(kBounds.begin(), kBounds.end(), seconds) - kBounds.begin();
     ++histogram.buckets[static_cast<std::size_t>(bucket)];
     histogram.sum += seconds;
@@ -136,13 +163,21 @@ void Metrics::observe(std::string_view name, const Labels& labels, std::span<con
 
 void Metrics::write(MetricsPage& page) const {
   const std::lock_guard lock(mutex_);
+  const auto delivered = counters_.find(kDelivered);
   for (const Description& description : kCounters) {
+    counter_on(page, description);
+    if (description.zero == Zero::at_start) page.sample(0);
+    if (description.zero == Zero::with_each_type && delivered != counters_.end())
+      for (const auto& [key, value] : delivered->second)
+        page.sample(0, {{"route", key.first}, {"event_type", key.second}});
     const auto series = counters_.find(description.name);
-    page.metric(kPrefix + std::string{description.name}, MetricsPage::Type::counter, description.help);
-    if (series == counters_.end() && !description.labelled) page.sample(0);
     if (series == counters_.end()) continue;
-    for (const auto& [key, value] : series->second)
-      page.sample(static_cast<double>(value), {{"route", key.first}, {"event_type", key.second}});
+    for (const auto& [key, count] : series->second) {
+      const auto value = static_cast<double>(count);
+      counter_on(page, description).sample(value, {{"route", key.first}, {"event_type", key.second}});
+      if (description.kind.empty()) continue;
+      counter_on(page, kFailures).sample(value, {{"route", key.first}, {"kind", description.kind}});
+    }
   }
   for (const Description& description : kHistograms) {
     const auto series = histograms_.find(description.name);
@@ -158,6 +193,15 @@ void Metrics::write(MetricsPage& page) const {
       page.sample(histogram.sum, {{"route", key.first}}, "_sum");
       page.sample(static_cast<double>(sum), {{"route", key.first}}, "_count");
     }
+  }
+}
+
+void Metrics::write_zeros(MetricsPage& page, std::string_view route) {
+  for (const Description& description : kCounters) {
+    if (description.zero == Zero::at_start || description.zero == Zero::never) continue;
+    counter_on(page, description).sample(0, {{"route", route}});
+    if (!description.kind.empty())
+      counter_on(page, kFailures).sample(0, {{"route", route}, {"kind", description.kind}});
   }
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Numbers as Prometheus reads them (text format 0.0.4).
+// These classes collect metrics and write them in Prometheus' text format 0.0.4.
 
 #include <array>
 #include <atomic>
@@ -18,39 +18,48 @@
 
 namespace waybill::server {
 
-/// Puts a page together, metric by metric. Thread-confined.
+[[nodiscard]] inline double in_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
+
+/// Collects the samples of one scrape or export. Label values become valid UTF-8, and samples whose labels are then
+/// equal become one, because Prometheus and collectors reject a series that comes twice. Thread-confined.
 class MetricsPage {
  public:
   using LabelList = std::vector<std::pair<std::string_view, std::string_view>>;
   enum class Type { counter, gauge, histogram };
+  /// Says how two samples of one series become one.
+  enum class Combine { sum, least, most };
   struct Sample {
     double value{0};
-    std::vector<std::pair<std::string, std::string>> labels{};  ///< none with an empty value
-    std::string suffix{};  ///< a histogram has _bucket for each bound, then _sum, then _count
+    std::vector<std::pair<std::string, std::string>> labels{};  ///< Labels with an empty value are left out.
+    std::string suffix{};  ///< A histogram has _bucket for each bound, then _sum, then _count.
   };
   struct Family {
     std::string name{};
     Type type{};
     std::string help{};
+    Combine combine{};
     std::vector<Sample> samples{};
   };
 
-  /// The samples that follow belong to it.
-  MetricsPage& metric(std::string_view name, Type type, std::string_view help);
+  /// Adds the metric unless the page has it. The samples that follow belong to it.
+  MetricsPage& metric(std::string_view name, Type type, std::string_view help, Combine combine = Combine::sum);
   MetricsPage& sample(double value, const LabelList& labels = {}, std::string_view suffix = {});
-  /// Its samples join those of the metric of that name, if there is one.
-  void merge(Family family);
+  /// Adds a metric of another page with its samples.
+  void merge(const Family& family);
   [[nodiscard]] const std::vector<Family>& families() const noexcept { return families_; }
   [[nodiscard]] std::string text() const;
 
  private:
   std::vector<Family> families_;
+  std::size_t current_{0};                        ///< It is the position of the metric that takes the next sample.
+  std::map<std::string, std::size_t> positions_;  ///< It finds a series, by its text, among its metric's samples.
 };
 
-/// One counter with one label of few values. Thread-safe.
+/// A counter with one label, whose values are known in advance. Thread-safe.
 class Counter {
  public:
-  struct Description {  // of static lifetime
+  /// The texts must outlive the counter.
+  struct Description {
     std::string_view name;
     std::string_view help;
     std::string_view label;
@@ -58,7 +67,7 @@ class Counter {
   };
   explicit Counter(const Description& description) : description_(description), counts_(description.values.size()) {}
 
-  /// One more of the value with this number.
+  /// `value` is a position in Description::values.
   void add(std::size_t value) noexcept { ++counts_[value]; }
   void write(MetricsPage& page) const;
 
@@ -67,22 +76,25 @@ class Counter {
   std::vector<std::atomic<std::uint64_t>> counts_;
 };
 
-/// Counts what the engine does. Thread-safe. Of the event types that it meets, the first hundred have numbers of their
-/// own; the rest go as "other".
+/// Counts what the engine does. The first hundred event types get series of their own, and later ones are counted as
+/// "other". Thread-safe.
 class Metrics final : public ITelemetry {
  public:
   void count(std::string_view name, const Labels& labels, std::uint64_t by) noexcept override;
   void observe(std::string_view name, const Labels& labels, std::span<const Duration> values) noexcept override;
   void write(MetricsPage& page) const;
+  /// Adds the failure counters of a route at 0, because increase() does not see the first value of a series.
+  static void write_zeros(MetricsPage& page, std::string_view route);
 
  private:
+  /// The buckets' upper bounds are in seconds.
   static constexpr std::array<double, 18> kBounds{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
-                                                  1,     2.5,    5,     10,   30,    60,   300, 3600, 86400};  // s
+                                                  1,     2.5,    5,     10,   30,    60,   300, 3600, 86400};
   struct Histogram {
     std::array<std::uint64_t, kBounds.size() + 1> buckets{};
     double sum{0};
   };
-  using Key = std::pair<std::string, std::string>;  ///< route, event type
+  using Key = std::pair<std::string, std::string>;  ///< It holds the route and the event type.
   struct Less {
     using is_transparent = void;
     static Labels view(const Key& key) { return {key.first, key.second}; }
@@ -97,14 +109,14 @@ class Metrics final : public ITelemetry {
   template <class Value>
   using Series = std::map<std::string, std::map<Key, Value, Less>, std::less<>>;
 
-  /// Under the mutex.
+  /// The caller holds the mutex.
   template <class Value>
   [[nodiscard]] Value& place(Series<Value>& series, std::string_view name, const Labels& labels);
 
   mutable std::mutex mutex_;
   Series<std::uint64_t> counters_;
   Series<Histogram> histograms_;
-  std::set<std::string, std::less<>> types_;  ///< that have numbers of their own
+  std::set<std::string, std::less<>> types_;  ///< These event types have series of their own.
 };
 
 }  // namespace waybill::server

@@ -8,6 +8,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "metrics/service_metrics.hpp"
 #include "metrics/subscription_figures.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/writer_findings.hpp"
@@ -24,21 +25,29 @@ constexpr std::chrono::minutes kRememberEvery{1};
 constexpr std::chrono::minutes kFindEvery{1};
 constexpr std::string_view kNote = "figures";
 
-double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
-
-/// 0 when there is no such file.
+/// Returns 0 when there is no such file.
 double size_of(const std::string& file) {
   std::error_code none;
   const auto size = std::filesystem::file_size(file, none);
   return none ? 0 : static_cast<double>(size);
 }
 
-/// The number behind `key` in a file of /proc; nullopt when there is none.
+/// Returns the number that follows `key` in a file of /proc, if there is one.
 std::optional<double> number_in(const char* file, const std::string& key) {
   std::ifstream stream(file);
   for (std::string word; stream >> word;)
     if (double value = 0; word == key && stream >> value) return value;
   return std::nullopt;
+}
+
+/// An account for monitoring may have been granted the events alone.
+void read_services(IEventRepository& store, Figures& figures) {
+  try {
+    figures.routes = saved_routes(store).value_or(std::vector<RouteState>{});
+    figures.relays = listed_relays(store);
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied) throw;
+  }
 }
 
 }  // namespace
@@ -74,6 +83,7 @@ void StoreFigures::look() noexcept {
     }
     figures->findings = findings_;
     figures->losses = read_losses(*store_);
+    read_services(*store_, *figures);
     publish(std::move(figures));
     if (memory_ == Memory::store) remember();
   } catch (const std::exception& error) {
@@ -94,7 +104,7 @@ void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
   counted_.notify_all();
 }
 
-/// What the process before has kept; what is quickly counted is counted.
+/// Publishes the figures that an earlier process has saved, but counts anew what is quick to count.
 void StoreFigures::recall() {
   const Json note = Json::parse(store_->note(kNote).value_or(""), nullptr, false);
   if (!note.is_object()) return;
@@ -110,11 +120,12 @@ void StoreFigures::recall() {
     note.at("dropped").get_to(stats.dropped);
     note.at("timeline").get_to(timeline);
   } catch (const Json::exception&) {
-    return;  // another version's
+    return;  // Another version has written the note.
   }
   figures->backlog = store_->backlog();
   figures->stats.oldest_pending = figures->backlog.oldest;
   figures->by_channel = store_->backlog_by_channel();
+  read_services(*store_, *figures);
   {
     const std::lock_guard lock(mutex_);
     timeline_.restore(timeline);
@@ -141,7 +152,7 @@ void StoreFigures::remember() {
     store_->set_note(kNote, note.dump());
     if (keep_) keep_(*store_, *figures);
   } catch (const StorageError&) {
-    // Then the next server counts before it answers. A store that is away is told of by the next count.
+    // Then the next server counts before it answers. The next count reports a store that is unavailable.
   }
 }
 
@@ -166,58 +177,66 @@ void StoreFigures::write_file(MetricsPage& page) const {
   const auto gauge = [&page](std::string_view name, std::string_view help, double value) {
     page.metric(name, Type::gauge, help).sample(value);
   };
-  gauge("waybill_store_file_bytes", "Size of the SQLite file.", size_of(file_.path));
+  gauge("waybill_store_file_bytes", "The SQLite file has this size.", size_of(file_.path));
   std::error_code is_gone;
-  const std::string target = std::filesystem::canonical(file_.path, is_gone).string();  // of a symbolic link
-  gauge("waybill_store_wal_bytes", "Size of its write-ahead log.", is_gone ? 0 : size_of(target + "-wal"));
+  const std::string target = std::filesystem::canonical(file_.path, is_gone).string();  // The path may be a link.
+  gauge("waybill_store_wal_bytes", "SQLite's write-ahead log has this size.", is_gone ? 0 : size_of(target + "-wal"));
   if (file_.syncs != nullptr)
-    page.metric("waybill_store_syncs_total", Type::counter,
-                "Syncs by this process: one a commit (none with synchronous=normal), three a checkpoint.")
+    page.metric(
+            "waybill_store_syncs_total", Type::counter,
+            "This process has made SQLite sync this often. A checkpoint takes three syncs, and a commit one, or none "
+            "with synchronous=normal.")
         .sample(static_cast<double>(file_.syncs()));
   if (file_.max_events != 0)
-    gauge("waybill_store_limit_events", "The URL's max_events, a bound on unfinished events.",
+    gauge("waybill_store_limit_events", "The URL's max_events allows this many unfinished events.",
           static_cast<double>(file_.max_events));
   if (file_.max_bytes != 0)
-    gauge("waybill_store_limit_bytes", "The URL's max_bytes: three quarters for the file, one for its log.",
+    gauge("waybill_store_limit_bytes",
+          "The URL's max_bytes allows this size, three quarters for the file and one for its log.",
           static_cast<double>(file_.max_bytes));
 }
 
-void StoreFigures::write(MetricsPage& page) const {
-  page.metric("waybill_store_up", Type::gauge, "1 when the store answered the last time.")
+void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
+  page.metric("waybill_store_up", Type::gauge, "It is 1 if the store answered the last count, and otherwise 0.")
       .sample(problem().empty() ? 1 : 0);
   write_file(page);
   const auto figures = latest();
+  write_services(own, figures.get(), page);
   if (figures == nullptr) return;
   const Stats& stats = figures->stats;
-  page.metric("waybill_events", Type::gauge, "Events in the table, by status.");
+  page.metric("waybill_events", Type::gauge, "The table holds this many events with a status.");
   for (const Status status : kAllStatuses)
     page.sample(static_cast<double>(stats.of(status)), {{"status", to_string(status)}});
   const auto count = [&page](std::string_view name, Type type, std::string_view help, std::uint64_t value) {
     page.metric(name, type, help).sample(static_cast<double>(value));
   };
-  count("waybill_dead_events", Type::gauge, "Failed events that nothing tries again.", stats.dead);
-  count("waybill_archived_events", Type::gauge, "Events in the archive table.", stats.archived);
-  count("waybill_events_purged_total", Type::counter, "Finished events removed for good.", stats.purged);
-  count("waybill_events_dropped_total", Type::counter, "Undelivered events removed by a full buffer.", stats.dropped);
-  count("waybill_events_accepted_total", Type::counter, "All events ever accepted: the sum of the above but the dead.",
-        accepted(stats));
+  count("waybill_dead_events", Type::gauge, "This many failed events will not be retried automatically.", stats.dead);
+  count("waybill_archived_events", Type::gauge, "The archive table holds this many events.", stats.archived);
+  count("waybill_events_purged_total", Type::counter, "This many finished events have been deleted.", stats.purged);
+  count("waybill_events_dropped_total", Type::counter, "A full buffer has deleted this many undelivered events.",
+        stats.dropped);
+  count("waybill_events_accepted_total", Type::counter,
+        "The store has accepted this many events, including those archived, purged or dropped.", accepted(stats));
   std::uint64_t lost = 0;
   for (const SourceLosses& source : figures->losses) lost += source.messages + source.uncounted;
   count("waybill_source_lost_messages_total", Type::counter,
-        "Messages that brokers could no longer give to consume; a loss of unknown size counts as one.", lost);
-  count("waybill_backlog_events", Type::gauge, "Events pending, in progress, or to be tried again.",
+        "Brokers discarded this many messages before a source read them. A loss of unknown size counts as one.", lost);
+  count("waybill_backlog_events", Type::gauge, "This many events are pending, in progress or waiting for a retry.",
         figures->backlog.depth());
   const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};
-  page.metric("waybill_backlog_age_seconds", Type::gauge, "Age of the oldest event of the backlog; 0 without one.")
-      .sample(std::max(0.0, seconds(age)));
-  page.metric("waybill_table_findings", Type::gauge, "What other programs have got wrong in the table; see doctor.");
+  page.metric("waybill_backlog_age_seconds", Type::gauge,
+              "The oldest event of the backlog has this age. It is 0 without a backlog.")
+      .sample(std::max(0.0, in_seconds(age)));
+  page.metric("waybill_table_findings", Type::gauge,
+              "Other programs have made this many kinds of mistake in the table. `waybill doctor` names them.");
   for (const Finding::Level level : {Finding::Level::warning, Finding::Level::error}) {
     const auto is_it = [level](const Finding& finding) { return finding.level == level; };
     page.sample(static_cast<double>(std::count_if(figures->findings.begin(), figures->findings.end(), is_it)),
                 {{"level", level == Finding::Level::error ? "error" : "warning"}});
   }
-  page.metric("waybill_store_counted_timestamp_seconds", Type::gauge, "When these events were counted.")
-      .sample(seconds(figures->time.time_since_epoch()));
+  page.metric("waybill_store_counted_timestamp_seconds", Type::gauge,
+              "The store's events were last counted at this time.")
+      .sample(in_seconds(figures->time.time_since_epoch()));
   write_subscriptions(figures->subscriptions, figures->time, page);
 }
 
@@ -227,17 +246,19 @@ void write_process(MetricsPage& page) {
   const auto cpu = [](const timeval& time) {
     return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
   };
-  page.metric("process_cpu_seconds_total", Type::counter, "User and system time.")
+  page.metric("process_cpu_seconds_total", Type::counter, "The process has used this much user and system time.")
       .sample(cpu(usage.ru_utime) + cpu(usage.ru_stime));
   if (const auto kilobytes = number_in("/proc/self/status", "VmRSS:"))
-    page.metric("process_resident_memory_bytes", Type::gauge, "Resident memory.").sample(*kilobytes * 1024);
+    page.metric("process_resident_memory_bytes", Type::gauge, "The process has this much resident memory.")
+        .sample(*kilobytes * 1024);
   std::error_code none;
   const std::filesystem::directory_iterator files("/proc/self/fd", none);
   if (!none)
-    page.metric("process_open_fds", Type::gauge, "Open files and sockets.")
+    page.metric("process_open_fds", Type::gauge, "The process has this many files and sockets open.")
         .sample(static_cast<double>(std::distance(begin(files), end(files))));
   if (const auto bytes = number_in("/proc/self/io", "write_bytes:"))
-    page.metric("waybill_process_written_bytes_total", Type::counter, "Bytes this process made the disks write.")
+    page.metric("waybill_process_written_bytes_total", Type::counter,
+                "The process has caused this many bytes to be written to disks.")
         .sample(*bytes);
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// What a store holds, for pages that are asked for often.
+// This counts a store's events in the background, so that metrics and the dashboard can answer at once.
 
 #include <condition_variable>
 #include <functional>
@@ -12,52 +12,57 @@
 #include "metrics/prometheus.hpp"
 #include "metrics/timeline.hpp"
 #include "waybill/detail/periodic_task.hpp"
+#include "waybill/detail/relay_list.hpp"
+#include "waybill/detail/route_state.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/subscription.hpp"
 
 namespace waybill::server {
 
-/// Counted at one time; it may take long in a large store.
+/// The result of one count, which may take long in a large store.
 struct Figures {
   Timestamp time{};
   Stats stats{};
   Backlog backlog{};
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
-  std::vector<Finding> findings{};  ///< about the table's writers; looked for less often than the rest is counted
+  std::vector<Finding> findings{};  ///< They say what other writers got wrong, and are renewed once a minute.
   std::vector<SourceLosses> losses{};
+  std::vector<RouteState> routes{};
+  std::optional<std::vector<ListedRelay>> relays{};  ///< It is not set for an account that may read only events.
 };
 
-/// An SQLite store's.
+/// Describes the file of an SQLite store.
 struct StoreFile {
-  std::string path;                   ///< empty: it is another store
-  std::uint64_t max_events{0};        ///< 0: no bound
-  std::uint64_t max_bytes{0};         ///< 0: no bound
-  std::uint64_t (*syncs)(){nullptr};  ///< how many this process has asked for
+  std::string path;                   ///< It is empty for other stores.
+  std::uint64_t max_events{0};        ///< 0 means no limit.
+  std::uint64_t max_bytes{0};         ///< 0 means no limit.
+  std::uint64_t (*syncs)(){nullptr};  ///< Returns how many syncs this process has asked for.
 };
 
-/// Counts now and then, for a hundredth of the time at most, on a thread and a connection of its own; what it says
-/// costs nothing. Thread-safe.
+/// Counts periodically on a thread and a connection of its own, and spends about 1% of the time on that. Reading the
+/// result does not touch the store. Thread-safe.
 class StoreFigures {
  public:
   using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
-  /// Whether the store keeps the last figures, by the minute, for the next process: it has an answer before its first
-  /// count, which takes long in a large store, and its minutes and hours go on.
+  /// Says whether the figures are saved in the store once a minute. The next process can then answer before its first
+  /// count, which takes long in a large store, and continues the timeline.
   enum class Memory { none, store };
-  /// Keeps more of the figures in the store, each time that they are kept. May throw StorageError.
+  /// Is called whenever the figures are saved, to save more. It may throw StorageError.
   using Keep = std::function<void(IEventRepository&, const Figures&)>;
   StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none, Keep keep = {});
 
   [[nodiscard]] const StoreFile& file() const noexcept { return file_; }
 
-  /// Waits so long for the first count; nullptr when there is none.
+  /// Waits up to `patience` for the first count, and returns nullptr if there is none by then.
   [[nodiscard]] std::shared_ptr<const Figures> latest(Duration patience = Duration{0}) const;
-  /// What has happened in each of the last `count` minutes, hours, …: see Timeline.
+  /// Returns what has happened in each of the last `count` periods. See Timeline.
   [[nodiscard]] std::vector<Activity> activity(std::chrono::minutes step, std::size_t count) const;
-  /// Why the last count failed; empty: it did not.
+  /// Returns why the last count failed, or an empty text if it succeeded.
   [[nodiscard]] std::string problem() const;
-  void write(MetricsPage& page) const;
+  /// Writes all metrics of the store. `own` is the service that this process runs on it, if any.
+  void write(MetricsPage& page, const StoreStatus& own = {}) const;
 
  private:
   void look() noexcept;
@@ -89,7 +94,7 @@ class StoreFigures {
 /// the store's time. After less than a second, which any count may take on a busy machine, it is 10 seconds at most.
 [[nodiscard]] Duration pause_after_count(Duration took);
 
-/// Memory, open files, processor time, bytes written: of this process, by Prometheus' own names.
+/// Writes this process's memory, open files, processor time and written bytes, under Prometheus' usual names.
 void write_process(MetricsPage& page);
 
 }  // namespace waybill::server

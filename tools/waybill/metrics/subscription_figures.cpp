@@ -31,25 +31,27 @@ void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp ti
     page.metric(name, MetricsPage::Type::gauge, help);
     for (const SubscriptionStats& one : all) page.sample(value_of(one), {{"subscription", one.subscription.name}});
   };
-  page.metric("waybill_subscription_deliveries", MetricsPage::Type::gauge, "Unfinished deliveries, by state.");
+  page.metric("waybill_subscription_deliveries", MetricsPage::Type::gauge,
+              "A subscription has this many deliveries that are waiting, retrying or dead.");
   counts("state", {{"waiting", &SubscriptionStats::waiting},
                    {"retrying", &SubscriptionStats::retrying},
                    {"dead", &SubscriptionStats::dead}});
   page.metric("waybill_subscription_finished_total", MetricsPage::Type::counter,
-              "Finished deliveries since the subscription was made, by outcome.");
+              "This many of a subscription's deliveries were delivered, cancelled, expired, or lost because the event "
+              "was deleted first.");
   counts("outcome", {{"delivered", &SubscriptionStats::delivered},
                      {"cancelled", &SubscriptionStats::cancelled},
                      {"expired", &SubscriptionStats::expired},
                      {"lost", &SubscriptionStats::lost}});
-  gauge("waybill_subscription_backlog_age_seconds", "Age of the oldest delivery that waits or is retried; else 0.",
-        [time](const SubscriptionStats& one) {
-          return std::max(0.0, std::chrono::duration<double>(time - one.oldest.value_or(time)).count());
-        });
-  gauge("waybill_subscription_up", "0 while its destination is down, as its last relay has noted it.",
+  gauge("waybill_subscription_backlog_age_seconds",
+        "A subscription's oldest waiting or retrying delivery has this age. It is 0 without one.",
+        [time](const SubscriptionStats& one) { return std::max(0.0, in_seconds(time - one.oldest.value_or(time))); });
+  gauge("waybill_subscription_up", "It is 0 while a subscription's destination is down, and otherwise 1.",
         [](const SubscriptionStats& one) { return one.down_since || one.outage ? 0 : 1; });
-  gauge("waybill_subscription_paused", "1 while somebody has paused it.",
+  gauge("waybill_subscription_paused", "It is 1 while an operator has paused a subscription.",
         [](const SubscriptionStats& one) { return one.subscription.paused ? 1 : 0; });
-  gauge("waybill_subscription_auto_paused", "1 while it is paused because of its pause_after.",
+  gauge("waybill_subscription_auto_paused",
+        "It is 1 while a subscription is paused because it has been down for its pause_after.",
         [](const SubscriptionStats& one) { return one.outage ? 1 : 0; });
 }
 

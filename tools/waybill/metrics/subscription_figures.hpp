@@ -1,5 +1,5 @@
 #pragma once
-// The figures of a store's subscriptions, and their metrics.
+// These functions count a store's subscriptions and write their metrics.
 
 #include <vector>
 
@@ -8,12 +8,12 @@
 
 namespace waybill::server {
 
-/// Whether it has any that its user may read: one for monitoring may have been granted the events alone.
+/// Returns whether the store has subscriptions that the account may read. It may have been granted the events alone.
 [[nodiscard]] bool shows_subscriptions(IEventRepository& store);
-/// Costs one note in a store that shows none.
+/// In a store without subscriptions, this reads only one note.
 [[nodiscard]] std::vector<SubscriptionStats> count_subscriptions(IEventRepository& store);
 
-/// Writes nothing when there are none. `time`: of the count.
+/// Writes nothing when there are none. `time` is when they were counted.
 void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp time, MetricsPage& page);
 
 }  // namespace waybill::server

@@ -8,7 +8,7 @@ namespace {
 
 using std::chrono::minutes;
 
-/// So far back somebody looks at single minutes.
+/// The dashboard shows single minutes this far back.
 constexpr minutes kMinutes{121};
 
 std::uint64_t growth(std::int64_t before, std::int64_t after) {
@@ -28,9 +28,9 @@ void Timeline::add(Timestamp time, const Stats& stats) {
   sample.cancelled = count(stats.of(Status::cancelled));
   sample.finished = count(stats.of(Status::succeeded) + stats.archived + stats.purged) + sample.cancelled;
   sample.failed = count(stats.of(Status::failed));
-  if (time < latest_.time) minutes_.clear();  // the clock was set back
+  if (time < latest_.time) minutes_.clear();  // The clock was set back.
   if (!minutes_.empty()) {
-    // Cancelled events count as finished and leave for the archive, too: only when they become more are they new.
+    // Archiving lowers the number of cancelled events, so only a rise means new cancellations.
     const std::int64_t cancelled = std::max<std::int64_t>(0, sample.cancelled - latest_.cancelled);
     sample.delivered = latest_.delivered + sample.finished - latest_.finished - cancelled;
   }

@@ -1,5 +1,5 @@
 #pragma once
-// What has happened minute by minute, from the store's books alone: no event is looked at.
+// A timeline derives the activity of each minute from the store's counts, without reading any event.
 
 #include <array>
 #include <cstddef>
@@ -11,30 +11,30 @@
 
 namespace waybill::server {
 
-/// All events ever accepted, wherever they are now.
+/// Returns how many events were ever accepted, wherever they are now.
 [[nodiscard]] std::uint64_t accepted(const Stats& stats);
 
-/// A stretch of time.
+/// Says what has happened in one period.
 struct Activity {
   Timestamp begin{};
   std::uint64_t accepted{0};
   std::uint64_t delivered{0};
-  std::uint64_t failed{0};  ///< by so many the failed events, dead or not, became more
+  std::uint64_t failed{0};  ///< The number of failed events, dead or not, grew by this much.
 };
 
-/// Keeps the counts at the beginning of each minute, for two days. What happens while nobody counts (of a large store
-/// that takes long) belongs to the minute of the next count. Thread-compatible.
+/// Keeps the counts at the beginning of each minute, for two days. What happens between two counts, which are far
+/// apart in a large store, is assigned to the minute of the later one. Thread-compatible.
 class Timeline {
  public:
   static constexpr std::chrono::hours kReach{48};
 
   void add(Timestamp time, const Stats& stats);
-  /// Up to the last count, its minute or hour included; earliest first. None from before the first count.
+  /// Returns the periods up to that of the last count, earliest first. Those before the first count are left out.
   [[nodiscard]] std::vector<Activity> last(std::chrono::minutes step, std::size_t count) const;
 
-  /// A sample as numbers, to be kept elsewhere.
+  /// A row is a sample in the form in which it is saved.
   using Row = std::array<std::int64_t, 6>;
-  /// The minutes of the last two hours, the hours before, and the last count: what last() needs.
+  /// Returns what last() needs: the minutes of the last two hours, the hours before, and the last count.
   [[nodiscard]] std::vector<Row> rows() const;
   void restore(const std::vector<Row>& rows);
 
@@ -42,14 +42,14 @@ class Timeline {
   struct Sample {
     Timestamp time{};
     std::int64_t accepted{0};
-    std::int64_t finished{0};   ///< delivered or cancelled, ever
-    std::int64_t cancelled{0};  ///< of those in the table
-    std::int64_t delivered{0};  ///< since the first sample
-    std::int64_t failed{0};     ///< now
+    std::int64_t finished{0};   ///< It counts all events that were ever delivered or cancelled.
+    std::int64_t cancelled{0};  ///< It counts only those that are still in the table.
+    std::int64_t delivered{0};  ///< It counts from the first sample on.
+    std::int64_t failed{0};     ///< It counts the events that are failed at this time.
   };
   [[nodiscard]] const Sample& at(Timestamp time) const;
 
-  std::deque<Sample> minutes_;  ///< the first of each
+  std::deque<Sample> minutes_;  ///< It holds the first sample of each minute.
   Sample latest_{};
 };
 

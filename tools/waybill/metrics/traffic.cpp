@@ -8,7 +8,7 @@ namespace waybill::server {
 namespace {
 
 constexpr std::array<std::string_view, 5> kClasses{"1xx", "2xx", "3xx", "4xx", "5xx"};
-constexpr std::array<std::string_view, 3> kResults{"inserted", "duplicate", "conflict"};  // as AppendStatus
+constexpr std::array<std::string_view, 3> kResults{"inserted", "duplicate", "conflict"};  // See AppendStatus.
 constexpr std::chrono::seconds kRefusalHolds{30};
 
 class CountingStore final : public ForwardingRepository {
@@ -34,9 +34,10 @@ class CountingStore final : public ForwardingRepository {
 }  // namespace
 
 Traffic::Traffic(LogSink log)
-    : requests_({"waybill_http_requests_total", "Requests answered, by class of status.", "code", kClasses}),
+    : requests_({"waybill_http_requests_total", "This many requests were answered with a status of this class.", "code",
+                 kClasses}),
       events_({"waybill_events_taken_total",
-               "Events that came in by HTTP: inserted, or duplicate and conflict, which change nothing.", "result",
+               "This many events came in over HTTP, and were inserted, a duplicate or a conflict.", "result",
                kResults}),
       log_(std::move(log)) {}
 
@@ -51,9 +52,9 @@ void Traffic::taken(std::span<const AppendResult> results) noexcept {
 
 void Traffic::refused(const StorageError& error) {
   const ErrorCode code = error.code();
-  if (code == ErrorCode::invalid) return;  // the sender's fault, who is told
+  if (code == ErrorCode::invalid) return;  // It is the sender's mistake, and the sender gets the error.
   log_.tell(LogLevel::warning, "the store takes no events (" + std::string{to_string(code)} + "): " + error.what());
-  if (code != ErrorCode::full && code != ErrorCode::denied) return;  // the others pass, or show when it is read
+  if (code != ErrorCode::full && code != ErrorCode::denied) return;  // Other errors pass, or fail reads too.
   const std::lock_guard lock{mutex_};
   refusal_ = code;
   refused_at_ = std::chrono::steady_clock::now();

@@ -1,5 +1,5 @@
 #pragma once
-// What a server counts: requests answered, events taken in or refused by the store.
+// A server counts the requests that it answers, and the events that its store accepts or rejects.
 
 #include <chrono>
 #include <memory>
@@ -19,10 +19,10 @@ class Traffic {
   explicit Traffic(LogSink log = {});
   void answered(unsigned status) noexcept;
   void taken(std::span<const AppendResult> results) noexcept;
-  /// The store took none of some events. Is told in the log.
+  /// Records and logs that the store has rejected a batch of events.
   void refused(const StorageError& error);
-  /// Why the store takes no events though it can be read. It holds until one is inserted, and 30 seconds at most: a
-  /// server that is not ready may be sent none.
+  /// Returns why the store rejects events although it can be read. That lasts until an event is inserted, but 30
+  /// seconds at most, because a server that is not ready may get no more events.
   [[nodiscard]] std::optional<ErrorCode> refusal() const;
   void write(MetricsPage& page) const;
 
@@ -35,7 +35,7 @@ class Traffic {
   std::chrono::steady_clock::time_point refused_at_;
 };
 
-/// The same store, with each event appended to it counted. `traffic` must outlive it.
+/// Wraps the store so that each appended event is counted. `traffic` must outlive it.
 [[nodiscard]] std::unique_ptr<IEventRepository> count_events(std::unique_ptr<IEventRepository> store, Traffic& traffic);
 
 }  // namespace waybill::server

@@ -1,5 +1,5 @@
 #pragma once
-// What a running relay or server says to those who watch it.
+// These are the pages by which a running relay or server is monitored.
 
 #include <functional>
 #include <optional>
@@ -11,19 +11,19 @@
 
 namespace waybill::server {
 
-/// /metrics for Prometheus, /livez (the process runs) and /readyz (503 while it does not do its work). Thread-safe.
+/// Answers /metrics, /livez (the process runs) and /readyz (503 while it can't do its work). Thread-safe.
 class WatchPages {
  public:
   /// Both are called from many threads at once.
   struct Sources {
     std::function<void(MetricsPage& page)> write;
-    std::function<std::string()> problem;  ///< why the work is not done; empty: it is
+    std::function<std::string()> problem;  ///< Returns why the work is not done, or an empty text.
   };
   /// With `access`, metrics are only for those who may read.
   explicit WatchPages(Sources sources, std::optional<Access> access = {})
       : sources_(std::move(sources)), access_(std::move(access)) {}
 
-  /// nullopt: it is about another page.
+  /// Returns nullopt for a request of any other path.
   [[nodiscard]] std::optional<HttpResponse> answer(const HttpRequest& request) const;
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// `--listen`: what a running service tells to Prometheus, and to whoever asks whether it works.
+// This serves the metrics and health checks of a running service on the address of `--listen`.
 
 #include <memory>
 #include <optional>

@@ -1,5 +1,6 @@
 add_library(waybill_server STATIC
   ../metrics/prometheus.cpp
+  ../metrics/service_metrics.cpp
   ../metrics/store_figures.cpp
   ../metrics/subscription_figures.cpp
   ../metrics/timeline.cpp

@@ -1,0 +1,119 @@
+#include "metrics/service_metrics.hpp"
+
+#include <algorithm>
+#include <functional>
+
+namespace waybill::server {
+namespace {
+
+using Combine = MetricsPage::Combine;
+constexpr MetricsPage::Type kGauge = MetricsPage::Type::gauge;
+
+template <class Status, class Value>
+void write_each(MetricsPage& page, const std::vector<Status>& all, std::string_view label, const Value& value_of) {
+  for (const Status& one : all) page.sample(static_cast<double>(std::invoke(value_of, one)), {{label, one.name}});
+}
+
+std::vector<RouteStatus> stored_routes(const Figures& figures) {
+  std::vector<RouteStatus> routes;
+  for (const RouteState& route : figures.routes) {
+    const bool stays_down = route.paused && route.paused->down_since;
+    routes.push_back({route.name, route.pattern, !route.destination.down_since && !stays_down,
+                      route.paused && !stays_down, stays_down, route.destination.endpoints_paused});
+  }
+  return routes;
+}
+
+/// Adds the sources of other processes. One whose process has crashed is down, unless another process reads it too.
+void add_stored_sources(const std::vector<ListedRelay>& relays, Timestamp now, std::vector<SourceStatus>& sources) {
+  for (const bool running : {true, false}) {
+    const auto known = static_cast<std::ptrdiff_t>(sources.size());
+    for (const ListedRelay& relay : relays)
+      for (const ListedSource& source : relay.sources) {
+        const auto is_it = [&](const SourceStatus& one) { return one.name == source.name; };
+        if (relay.running != running || std::any_of(sources.begin(), sources.begin() + known, is_it)) continue;
+        sources.push_back({source.name, running ? source.trouble : "its process has ended", source.lag,
+                           std::max(Duration{0}, now - source.behind_since.value_or(now))});
+      }
+  }
+}
+
+void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures, MetricsPage& page) {
+  if (routes.empty()) return;
+  const auto gauge = [&](std::string_view name, auto member, Combine combine, std::string_view help) {
+    write_each(page.metric(name, kGauge, help, combine), routes, "route", member);
+  };
+  gauge("waybill_destination_up", &RouteStatus::up, Combine::least,
+        "It is 0 while a route's destination is down, and otherwise 1.");
+  gauge("waybill_destination_paused", &RouteStatus::paused, Combine::most,
+        "It is 1 while an operator has paused a route.");
+  gauge("waybill_destination_auto_paused", &RouteStatus::auto_paused, Combine::most,
+        "It is 1 while a route is paused because it has been down for its pause_after.");
+  gauge("waybill_endpoints_paused", &RouteStatus::endpoints_paused, Combine::sum,
+        "This many of a route's addresses are down.");
+  if (figures == nullptr) return;
+  const std::vector<std::uint64_t> counts = count_by_route(figures->by_channel, filter_of(routes));
+  page.metric("waybill_route_backlog_events", kGauge, "This many events of the backlog belong to a route.");
+  for (std::size_t at = 0; at < routes.size(); ++at)
+    page.sample(static_cast<double>(counts[at]), {{"route", routes[at].name}});
+  page.metric("waybill_unroutable_events", kGauge, "This many events of the backlog match no route.")
+      .sample(static_cast<double>(counts.back()));
+}
+
+void write_source_states(const std::vector<SourceStatus>& sources, MetricsPage& page) {
+  if (sources.empty()) return;
+  page.metric("waybill_source_up", kGauge,
+              "It is 0 while a source can't read all or part of its messages, or after its process has crashed.",
+              Combine::least);
+  write_each(page, sources, "source", [](const SourceStatus& source) { return source.trouble.empty(); });
+  page.metric("waybill_source_lag_seconds", kGauge,
+              "A source has been behind its broker for this long. It is 0 while the source keeps up.", Combine::most);
+  write_each(page, sources, "source", [](const SourceStatus& source) { return in_seconds(source.behind_for); });
+  page.metric("waybill_source_lag_messages", kGauge,
+              "This many messages wait for a source, if its broker reports that.", Combine::most);
+  for (const SourceStatus& source : sources)
+    if (source.lag) page.sample(static_cast<double>(*source.lag), {{"source", source.name}});
+}
+
+void write_source_counters(const std::vector<SourceStatus>& sources, MetricsPage& page) {
+  if (sources.empty()) return;
+  const auto counter = [&](std::string_view name, auto member, std::string_view help) {
+    write_each(page.metric(name, MetricsPage::Type::counter, help), sources, "source", member);
+  };
+  counter("waybill_source_events_total", &SourceStatus::taken, "A source has taken in this many new events.");
+  counter("waybill_source_duplicates_total", &SourceStatus::repeated,
+          "A source has dropped this many events because they had come before.");
+  counter("waybill_source_unreadable_total", &SourceStatus::dead,
+          "This many messages could not be read as events, and were stored as dead events.");
+}
+
+void write_own_relay(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
+  if (own.routes.empty()) return;
+  page.metric("waybill_relay_ready", kGauge, "It is 1 while this relay can do its work, as /readyz reports.")
+      .sample(own.problem.empty() ? 1 : 0);
+  page.metric("waybill_relay_last_step_age_seconds", kGauge, "The slowest worker ended its last round this long ago.")
+      .sample(in_seconds(own.since_last_step));
+  for (const RouteStatus& route : own.routes) Metrics::write_zeros(page, route.name);
+  if (figures == nullptr) return;
+  for (const SubscriptionStats& one : figures->subscriptions)
+    Metrics::write_zeros(page, "subscription:" + one.subscription.name);
+}
+
+}  // namespace
+
+void write_services(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
+  write_own_relay(own, figures, page);
+  write_routes(own.routes.empty() && figures != nullptr ? stored_routes(*figures) : own.routes, figures, page);
+  std::vector<SourceStatus> sources = own.sources;
+  if (figures != nullptr && figures->relays) {
+    const std::vector<ListedRelay>& relays = *figures->relays;
+    const auto delivers = [](const ListedRelay& relay) { return relay.running && !relay.routes.empty(); };
+    page.metric("waybill_relays_running", kGauge, "The store lists this many running relays, as `waybill who` does.")
+        .sample(static_cast<double>(std::count_if(relays.begin(), relays.end(), delivers)));
+    add_stored_sources(relays, figures->time, sources);
+  }
+  write_source_states(sources, page);
+  write_source_counters(own.sources, page);
+}
+
+}  // namespace waybill::server
