@@ -16,6 +16,9 @@ if(WAYBILL_WITH_HTTP)
 endif()
 
 waybill_interop(prometheus)
+if(WAYBILL_WITH_NATS AND WAYBILL_WITH_MQTT)
+  waybill_interop(alerts)
+endif()
 
 if(WAYBILL_WITH_OTLP)
   set(python_folder "${CMAKE_CURRENT_BINARY_DIR}/python")

@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import json
+import os
 import re
 import sqlite3
 import subprocess
@@ -19,6 +20,8 @@ from world import WAYBILL, Application, World, event, eventually, free_port
 MONITORING = Path(__file__).parents[2] / "tools" / "packaging" / "monitoring"
 # What Prometheus and Grafana add themselves.
 ADDED_LABELS = {"job", "instance", "le"}
+# Only a relay with several stores has this label.
+STORE_LABEL = "store"
 
 
 def get(port, path):
@@ -79,6 +82,36 @@ class Pages(Watched):
         hook = self.destination(lambda number: (400, {}) if number == 7 else (204, {}))
         for port in (self.start("relay", "--to", hook), self.start("work", "--exec", "true"), self.start("serve")):
             promtool("check", "metrics", text=get(port, "/metrics")[1])
+
+    def test_event_types_whose_bytes_are_not_utf_8_give_no_series_twice(self):
+        self.world.put([event(1), event(2)])
+        self.sql("UPDATE biz_outbox_event SET event_type = CAST(iif(event_no = 'E1', x'41e4', x'41f6') AS TEXT)")
+        port = self.start("relay", "--to", "stdout:")
+        eventually(lambda: '{route="*=stdout:",event_type="A?"} 2\n' in get(port, "/metrics")[1])
+        series = [line.rsplit(" ", 1)[0] for line in get(port, "/metrics")[1].splitlines() if line[0] != "#"]
+        self.assertEqual(len(series), len(set(series)))
+
+    def test_failure_counters_are_there_at_0_before_the_first_failure(self):
+        hook = self.destination(lambda number: (204 if number <= 2 else 400, {}))
+        self.world.waybill("subscriptions", "add", "billing", "--to", hook + "?reject_on=400")
+        self.world.put([event(1)])
+        port = self.start("relay", "--to", hook, "--allow-destination", hook + "*")
+
+        def series(name):
+            return {tuple(labels.values()): value for one, labels, value in samples(get(port, "/metrics")[1])
+                    if one == f"waybill_{name}_total"}
+
+        eventually(lambda: len(series("events_delivered")) == 2)
+        before = {name: series(name) for name in ("events_failed", "events_rejected", "events_dead", "route_failures")}
+        self.assertEqual({value for one in before.values() for value in one.values()}, {0})
+        self.world.put([event(2), event(3, event_type="NEW")])
+        eventually(lambda: sum(series("events_dead").values()) == 4)
+        for route in ("*=" + hook, "subscription:billing"):
+            for name in ("events_failed", "events_rejected", "events_dead"):
+                self.assertLessEqual({(route,), (route, "ORDER_PAID")}, set(before[name]))
+            self.assertEqual(series("events_dead")[route, "ORDER_PAID"], 1)
+            self.assertEqual(series("route_failures")[route, "dead"], 2)
+        self.assertEqual(set(series("route_failures")), set(before["route_failures"]))
 
     def test_a_relay_is_not_ready_while_it_can_not_write(self):
         port = self.start("relay", "--to", self.destination(), "--poll", "50ms",
@@ -203,9 +236,12 @@ class Monitoring(Watched):
                                            re.M | re.S):
             yield expression, re.findall(r"{{ \$labels\.(\w+)", rest)
 
-    def known(self):
-        """The labels of each metric that relays and servers report, after all that can happen has happened."""
+    def pages(self):
+        """The page of each verb, after all that can happen has happened."""
         store = "sqlite:events.db?max_events=1000000&max_bytes=1GiB"
+        source = f"nats://127.0.0.1:{free_port()}/x"
+        if self.world.waybill("consume", source, "--check", status=None).returncode != 0:
+            self.skipTest("this build has no consumer for NATS")
         self.world.put([event(number) for number in range(40)])
         self.sql("UPDATE biz_outbox_event SET publish_status = 1, locked_by = 'dead relay', lock_until = 1 "
                  "WHERE event_no = 'E0'")
@@ -217,21 +253,50 @@ class Monitoring(Watched):
                          "(SELECT max(id) FROM biz_outbox_event WHERE publish_status = 1)")
             return next(answers), {}
 
-        relay = self.start("relay", "--retry", "10ms", "--to", self.destination(answer), store=store)
         self.world.waybill("subscriptions", "add", "nobody", "--to", "stdout:", "--type", "none")
-        server = self.start("serve", store=store)
-        eventually(lambda: "waybill_subscription_up" in get(server, "/metrics")[1])
+        ports = {"relay": self.start("relay", "--retry", "10ms", "--to", self.destination(answer), store=store),
+                 "serve": self.start("serve", store=store),
+                 "consume": self.start("consume", source, store=store)}
+        for port, name in itertools.product(ports.values(), ("waybill_source_up", "waybill_destination_up")):
+            eventually(lambda port=port, name=name: name in get(port, "/metrics")[1])
         counted = {f"waybill_{name}_total" for name in ("events_dead", "events_delivered", "events_failed",
                                                         "events_fenced", "events_rejected", "leases_recovered")}
-        eventually(lambda: counted <= {name for name, _, _ in samples(get(relay, "/metrics")[1])})
-        metrics = {}
-        for port in (relay, server):
-            for name, labels, _ in samples(get(port, "/metrics")[1]):
-                metrics.setdefault(name, set(ADDED_LABELS)).update(labels)
-        return metrics
+        eventually(lambda: counted <= {name for name, labels, value in samples(get(ports["relay"], "/metrics")[1])
+                                       if value > 0})
+        return {verb: get(port, "/metrics")[1] for verb, port in ports.items()}
+
+    @staticmethod
+    def labels_in(pages):
+        """The labels of each series' name. A broker that is down reports no number of waiting messages."""
+        found = {"waybill_source_lag_messages": {"source": None}}
+        for name, labels, _ in samples("".join(pages.values())):
+            found.setdefault(name, {}).update(labels)
+        return found
+
+    def test_the_manual_has_a_row_for_each_metric_and_no_other(self):
+        pages = self.pages()
+        labels = self.labels_in(pages)
+        verbs = {}
+        for verb, page in pages.items():
+            for metric in re.findall(r"^# HELP (\w+) (.*)\n# TYPE \1 (\w+)$", page, re.M):
+                verbs.setdefault(metric, []).append(f"`{verb}`")
+        rows = ""
+        for (name, meaning, kind), who in sorted(verbs.items()):
+            self.assertRegex(meaning, r"^[A-Z].*\.$")
+            own = ", ".join(f"`{label}`" for label in labels[name + "_count" * (kind == "histogram")])
+            exposed = "all" if len(who) == len(pages) else ", ".join(who)
+            rows += f"| `{name}` | {kind} | {own} | {exposed} | {meaning} |\n"
+        manual = MONITORING.parents[2] / "docs" / "monitoring.md"
+        before, written, after = re.fullmatch(r"(?s)(.*\n\| Metric \|[^\n]*\n[-|]+\n)(.*?)(?<=\n)(\n.*)",
+                                              manual.read_text()).groups()
+        if os.environ.get("WAYBILL_REWRITE_DOCS"):
+            manual.write_text(before + rows + after)
+        else:
+            self.maxDiff = None
+            self.assertEqual(written, rows, "WAYBILL_REWRITE_DOCS=1 makes this test rewrite the table")
 
     def test_each_metric_and_label_that_is_asked_for_exists(self):
-        known = self.known()
+        known = {name: {*labels, *ADDED_LABELS, STORE_LABEL} for name, labels in self.labels_in(self.pages()).items()}
         expressions = list(self.expressions())
         self.assertGreater(len(expressions), 40)
         for expression, labels in expressions:
@@ -239,9 +304,9 @@ class Monitoring(Watched):
             self.assertTrue(names, expression)
             for name in names:
                 self.assertIn(name, known, expression)
-            labels += re.findall(r"(\w+)=~?\"", expression)
+            labels += re.findall(r"(\w+)(?:=~?|![=~])\"", expression)
             for listed in re.findall(r"\b(?:by|without|on|ignoring) \(([^)]*)\)", expression):
-                labels += listed.split(", ")
+                labels += re.findall(r"\w+", listed)
             for label in labels:
                 self.assertIn(label, set.union(*(known[name] for name in names)), expression)
 

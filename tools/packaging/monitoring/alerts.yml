@@ -1,14 +1,35 @@
-# Alerts for Prometheus over what `waybill relay --listen`, `waybill work --listen` and `waybill serve` report.
+# These Prometheus alerts watch `waybill serve`, and `waybill relay`, `work` and `consume` with `--listen`.
 #
-# All processes of one store belong into one job: what they say about the store is the same, so that `without (instance)`
-# makes one alert of it. The thresholds are for a store that is usually empty within seconds; change them to your own.
+# Put all processes of one store into one job. They all report the same about the store, and `without (instance)` makes
+# one alert of that. The thresholds suit a store that is usually empty within seconds; change them to suit yours.
+# An alert about a subscription has the label `subscription`.
 groups:
   - name: waybill
     rules:
       - alert: WaybillRelayMissing
-        # No relay of any job reports. With several stores, name the job: absent(waybill_relay_ready{job="orders"}).
-        expr: absent(waybill_relay_ready)
-        for: 5m # a restart, and two scrapes
+        # It fires when nothing reports on relays at all, or when no relay of a store reports and either
+        # - one has reported within the last day, or
+        # - the store lists none as running, and for 5 minutes events have waited and none was finished.
+        # The store does not list every relay (docs/alerts.md), so an empty list alone proves nothing.
+        expr: >-
+          absent(waybill_relay_ready or waybill_relays_running)
+          or on () (
+            (
+              max by (job, store) (max_over_time(waybill_relay_ready[1d]))
+              or (
+                max by (job, store) (waybill_relays_running) == 0
+                and max by (job, store) (
+                  min_over_time(waybill_events{status=~"pending|in_progress"}[5m])
+                  or min_over_time(waybill_subscription_deliveries{state="waiting"}[5m])) > 0
+                unless max by (job, store) (
+                  changes((sum without (status) (waybill_events{status=~"succeeded|cancelled"})
+                           + waybill_archived_events + waybill_events_purged_total)[5m:1m])
+                  or changes(waybill_subscription_finished_total{outcome="delivered"}[5m])) > 0
+              )
+            )
+            unless max by (job, store) (waybill_relay_ready)
+          )
+        for: 5m # This allows for a restart. Where cron runs `relay --drain`, make it longer than cron's interval.
         labels: { severity: critical }
         annotations:
           summary: No relay reports
@@ -17,7 +38,7 @@ groups:
 
       - alert: WaybillRelayNotReady
         expr: waybill_relay_ready == 0
-        for: 2m # a store's restart takes less
+        for: 2m # A restart of the store takes less.
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not deliver"
@@ -34,22 +55,39 @@ groups:
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillstoreaway
 
       - alert: WaybillDestinationDown
-        # 0 while a breaker is open. It probes by itself; the events wait.
-        expr: min without (instance) (waybill_destination_up) == 0
-        for: 5m # shorter ones pass unnoticed by anybody but the log
+        # The relay keeps probing the destination, and its events wait.
+        expr: >-
+          min without (instance) (waybill_destination_up
+          or label_replace(waybill_subscription_up, "route", "subscription:$1", "subscription", "(.*)")) == 0
+        for: 5m # Shorter outages appear only in the log.
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.route }} is down"
           action: Look after the destination; `waybill stats` has its last error.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationdown
 
+      - alert: WaybillEndpointsDown
+        # A route with placeholders in its URL counts as up while any of its addresses accepts events.
+        expr: >-
+          max without (instance) (waybill_endpoints_paused) > 0
+          and min without (instance) (waybill_destination_up) == 1
+          and max without (instance) (waybill_route_backlog_events) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} addresses of {{ $labels.route }} are down"
+          action: "`waybill stats` names them, with their last errors."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillendpointsdown
+
       - alert: WaybillDestinationPaused
-        expr: max without (instance) (waybill_destination_paused) == 1
-        for: 1h # longer than most maintenance: it may have been forgotten
+        expr: >-
+          max without (instance) (waybill_destination_paused
+          or label_replace(waybill_subscription_paused, "route", "subscription:$1", "subscription", "(.*)")) == 1
+        for: 1h # Most maintenance is shorter, so the pause may have been forgotten.
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.route }} is still paused"
-          action: "`waybill resume` lets its events go."
+          action: "`waybill {{ if $labels.subscription }}subscriptions {{ end }}resume` lets its events go."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldestinationpaused
 
       - alert: WaybillRouteStaysDown
@@ -62,7 +100,7 @@ groups:
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillroutestaysdown
 
       - alert: WaybillSubscriptionStaysDown
-        # A warning only: the receiver of a subscription is often somebody else's.
+        # This is only a warning, because the receiver of a subscription is often somebody else's.
         expr: max without (instance) (waybill_subscription_auto_paused) == 1
         labels: { severity: warning }
         annotations:
@@ -73,7 +111,7 @@ groups:
       - alert: WaybillTableAltered
         # Such rows are in no backlog, so no other alert sees them.
         expr: max without (instance) (waybill_table_findings{level="error"}) > 0
-        for: 5m # a migration that is under way
+        for: 5m # A migration may be under way.
         labels: { severity: critical }
         annotations:
           summary: "Another program has altered the table of events, and events are held up"
@@ -82,47 +120,57 @@ groups:
 
       - alert: WaybillBacklogHigh
         # A relay delivers thousands of events a second: what is still there after 10 minutes is not being worked off.
-        expr: max without (instance) (waybill_backlog_events) > 10000
+        expr: >-
+          max without (instance) (waybill_backlog_events
+          or sum without (state) (waybill_subscription_deliveries{state!="dead"})) > 10000
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} events wait"
+          summary: "{{ $value }} events wait{{ with $labels.subscription }} for the subscription {{ . }}{{ end }}"
           action: Look for a slow or failing destination, then add --workers.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbackloghigh
 
       - alert: WaybillBacklogGrowing
         # More comes in than goes out, for an hour: 1 event a second is 3600 more by then.
-        expr: max without (instance) (deriv(waybill_backlog_events[30m])) > 1
+        expr: >-
+          max without (instance) (deriv(waybill_backlog_events[30m])
+          or sum without (state) (deriv(waybill_subscription_deliveries{state!="dead"}[30m]))) > 1
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "The backlog grows by {{ $value | humanize }} events a second"
+          summary: >-
+            The backlog{{ with $labels.subscription }} for the subscription {{ . }}{{ end }} grows by
+            {{ $value | humanize }} events a second
           action: Look for a slow or failing destination, then add --workers.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbackloggrowing
 
       - alert: WaybillEventsStuck
         # The default --retry (1m,5m,30m,2h) keeps a failing event for 2 hours 36 minutes before it is dead.
-        expr: max without (instance) (waybill_backlog_age_seconds) > 3 * 3600
+        expr: max without (instance) (waybill_backlog_age_seconds or waybill_subscription_backlog_age_seconds) > 3 * 3600
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The oldest event has waited for {{ $value | humanizeDuration }}"
+          summary: >-
+            The oldest event{{ with $labels.subscription }} for the subscription {{ . }}{{ end }} has waited for
+            {{ $value | humanizeDuration }}
           action: "`waybill show EVENT_NO` says what happens to it next."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsstuck
 
       - alert: WaybillDeadEvents
         # Nobody tries them again by itself, so a single one is worth a look.
-        expr: max without (instance) (waybill_dead_events) > 0
+        expr: max without (instance, state) (waybill_dead_events or waybill_subscription_deliveries{state="dead"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} events are dead"
-          action: "`waybill list --status dead` shows them; `waybill retry` or `waybill cancel` ends it."
+          summary: "{{ $value }} events are dead{{ with $labels.subscription }} for the subscription {{ . }}{{ end }}"
+          action: >-
+            `waybill list{{ with $labels.subscription }} --subscription {{ . }}{{ end }} --status dead` shows them;
+            `waybill retry` or `waybill cancel` ends it.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilldeadevents
 
       - alert: WaybillEventsUnroutable
         expr: max without (instance) (waybill_unroutable_events) > 0
-        for: 10m # after a change of the routes, say
+        for: 10m # This allows for a change of the routes.
         labels: { severity: warning }
         annotations:
           summary: "No route takes {{ $value }} events"
@@ -130,7 +178,7 @@ groups:
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsunroutable
 
       - alert: WaybillLogGrows
-        # SQLite's write-ahead log. Checkpoints keep it below 10 MB; `waybill doctor` warns from 256 MiB, too.
+        # Checkpoints keep SQLite's write-ahead log below 10 MB; `waybill doctor` warns from 256 MiB, too.
         expr: max without (instance) (waybill_store_wal_bytes) > 256 * 1024 * 1024
         for: 10m
         labels: { severity: warning }
@@ -140,7 +188,7 @@ groups:
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillloggrows
 
       - alert: WaybillBufferNearlyFull
-        # With max_events in the URL. What counts there is all that is not delivered, dead events included.
+        # This needs max_events in the URL. That limit counts all undelivered events, dead ones included.
         expr: >-
           sum without (status) (waybill_events{status=~"pending|in_progress|failed"}) / waybill_store_limit_events > 0.8
         for: 1m
@@ -151,8 +199,8 @@ groups:
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbuffernearlyfull
 
       - alert: WaybillBufferFileNearlyFull
-        # With max_bytes, three quarters of which are the file's. A full file is no trouble while it has delivered events,
-        # which make room; so most of them must be undelivered.
+        # The file may take three quarters of max_bytes. Delivered events can be purged to make room, so a full file
+        # matters only when most of its events are undelivered.
         expr: >-
           waybill_store_file_bytes / waybill_store_limit_bytes > 0.65 and
           sum without (status) (waybill_events{status=~"pending|in_progress|failed"})
@@ -165,13 +213,36 @@ groups:
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbufferfilenearlyfull
 
       - alert: WaybillEventsDropped
-        # on_full=drop_oldest: these are lost.
+        # With on_full=drop_oldest, these events are lost.
         expr: max without (instance) (increase(waybill_events_dropped_total[10m])) > 0
         labels: { severity: critical }
         annotations:
           summary: "A full buffer dropped {{ $value | humanize }} events"
           action: Raise the bound, or bring the destination back.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsdropped
+
+      - alert: WaybillSourceDown
+        # The second half finds a `waybill consume` that has reported within the last day and is gone.
+        expr: >-
+          min by (job, store, source) (waybill_source_up) == 0
+          or (max by (job, store, source) (max_over_time(waybill_source_events_total[1d]))
+              unless max by (job, store, source) (waybill_source_up))
+        for: 5m # A restart of the broker or the consumer takes less.
+        labels: { severity: warning }
+        annotations:
+          summary: "The source {{ $labels.source }} is down"
+          action: "`waybill who` says whether its consumer runs, and gives the last error."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcedown
+
+      - alert: WaybillSourceLagging
+        # The value begins at 0 again whenever the source has caught up, which may happen between two scrapes.
+        expr: max without (instance) (waybill_source_lag_seconds > 0 unless resets(waybill_source_lag_seconds[5m]) > 0)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The source {{ $labels.source }} has been behind for {{ $value | humanizeDuration }}"
+          action: "`waybill who` shows how many messages wait, and any error."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcelagging
 
       - alert: WaybillSourceLostMessages
         expr: max without (instance) (increase(waybill_source_lost_messages_total[10m])) > 0

@@ -19,6 +19,33 @@ tests:
               action: "Start one, or look why Prometheus does not reach it. Events are kept meanwhile."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillrelaymissing
 
+  - name: stores without a listed relay, where an unlisted one delivers, or only retention changes the counts
+    interval: 1m
+    input_series:
+      - { series: 'waybill_relays_running{job="routed"}', values: 0x30 }
+      - { series: 'waybill_events{job="routed",status="pending"}', values: 9x30 }
+      - { series: 'waybill_events{job="routed",status="succeeded"}', values: 0+1x30 }
+      - { series: 'waybill_archived_events{job="routed"}', values: 0x30 }
+      - { series: 'waybill_events_purged_total{job="routed"}', values: 0x30 }
+      - { series: 'waybill_relays_running{job="subscribed"}', values: 0x30 }
+      - { series: 'waybill_subscription_deliveries{job="subscribed",state="waiting"}', values: 9x30 }
+      - { series: 'waybill_subscription_finished_total{job="subscribed",outcome="delivered"}', values: 0+1x30 }
+      - { series: 'waybill_relays_running{job="stuck"}', values: 0x30 }
+      - { series: 'waybill_events{job="stuck",status="pending"}', values: 0x10 9x20 }
+      - { series: 'waybill_events{job="stuck",status="succeeded"}', values: 90-1x30 }
+      - { series: 'waybill_archived_events{job="stuck"}', values: 0x30 }
+      - { series: 'waybill_events_purged_total{job="stuck"}', values: 0+1x30 }
+    alert_rule_test:
+      - { eval_time: 19m, alertname: WaybillRelayMissing }
+      - eval_time: 22m
+        alertname: WaybillRelayMissing
+        exp_alerts:
+          - exp_labels: { severity: critical, job: stuck }
+            exp_annotations:
+              summary: "No relay reports"
+              action: "Start one, or look why Prometheus does not reach it. Events are kept meanwhile."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillrelaymissing
+
   - name: a relay that can't do its work
     interval: 1m
     input_series:
@@ -127,6 +154,20 @@ tests:
               summary: "50000 events wait"
               action: "Look for a slow or failing destination, then add --workers."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillbackloghigh
+
+  - name: a subscription whose backlog is high, growing and old
+    interval: 1m
+    input_series:
+      - { series: 'waybill_subscription_deliveries{instance="a",subscription="b",state="waiting"}', values: 6000+45x70 }
+      - { series: 'waybill_subscription_deliveries{instance="a",subscription="b",state="retrying"}', values: 6000+45x70 }
+      - { series: 'waybill_subscription_backlog_age_seconds{instance="a",subscription="b"}', values: 9000+60x70 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing",subscription="b"})
+        eval_time: 1h
+        exp_samples:
+          - { labels: '{alertname="WaybillBacklogHigh"}', value: 1 }
+          - { labels: '{alertname="WaybillBacklogGrowing"}', value: 1 }
+          - { labels: '{alertname="WaybillEventsStuck"}', value: 1 }
 
   - name: a backlog that grows by two events a second
     interval: 1m
@@ -259,6 +300,58 @@ tests:
               summary: "A full buffer dropped 10 events"
               action: "Raise the bound, or bring the destination back."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsdropped
+
+  - name: a source that stays behind, and one that is behind at each scrape but catches up in between
+    interval: 1m
+    input_series:
+      - { series: 'waybill_source_lag_seconds{instance="a",source="slow"}', values: 0x10 60+60x20 }
+      - { series: 'waybill_source_lag_seconds{instance="a",source="busy"}', values: 1+1x3 1+1x3 1+1x3 1+1x3 1+1x3 1+1x3 }
+    alert_rule_test:
+      - { eval_time: 20m, alertname: WaybillSourceLagging }
+      - eval_time: 22m
+        alertname: WaybillSourceLagging
+        exp_alerts:
+          - exp_labels: { severity: warning, source: slow }
+            exp_annotations:
+              summary: "The source slow has been behind for 12m 0s"
+              action: "`waybill who` shows how many messages wait, and any error."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcelagging
+
+  - name: a consumer that is gone, and one that has moved to another address
+    interval: 1m
+    input_series:
+      - { series: 'waybill_source_events_total{instance="a",source="gone"}', values: 7x10 stale }
+      - { series: 'waybill_source_up{instance="a",source="gone"}', values: 1x10 stale }
+      - { series: 'waybill_source_events_total{instance="b",source="moved"}', values: 7x10 stale }
+      - { series: 'waybill_source_up{instance="c",source="moved"}', values: _x12 1x20 }
+    alert_rule_test:
+      - { eval_time: 15m, alertname: WaybillSourceDown }
+      - eval_time: 17m
+        alertname: WaybillSourceDown
+        exp_alerts:
+          - exp_labels: { severity: warning, source: gone }
+            exp_annotations:
+              summary: "The source gone is down"
+              action: "`waybill who` says whether its consumer runs, and gives the last error."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillsourcedown
+
+  - name: a route of which some addresses are down
+    interval: 1m
+    input_series:
+      - { series: 'waybill_endpoints_paused{instance="a",route="hook"}', values: 2x30 }
+      - { series: 'waybill_destination_up{instance="a",route="hook"}', values: 0x10 1x20 }
+      - { series: 'waybill_route_backlog_events{instance="a",route="hook"}', values: 5x20 0x10 }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: WaybillEndpointsDown }
+      - { eval_time: 25m, alertname: WaybillEndpointsDown }
+      - eval_time: 17m
+        alertname: WaybillEndpointsDown
+        exp_alerts:
+          - exp_labels: { severity: warning, route: hook }
+            exp_annotations:
+              summary: "2 addresses of hook are down"
+              action: "`waybill stats` names them, with their last errors."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillendpointsdown
 
   - name: a source that lost messages just now, not long ago
     interval: 1m
