@@ -222,6 +222,8 @@ class Books(Watched):
 class Monitoring(Watched):
     """The alerts and the board in tools/packaging/monitoring ask for what there is."""
 
+    scraped = None  # Two tests share the result of pages().
+
     def expressions(self):
         """Each with the labels that the text beside it names."""
         board = json.loads((MONITORING / "grafana.json").read_text())
@@ -238,6 +240,8 @@ class Monitoring(Watched):
 
     def pages(self):
         """The page of each verb, after all that can happen has happened."""
+        if Monitoring.scraped:
+            return Monitoring.scraped
         store = "sqlite:events.db?max_events=1000000&max_bytes=1GiB"
         source = f"nats://127.0.0.1:{free_port()}/x"
         if self.world.waybill("consume", source, "--check", status=None).returncode != 0:
@@ -263,7 +267,8 @@ class Monitoring(Watched):
                                                         "events_fenced", "events_rejected", "leases_recovered")}
         eventually(lambda: counted <= {name for name, labels, value in samples(get(ports["relay"], "/metrics")[1])
                                        if value > 0})
-        return {verb: get(port, "/metrics")[1] for verb, port in ports.items()}
+        Monitoring.scraped = {verb: get(port, "/metrics")[1] for verb, port in ports.items()}
+        return Monitoring.scraped
 
     @staticmethod
     def labels_in(pages):
