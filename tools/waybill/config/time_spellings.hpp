@@ -8,8 +8,8 @@
 
 namespace waybill::cli {
 
-/// What input::calendar_time() reads; Unix time in seconds or milliseconds; `now`, `today`, `yesterday`; a duration,
-/// for so long ago. nullopt for anything else.
+/// Reads what input::calendar_time() reads, `now`, `today`, `yesterday`, or a duration, which means so long ago.
+/// Returns nullopt for anything else.
 [[nodiscard]] std::optional<Timestamp> read_time(const std::string& text, Timestamp now);
 
 }  // namespace waybill::cli

@@ -16,7 +16,7 @@ constexpr std::array kDateFormats{"%Y-%m-%d",  "%Y/%m/%d", "%Y.%m.%d",          
                                   "%b %d, %Y", "%b %d %Y", "%a %b %d %T utc %Y"};
 constexpr std::array kClockFormats{"t%T", "t%R", " %I:%M:%S %p", " %I:%M %p", " %T", " %R", "t%H%M%S"};
 
-/// Moves `text` behind what fits; changes nothing when it doesn't.
+/// Moves `text` past the fields of `format`, or changes nothing if they do not fit.
 bool read_fields(const char*& text, const char* format, std::tm& fields) {
   std::tm read = fields;
   const char* end = ::strptime(text, format, &read);
@@ -26,7 +26,7 @@ bool read_fields(const char*& text, const char* format, std::tm& fields) {
   return true;
 }
 
-/// As RFC 3339 has it, which judges the result.
+/// Returns the zone in the form of RFC 3339. Whether it is valid is left to parse_time().
 std::string offset_of(std::string zone) {
   std::erase(zone, ' ');
   if (zone.starts_with("utc") || zone.starts_with("gmt")) zone.erase(0, 3);
@@ -38,12 +38,24 @@ std::string offset_of(std::string zone) {
   return zone;
 }
 
+/// From 2001 to 2286, the number of digits tells seconds, milliseconds and microseconds apart.
+std::optional<Timestamp> unix_time(std::string text) {
+  if (text.starts_with("/date(") && text.ends_with(")/")) text = text.substr(6, text.size() - 8);  // PowerShell 5
+  // Behind the @ of date(1), fewer digits are seconds too.
+  if (text.starts_with('@') && text.size() > 1) text.replace(0, 1, 11 - std::min<std::size_t>(text.size(), 11), '0');
+  const std::size_t digits = std::strspn(text.c_str(), kDigits);
+  if (digits != text.size() || (digits != 10 && digits != 13 && digits != 16)) return std::nullopt;
+  text.resize(16, '0');
+  return Timestamp{Duration{std::stoll(text)}};
+}
+
 }  // namespace
 
 std::optional<CalendarTime> calendar_time(std::string text) {
   for (char& c : text)
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   if (text.find('\0') != std::string::npos) return std::nullopt;
+  if (const auto time = unix_time(text)) return CalendarTime{*time, true};
   std::tm fields{};
   const char* left = text.c_str();
   const auto fits = [&](const char* format) { return read_fields(left, format, fields); };

@@ -9,9 +9,13 @@
 namespace waybill::input {
 namespace {
 
+struct TooMuchInflated : FormError {
+  using FormError::FormError;
+};
+
 class Inflating final : public ISource {
  public:
-  Inflating(ISource& packed, Wrapper wrapper) : packed_(packed) {
+  Inflating(ISource& packed, Wrapper wrapper, std::size_t& allowance) : packed_(packed), allowance_(allowance) {
     const int bits = wrapper == Wrapper::gzip ? MAX_WBITS + 16 : wrapper == Wrapper::zlib ? MAX_WBITS : -MAX_WBITS;
     if (inflateInit2(&stream_, bits) != Z_OK) throw std::bad_alloc();
   }
@@ -34,11 +38,16 @@ class Inflating final : public ISource {
         throw FormError(std::string{"the gzip data is "} + (status_ == Z_BUF_ERROR ? "cut short" : "damaged") +
                         "; copy or compress the file again");
     }
-    return {plain_.data(), plain_.size() - stream_.avail_out};
+    const std::size_t size = plain_.size() - stream_.avail_out;
+    if (size > allowance_)
+      throw TooMuchInflated("the gzip data has a line far longer than any event; remove that line");
+    allowance_ -= size;
+    return {plain_.data(), size};
   }
 
  private:
   ISource& packed_;
+  std::size_t& allowance_;
   z_stream stream_{};
   int status_{Z_OK};
   std::array<char, 16U << 10> plain_{};
@@ -46,17 +55,18 @@ class Inflating final : public ISource {
 
 }  // namespace
 
-std::unique_ptr<ISource> inflating(ISource& packed, Wrapper wrapper) {
-  return std::make_unique<Inflating>(packed, wrapper);
+std::unique_ptr<ISource> inflating(ISource& packed, Wrapper wrapper, std::size_t& allowance) {
+  return std::make_unique<Inflating>(packed, wrapper, allowance);
 }
 
 std::optional<std::string> inflated(std::string_view packed, Wrapper wrapper, std::size_t most) {
   MemorySource bytes{packed};
-  Inflating source{bytes, wrapper};
+  Inflating source{bytes, wrapper, most};
   std::string plain;
-  for (std::string_view piece = source.read(); !piece.empty(); piece = source.read()) {
-    if (piece.size() > most - plain.size()) return std::nullopt;
-    plain += piece;
+  try {
+    for (std::string_view piece = source.read(); !piece.empty(); piece = source.read()) plain += piece;
+  } catch (const TooMuchInflated&) {
+    return std::nullopt;
   }
   return plain;
 }

@@ -98,7 +98,7 @@ bool has_blank_end(std::string_view text) {
 EventReader::EventReader(ISource& source, ReadOptions options)
     : options_(std::move(options)), bytes_(source), cloudevents_(options_.format == Format::cloudevents) {
   if (!options_.live) {
-    if (text_->holds(kGzipMark)) read_through(inflating(*text_, Wrapper::gzip));
+    if (text_->holds(kGzipMark)) read_through(inflating(*text_, Wrapper::gzip, allowance_));
     if (auto decoded = decoding(*text_, options_.encoding)) read_through(std::move(decoded));
     framing_ = table_framing(*text_, options_);
     is_lines_ = stages_.empty() && !framing_ && !opens_array(*text_);
@@ -113,12 +113,18 @@ void EventReader::read_through(std::unique_ptr<ISource> stage) {
   stages_.push_back(std::move(window));
 }
 
+std::optional<Record> EventReader::next_record() {
+  std::optional<Record> record = framing_->next();
+  if (record && !record->text.empty()) allowance_ = most_inflated_;
+  return record;
+}
+
 void EventReader::check_encoding(const Record& record) const {
   if (record.check_utf8 && !options_.live && options_.encoding.empty()) require_utf8(record.text, record.place.line);
 }
 
 void EventReader::check() {
-  while (const auto record = framing_->next()) check_encoding(*record);
+  while (const auto record = next_record()) check_encoding(*record);
 }
 
 // A clean record is parsed once; only one that is refused as it stands is looked at more closely.
@@ -157,7 +163,7 @@ void EventReader::inspect(NewEvent& event, Warnings& warnings) const {
 
 std::optional<Item> EventReader::next() {
   std::optional<Item> item;
-  auto record = framing_->next();
+  auto record = next_record();
   if (!record) return item;
   item.emplace().place = record->place;
   item->bytes = record->text.size();

@@ -57,7 +57,7 @@ class JsonFraming final : public IFraming {
   }
 
   [[nodiscard]] std::string too_long() const {
-    return "longer than " + std::to_string(options_.max_record) + " bytes: no event within the payload limit is";
+    return "longer than " + std::to_string(options_.max_record) + " bytes, which is more than the payload limit allows";
   }
 
   /// False at the end.

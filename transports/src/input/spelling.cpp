@@ -18,7 +18,7 @@ std::size_t leading_digits(std::string_view text) {
   return std::min(text.find_first_not_of("0123456789"), text.size());
 }
 
-/// Without a fraction of zeros. A number with a fraction has been a double, which keeps 15 digits.
+/// Removes a fraction of zeros. A number with a fraction has been a double, which keeps 15 digits.
 std::optional<std::string> whole_number(std::string_view text) {
   const std::size_t sign = text.starts_with('-') ? 1 : 0;
   const std::size_t digits = leading_digits(text.substr(sign));
@@ -30,7 +30,7 @@ std::optional<std::string> whole_number(std::string_view text) {
   return std::string{text.substr(0, sign + digits)};
 }
 
-/// As `5E+00`, which a spreadsheet makes of a count.
+/// Reads a number such as `5E+00`, which a spreadsheet makes of a count.
 std::optional<std::string> scientific_count(std::string_view text) {
   double value = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), value, std::chars_format::scientific);
@@ -39,35 +39,18 @@ std::optional<std::string> scientific_count(std::string_view text) {
   return std::to_string(static_cast<std::int64_t>(value));
 }
 
-/// Seconds, milliseconds or microseconds since 1970: from 2001 to 2286 their digits tell them apart.
-std::optional<Timestamp> counted_time(std::string text) {
-  if (text.starts_with("/Date(") && text.ends_with(")/")) text = text.substr(6, text.size() - 8);  // PowerShell 5
-  const std::size_t digits = leading_digits(text);
-  if (digits != text.size() || (digits != 10 && digits != 13 && digits != 16)) return std::nullopt;
-  text.resize(16, '0');
-  return Timestamp{Duration{std::stoll(text)}};
-}
-
-std::optional<Timestamp> written_time(const std::string& text, Warnings& warnings) {
-  const std::optional<CalendarTime> written = calendar_time(text);
-  if (!written) return std::nullopt;
-  if (!written->has_zone)
-    warnings.emplace_back("a time without a zone is read as UTC; add Z or an offset such as +01:00");
-  return written->time;
-}
-
-/// As `01/02/2026` or `1.2.26 17:38`.
+/// Recognises `01/02/2026` or `1.2.26 17:38`.
 bool is_regional_date(std::string_view text) {
   const std::size_t digits = leading_digits(text);
   return (digits == 1 || digits == 2) && text.size() >= 6 && text.find_first_of("/.-") == digits;
 }
 
-/// As `46356` or `46356.73`: days since 1900, or since 1904.
+/// Recognises `46356` or `46356.73`, which are a spreadsheet's days since 1900 or 1904.
 bool is_count_of_days(std::string_view text) {
   return leading_digits(text) == 5 && text.find_first_not_of("0123456789.,") == std::string_view::npos;
 }
 
-/// `30/11/2026 17:38` and `11/30/2026 17:38` as `2026-11-30 17:38`; nullopt where day and month could be swapped.
+/// Turns `30/11/2026` and `11/30/2026` into `2026-11-30`. Returns nullopt if day and month could be swapped.
 std::optional<std::string> with_year_first(const std::string& date) {
   int first = 0;
   int second = 0;
@@ -128,9 +111,10 @@ std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& w
   const std::string text = json.starts_with('"') ? json_unquote(json) : given;
   if (text.empty()) return "null";
   if (kind == Kind::number) return whole_number(text).value_or(scientific_count(text).value_or(given));
-  std::optional<Timestamp> time = counted_time(text);
-  if (!time) time = written_time(text, warnings);
-  return time ? json_string(format_time(*time)) : given;
+  const std::optional<CalendarTime> written = calendar_time(text);
+  if (written && !written->has_zone)
+    warnings.emplace_back("a time without a zone is read as UTC; add Z or an offset such as +01:00");
+  return written ? json_string(format_time(written->time)) : given;
 }
 
 std::optional<std::string> time_cell(const std::string& cell) {

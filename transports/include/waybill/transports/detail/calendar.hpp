@@ -10,12 +10,12 @@ namespace waybill::input {
 
 struct CalendarTime {
   Timestamp time;
-  bool has_zone{false};  ///< else it was read as UTC
+  bool has_zone{false};  ///< A time without a zone is read as UTC.
 };
 
-/// A date (`2026-11-30`, `2026/11/30`, `20261130`, `30.11.2026`, `30 Nov 2026`, `Nov 30, 2026`), perhaps with a time of
-/// day and an offset; the forms of HTTP and `date -u`. In any letter case. nullopt for anything else, and for what
-/// people read in several ways: `01/02/2026`, `CST`.
+/// Reads a date (`2026-11-30`, `2026/11/30`, `20261130`, `30.11.2026`, `30 Nov 2026`, `Nov 30, 2026`) with an optional
+/// time and offset, the forms of HTTP and `date -u`, or a Unix time in seconds, milliseconds or microseconds. Letter
+/// case is ignored. Returns nullopt for anything else, and for what is ambiguous, such as `01/02/2026` or `CST`.
 [[nodiscard]] std::optional<CalendarTime> calendar_time(std::string text);
 
 }  // namespace waybill::input

@@ -39,11 +39,15 @@ class EventReader {
 
  private:
   void read_through(std::unique_ptr<ISource> stage);
+  [[nodiscard]] std::optional<Record> next_record();
   void check_encoding(const Record& record) const;
   [[nodiscard]] NewEvent parse(Record& record);
   void inspect(NewEvent& event, Warnings& warnings) const;
 
   ReadOptions options_;
+  /// A small gzip file can inflate to gigabytes, so only this much is inflated in search of the next record that fits.
+  const std::size_t most_inflated_{4 * options_.max_record + (16U << 20)};
+  std::size_t allowance_{most_inflated_};
   Window bytes_;
   std::vector<std::unique_ptr<ISource>> stages_;
   Window* text_{&bytes_};  ///< behind the last stage

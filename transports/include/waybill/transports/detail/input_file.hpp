@@ -17,7 +17,7 @@ class InputFile final : private ISource {
   /// `-` is standard input.
   explicit InputFile(const std::string& path);
 
-  /// Once. The reader borrows this. Throws FormError.
+  /// Call it once. The reader borrows this object. Throws FormError.
   [[nodiscard]] std::unique_ptr<EventReader> events(ReadOptions options);
 
  private:
@@ -32,11 +32,11 @@ class InputFile final : private ISource {
   void spool();
   void rewind();
 
-  File file_;  ///< nullptr: standard input
+  File file_;  ///< It is nullptr for standard input.
   int fd_;
-  std::int64_t start_{-1};  ///< -1: it can't be read again
+  std::int64_t start_{-1};  ///< It is -1 if the input can't be read again.
   bool ended_{false};
-  std::string head_;  ///< what a pipe gave first
+  std::string head_;  ///< It keeps the first bytes of a pipe.
   std::size_t head_read_{0};
   std::string piece_ = std::string(kPieceBytes, '\0');
 };
