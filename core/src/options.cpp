@@ -10,6 +10,7 @@
 
 #include "secret.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {
@@ -30,8 +31,8 @@ std::optional<std::int64_t> parse_integer(std::string_view text) {
 }
 
 std::optional<bool> parse_boolean(std::string_view text) {
-  if (text == "yes" || text == "true" || text == "on" || text == "1") return true;
-  if (text == "no" || text == "false" || text == "off" || text == "0") return false;
+  if (!detail::find_choice(text, "yes|true|on|1").empty()) return true;
+  if (!detail::find_choice(text, "no|false|off|0").empty()) return false;
   return std::nullopt;
 }
 
@@ -44,15 +45,6 @@ bool within(const std::string& range, const std::optional<Value>& value,
   const std::optional<Value> low = parse(std::string_view{range}.substr(0, dots));
   const std::optional<Value> high = parse(std::string_view{range}.substr(dots + 2));
   return (!low || *value >= *low) && (!high || *value <= *high);
-}
-
-bool is_choice(std::string_view choices, std::string_view value) {
-  while (true) {
-    const std::size_t bar = choices.find('|');
-    if (choices.substr(0, bar) == value) return true;
-    if (bar == std::string_view::npos) return false;
-    choices.remove_prefix(bar + 1);
-  }
 }
 
 bool fits(const OptionSpec& spec, const std::string& value) {
@@ -69,7 +61,7 @@ bool fits(const OptionSpec& spec, const std::string& value) {
     case OptionType::boolean:
       return parse_boolean(value).has_value();
     case OptionType::choice:
-      return is_choice(spec.choices, value);
+      return !detail::find_choice(value, spec.choices).empty();
   }
   return false;
 }
@@ -163,7 +155,7 @@ Options::Options(const Url& url, std::span<const OptionSpec> specs) : specs_(spe
     if (spec == specs_.end()) throw ConfigError(unknown_option(url, key, specs_));
     if (!fits(*spec, value)) throw ConfigError(bad_value(url, *spec, value, specs_));
     const auto index = static_cast<std::size_t>(spec - specs_.begin());
-    values_[index] = value;
+    values_[index] = spec->type == OptionType::choice ? detail::find_choice(value, spec->choices) : value;
     given_[index] = true;
   }
 }

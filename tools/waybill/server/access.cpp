@@ -10,6 +10,7 @@
 #include <optional>
 #include <sstream>
 
+#include "waybill/detail/choice.hpp"
 #include "waybill/error.hpp"
 #include "waybill/text_file.hpp"
 #include "waybill/url.hpp"
@@ -21,7 +22,7 @@ constexpr std::size_t kShortestToken = 16;
 
 std::optional<Role> role_named(const std::string& name) {
   for (const Role role : {Role::read, Role::ingest, Role::operate, Role::manage})
-    if (name == to_string(role)) return role;
+    if (!detail::find_choice(name, to_string(role)).empty()) return role;
   return std::nullopt;
 }
 
@@ -31,7 +32,7 @@ std::array<unsigned char, 32> digest_of(std::string_view token) {
   return digest;
 }
 
-/// Without the port.
+/// Returns the host without its port, or an empty text if it is not valid.
 std::string host_of(std::string_view authority) {
   try {
     return Url::parse("http://" + std::string{authority}).host;
@@ -40,16 +41,18 @@ std::string host_of(std::string_view authority) {
   }
 }
 
-/// A page that a browser got elsewhere may send requests here, and read the answers where a name of its own leads here.
-bool is_from_elsewhere(const HttpRequest& request) {
-  if (!is_this_machine(host_of(request.header("Host")))) return true;
+/// Returns why a request without a token is refused, or nullptr. Another site's page can make a browser send requests
+/// here, and can read the answers if the site's name resolves to this machine (DNS rebinding).
+const char* foreign_cause(const HttpRequest& request) {
+  if (!is_this_machine(host_of(request.header("Host")))) return "the Host header is not localhost or 127.0.0.1";
   const std::string_view site = request.header("Sec-Fetch-Site");
-  if (!site.empty() && site != "same-origin" && site != "none") return true;
+  if (!site.empty() && site != "same-origin" && site != "none") return "the request comes from another site's page";
   const std::string_view origin = request.header("Origin");
-  return !origin.empty() && !origin.ends_with("//" + std::string{request.header("Host")});
+  if (origin.empty() || origin.ends_with("//" + std::string{request.header("Host")})) return nullptr;
+  return "the Origin header differs from the Host header";
 }
 
-/// Empty when there is none. A scheme has any letter case, and any number of blanks behind it (RFC 9110, 11.1, 11.4).
+/// Returns an empty view if there is none. RFC 9110 allows any letter case, and several spaces after the scheme.
 std::string_view bearer_token(std::string_view header) {
   constexpr std::string_view kScheme = "Bearer ";
   header = header.substr(0, header.find_last_not_of(" \t") + 1);
@@ -73,17 +76,8 @@ bool Caller::may(Role needed) const noexcept {
 bool is_this_machine(std::string_view host) { return host == "localhost" || host == "127.0.0.1" || host == "::1"; }
 
 std::string_view to_string(Role role) {
-  switch (role) {
-    case Role::read:
-      return "read";
-    case Role::ingest:
-      return "ingest";
-    case Role::manage:
-      return "manage";
-    case Role::operate:
-      break;
-  }
-  return "operate";
+  constexpr std::array<std::string_view, 4> kNames{"read", "ingest", "operate", "manage"};
+  return kNames.at(static_cast<std::size_t>(role));
 }
 
 HttpResponse error_response(unsigned status, const std::string& code, const std::string& message) {
@@ -123,17 +117,23 @@ Access Access::from_text(const std::string& text, const std::string& path) {
 
 std::variant<Caller, HttpResponse> Access::check(const HttpRequest& request, Role needed) const {
   if (tokens_.empty()) {
-    if (is_from_elsewhere(request))
-      return error_response(403, "foreign_origin", "without tokens only this machine is answered, by its own pages");
+    if (const char* cause = foreign_cause(request))
+      return error_response(403, "foreign_origin",
+                            std::string{cause} +
+                                ", which a server without tokens refuses; start it with --tokens FILE, or set up the "
+                                "proxy as the manual does in serve.md, 'Behind a reverse proxy'");
     return Caller{"local", Role::operate, true};
   }
-  const Digest given = digest_of(bearer_token(request.header("Authorization")));
+  // A proxy that asks for a password needs the Authorization header for itself.
+  const std::string_view own = request.header("Waybill-Token");
+  const Digest given = digest_of(own.empty() ? bearer_token(request.header("Authorization")) : own);
   const Caller* caller = nullptr;
-  for (const Token& token : tokens_)  // all of them, so that the time tells nothing
+  for (const Token& token : tokens_)  // All are compared, so that the time taken reveals nothing.
     if (::CRYPTO_memcmp(given.data(), token.digest.data(), given.size()) == 0) caller = &token.caller;
   if (caller == nullptr) {
-    HttpResponse response =
-        error_response(401, "no_token", "say Authorization: Bearer TOKEN with a token that is known");
+    HttpResponse response = error_response(401, "no_token",
+                                           "send a known token as Authorization: Bearer TOKEN, or as Waybill-Token: "
+                                           "TOKEN if a proxy uses Authorization for its password");
     response.headers.emplace_back("WWW-Authenticate", "Bearer");
     return response;
   }

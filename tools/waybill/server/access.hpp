@@ -1,5 +1,5 @@
 #pragma once
-// Who may ask a server for what.
+// Decides who may ask a server for what.
 
 #include <array>
 #include <string>
@@ -18,16 +18,16 @@ enum class Role {
   manage,   ///< look, and manage subscriptions
 };
 
-/// As a file of tokens names it.
+/// Returns the name that a token file uses.
 [[nodiscard]] std::string_view to_string(Role role);
 
-/// Whether a host is `localhost`, 127.0.0.1 or ::1.
+/// Returns whether a host is `localhost`, 127.0.0.1 or ::1.
 [[nodiscard]] bool is_this_machine(std::string_view host);
 
 struct Caller {
   std::string name;
   Role role{Role::read};
-  bool is_local{false};  ///< of a server without tokens, which lets it do everything
+  bool is_local{false};  ///< The server has no tokens, so this caller may do everything.
 
   [[nodiscard]] bool may(Role needed) const noexcept;
 };
@@ -43,7 +43,7 @@ class Access {
   [[nodiscard]] static Access from_text(const std::string& text, const std::string& path);
   [[nodiscard]] static Access from_file(const std::string& path);
 
-  /// The caller, or the answer that refuses it: 401 without a known token, 403 without the role.
+  /// Returns the caller, or the answer that refuses it: 401 without a known token, 403 without the role.
   [[nodiscard]] std::variant<Caller, HttpResponse> check(const HttpRequest& request, Role needed) const;
   [[nodiscard]] bool needs_token() const noexcept { return !tokens_.empty(); }
 
