@@ -49,7 +49,7 @@ Config read_config(std::string_view text) {
   cli::add_duration(app, "--lease", config.lease, "", {kShortestLease});
   const std::vector<cli::VerbNames> known{{"relay", cli::option_names(app)}, {"stats", {"daily"}}};
   const TextFile file(text);
-  cli::apply_config(file.path(), {"relay", "", nullptr}, known, app, config.common);
+  cli::apply_config(file.path(), {"", "relay", "", nullptr}, known, app, config.common);
   return config;
 }
 

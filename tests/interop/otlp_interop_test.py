@@ -217,11 +217,23 @@ class Export(unittest.TestCase):
         self.environment["OTEL_EXPORTER_OTLP_ENDPOINT"] = self.receiver.url
         self.put(event(1), WAYBILL_OTLP="")
         self.put(event(2), OTEL_SDK_DISABLED="true")
-        for bad in ({"WAYBILL_OTLP": self.receiver.url[7:]}, {"WAYBILL_OTLP": self.receiver.url + "/v1/traces"},
-                    {"WAYBILL_OTLP": "env", "OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, {"OTEL_TRACES_SAMPLER": "some"},
-                    {"OTEL_EXPORTER_OTLP_HEADERS": "key=hunter2%0D%0Aa:b"}, {"OTEL_BSP_MAX_QUEUE_SIZE": "nan"}):
-            self.assertNotIn("hunter2", self.drain(WAYBILL_CHECK="true", status=2, **bad).stderr)
+        for bad in ({"WAYBILL_OTLP": self.receiver.url[7:]}, {"WAYBILL_OTLP": self.receiver.url + "/v1/traces"}):
+            self.drain(WAYBILL_CHECK="true", status=2, **bad)
         self.assertEqual(self.receiver.requests, [])
+
+    def test_an_invalid_variable_is_one_warning_and_its_default(self):
+        invalid = {"EXPORTER_OTLP_PROTOCOL": "grpc", "TRACES_SAMPLER": "xray", "BSP_MAX_QUEUE_SIZE": "nan",
+                   "EXPORTER_OTLP_HEADERS": "key=hunter2%0D%0Aa:b", "RESOURCE_ATTRIBUTES": "a", "SDK_DISABLED": "1",
+                   "EXPORTER_OTLP_CERTIFICATE": "gone.pem", "BSP_SCHEDULE_DELAY": "5s", "TRACES_EXPORTER": "zipkin",
+                   "METRIC_EXPORT_INTERVAL": "-1", "EXPORTER_OTLP_METRICS_ENDPOINT": "collector"}
+        said = self.put(event(1), WAYBILL_OTLP="env", OTEL_EXPORTER_OTLP_ENDPOINT=self.receiver.url,
+                        **{f"OTEL_{name}": value for name, value in invalid.items()}).stderr
+        self.assertEqual(sorted(re.findall(r"warning OTEL_(\w+) is ignored", said)), sorted(invalid))
+        self.assertNotIn("hunter2", said)
+        self.assertEqual(len(self.receiver.requests), 1)
+        valid = {"OTEL_EXPORTER_OTLP_TIMEOUT": "0", "OTEL_TRACES_SAMPLER": "ALWAYS_OFF"}
+        self.assertNotIn("warning", self.put(event(2), **valid).stderr)
+        self.assertEqual(len(self.receiver.requests), 1)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ if(NOT (WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_HTTP))
   list(FILTER tests EXCLUDE REGEX "/(description|manage|manage_api|outage|webhook)_test\\.py$")
 endif()
 if(WAYBILL_SANITIZE MATCHES "thread")  # these are about texts, files and options, asked for one at a time
-  list(FILTER tests EXCLUDE REGEX "/(backup|check|description|environment|forms|input|search|signature|text|wear)_test\\.py$")
+  list(FILTER tests EXCLUDE REGEX "/(backup|check|description|environment|forms|input|search|signature|text|usage|wear)_test\\.py$")
 endif()
 foreach(test IN LISTS tests)
   get_filename_component(name "${test}" NAME_WE)

@@ -47,7 +47,8 @@ class Environment(DaemonTest):
         others = {f"{service}{name}": "tcp://127.0.0.1:1" for service in ("", "RELAY_", "STORE_")
                   for name in ("PORT", "SERVICE_HOST", "SERVICE_PORT", "PORT_8080_TCP", "PORT_8080_TCP_ADDR")}
         done = self.waybill("relay", "--check", "--quiet", TO="stdout:", WORKER="2", RETRY_BATCH="2", **others)
-        self.assertRegex(done.stderr, r"\A\S+ warning WAYBILL_WORKER is no setting; did you mean WAYBILL_WORKERS\?\n\Z")
+        self.assertRegex(done.stderr,
+                         r"\A\S+ warning WAYBILL_WORKER is not a setting; did you mean WAYBILL_WORKERS\?\n\Z")
 
     def test_what_a_service_or_its_program_has_does_not_steer_other_verbs(self):
         self.world.put([event(1, 1), event(2, 2)])

@@ -8,9 +8,11 @@ add_executable(waybill_command
   config/config_file.cpp
   config/environment.cpp
   config/filter.cpp
+  config/help.cpp
   config/route_arguments.cpp
   config/store_list.cpp
   config/time_spellings.cpp
+  config/toml_text.cpp
   config/warnings.cpp
   daemon/daemon.cpp
   daemon/listen_check.cpp

@@ -9,16 +9,17 @@
 #include <cstdio>
 #include <utility>
 
+#include "config/arguments.hpp"
 #include "config/command_line.hpp"
 #include "config/config_file.hpp"
 #include "config/environment.hpp"
+#include "config/help.hpp"
 #include "config/warnings.hpp"
 #include "daemon/reload.hpp"
 #include "output/text.hpp"
 #include "process_memory.hpp"
 #include "session.hpp"
 #include "verb.hpp"
-#include "verbs/backup.hpp"
 #include "verbs/control.hpp"
 #include "verbs/subscriptions.hpp"
 #include "waybill/options.hpp"
@@ -26,44 +27,54 @@
 namespace waybill::cli {
 namespace {
 
+constexpr std::string_view kSetUp = "Set up";
+constexpr std::string_view kTakeIn = "Take events in";
+constexpr std::string_view kDeliver = "Deliver";
+constexpr std::string_view kInspect = "Inspect";
+constexpr std::string_view kIntervene = "Intervene";
+constexpr std::string_view kMaintain = "Maintain";
+constexpr std::string_view kReference = "Reference";
+
 constexpr auto kVerbs = std::to_array<Verb>({
-    {"init", "creates the tables, or brings them up to date", define_init},
-    {"put", "puts events in, one JSON object a line", define_put},
-    {"consume", "takes the messages of a broker into the store, each once", define_consume},
-    {"relay", "delivers events to their destinations", define_relay},
-    {"work", "runs a program for each message of biz_message_event", define_work},
-    {"list", "lists events by status, topic, type, aggregate, age", define_list},
-    {"show", "shows one event, and what happens to it next", define_show},
-    {"stats", "counts events by status, or by day", define_stats, "relay"},
-    {"retry", "gives failed events a fresh start", define_retry},
-    {"cancel", "gives events up for good", define_cancel},
-    {"pause", "holds a route's events back, in all relays", define_pause, "relay"},
-    {"resume", "lets a paused route deliver again", define_resume, "relay"},
-    {"try", "tries a destination that is down now", define_try, "relay"},
-    {"who", "lists the relays at work, and who holds leases", define_who},
-#ifdef WAYBILL_WITH_SUBSCRIPTIONS
-    {"subscriptions", "adds, changes, lists, pauses, tests and removes subscriptions", define_subscriptions, "relay"},
-    {"replay", "sends past events to one subscription again", define_replay},
+    {kSetUp, "init", "creates the tables, or brings them up to date", define_init},
+#ifdef WAYBILL_WITH_ZMQ
+    {kSetUp, "keygen", "makes keys for ZeroMQ's encryption", define_keygen},
 #endif
-    {"archive", "moves old finished events to the archive table", define_archive},
-    {"purge", "removes old finished events", define_purge},
-    {"rollup", "brings the daily counts up to date", define_rollup},
-    {"backup", "writes the store to a file, while it is in use", define_backup},
-    {"restore", "brings a backup back", define_restore},
+    {kTakeIn, "put", "stores events from a file or a pipe", define_put},
+    {kTakeIn, "consume", "takes the messages of a broker into the store, each once", define_consume},
 #ifdef WAYBILL_WITH_SERVE
-    {"serve", "answers questions about a store, and takes events, over HTTP", define_serve},
+    {kTakeIn, "serve", "takes events over HTTP, and serves the API and the dashboard", define_serve},
 #endif
-    {"check", "backlog, age and dead events against thresholds, for monitoring", define_check, {}, true},
-    {"doctor", "looks for what is wrong with a store", define_doctor, {}, true},
-#ifdef WAYBILL_WITH_BENCH
-    {"bench", "measures a store on this machine", define_bench},
+    {kDeliver, "relay", "delivers events to their destinations", define_relay},
+    {kDeliver, "work", "runs a program for each message of biz_message_event", define_work},
+#ifdef WAYBILL_WITH_SUBSCRIPTIONS
+    {kDeliver, "subscriptions", "adds, changes, lists and removes subscriptions", define_subscriptions, "relay"},
+    {kDeliver, "replay", "sends past events to one subscription again", define_replay},
 #endif
 #ifdef WAYBILL_WITH_ZMQ
-    {"subscribe", "prints the events of a ZeroMQ publisher, without gaps", define_subscribe},
-    {"keygen", "makes keys for ZeroMQ's encryption", define_keygen},
+    {kDeliver, "subscribe", "prints the events of a ZeroMQ publisher, without gaps", define_subscribe},
 #endif
-    {"urls", "lists the stores and transports of this build with their options", define_urls},
-    {"manual", "prints the man page, or the shell's completion", define_manual},
+    {kInspect, "list", "lists events by status, topic, type, aggregate, age", define_list},
+    {kInspect, "show", "shows one event, and what happens to it next", define_show},
+    {kInspect, "stats", "counts events by status, or by day", define_stats, "relay"},
+    {kInspect, "who", "lists the relays at work, and who holds leases", define_who},
+    {kInspect, "check", "compares backlog, age and dead events with thresholds", define_check, {}, true},
+    {kInspect, "doctor", "looks for what is wrong with a store", define_doctor, {}, true},
+    {kIntervene, "retry", "gives failed events a fresh start", define_retry},
+    {kIntervene, "cancel", "gives events up for good", define_cancel},
+    {kIntervene, "pause", "holds back a route or a subscription, in all relays", define_pause, "relay"},
+    {kIntervene, "resume", "lets a paused route or subscription deliver again", define_resume, "relay"},
+    {kIntervene, "try", "tries a destination that is down now", define_try, "relay"},
+    {kMaintain, "archive", "moves old finished events to the archive table", define_archive},
+    {kMaintain, "purge", "removes old finished events", define_purge},
+    {kMaintain, "rollup", "brings the daily counts up to date", define_rollup},
+    {kMaintain, "backup", "writes the store to a file, while it is in use", define_backup},
+    {kMaintain, "restore", "brings a backup back", define_restore},
+#ifdef WAYBILL_WITH_BENCH
+    {kMaintain, "bench", "measures a store on this machine", define_bench},
+#endif
+    {kReference, "urls", "lists the stores and transports of this build with their options", define_urls},
+    {kReference, "manual", "prints the man page, or the shell's completion", define_manual},
 });
 
 /// The verbs that a build may lack, and the CMake switch for each.
@@ -88,13 +99,14 @@ const Verb* find_verb(std::string_view name) {
 }
 
 void print_overview() {
-  print_line("waybill: transactional outbox and event delivery\n\nUsage: waybill VERB [OPTIONS]\n");
+  print_line("waybill: transactional outbox and event delivery\n\nUsage: waybill VERB [OPTIONS]");
+  std::string_view group;
   for (const Verb& verb : kVerbs) {
-    std::string name{verb.name};
-    name.resize(15, ' ');
-    print_line("  " + name + std::string{verb.summary});
+    if (std::exchange(group, verb.group) != verb.group) print_line("\n" + std::string{group} + ":");
+    print(help_entry(std::string{verb.name}, verb.summary, 17));
   }
-  print_line("\n  waybill VERB --help tells more and has examples; waybill --version.\n");
+  print_line(
+      "\n`waybill VERB --help` has the options and examples of a verb. `waybill --version` prints the version.\n");
   print_line(kConventions);
   print_line(R"(
 Example:
@@ -168,10 +180,11 @@ VerbApp make_app(const Verb& verb) {
                std::make_shared<Session>(),
                std::make_shared<CLI::App>(name + ": " + std::string{verb.summary}, name),
                {}};
-  made.app->get_formatter()->column_width(28);
   made.action = verb.define(*made.app, *made.session);
   made.session->add_common_options(*made.app);
-  made.app->set_help_flag("-h,--help", "this text")->group(kCommonGroup);  // last: groups come in the order of use
+  made.app->set_help_flag("-h,--help", "print this text")
+      ->group(kCommonGroup);  // last: groups come in the order of use
+  ignore_case_of_choices(*made.app);
   return made;
 }
 
@@ -196,14 +209,13 @@ std::optional<int> read_options(const Verb& verb, Session& session, CLI::App& ap
     // In one write: a second one fails when `--help | grep -q FLAG` has found its flag.
     static char whole_help[32U << 10U];
     std::setvbuf(stdout, whole_help, _IOFBF, sizeof whole_help);
-    print(app.help());
+    print(help_text(app));
     finish_output();
     return kDone;
   } catch (const CLI::ExtrasError&) {
     return fail(verb, session, kUsage, describe_extras(app));
   } catch (const CLI::ParseError& error) {
-    return fail(verb, session, kUsage,
-                std::string{error.what()} + "; see waybill " + std::string{verb.name} + " --help");
+    return fail(verb, session, kUsage, explain(error) + "; see waybill " + std::string{verb.name} + " --help");
   } catch (const ConfigError& error) {
     return fail(verb, session, kUsage, error.what());
   }
@@ -230,10 +242,10 @@ int run_verb(const Verb& verb, std::vector<std::string> arguments) {
 int unknown_verb(const std::string& name) {
   const std::string near = nearest_name(name, verb_names());
   std::string advice = near.empty() ? "`waybill help` lists them" : "did you mean '" + near + "'?";
-  if (name.starts_with("-")) advice = "flags stand behind the verb, as in: waybill stats --store sqlite:events.db";
+  if (name.starts_with("-")) advice = "flags come after the verb, as in: waybill stats --store sqlite:events.db";
   for (const auto& [verb, option] : kVerbSwitches)
     if (verb == name) advice = "this build leaves it out; build with -D" + std::string{option} + "=ON";
-  std::fprintf(stderr, "waybill: no verb '%s'; %s\n", safe_text(name).c_str(), advice.c_str());
+  std::fprintf(stderr, "waybill: unknown verb '%s'; %s\n", safe_text(name).c_str(), advice.c_str());
   return kUsage;
 }
 

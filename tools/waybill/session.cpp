@@ -3,15 +3,14 @@
 #include <spdlog/logger.h>
 #include <spdlog/sinks/sink.h>
 
-#include <CLI/CLI.hpp>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "config/arguments.hpp"
 #include "config/store_list.hpp"
 #include "otlp/tracing.hpp"
 #include "output/text.hpp"
 #include "waybill/origin.hpp"
-#include "waybill/quoting.hpp"
 #include "waybill/redaction.hpp"
 
 namespace waybill::cli {
@@ -80,21 +79,16 @@ void Session::add_common_options(CLI::App& app) {
                  "the store: sqlite:PATH, mysql://USER@HOST/DATABASE (see `waybill urls`), or the name of a [[store]]")
       ->type_name("URL")
       ->group(kCommonGroup);
-  app.add_option("--config", common.config, "TOML file that may say all that flags say; flags win")
+  app.add_option("--config", common.config, "a TOML file of settings; flags take precedence")
       ->type_name("FILE")
       ->group(kCommonGroup);
-  app.add_flag("--json", common.json, "results as JSON")->group(kCommonGroup);
+  app.add_flag("--json", common.json, "print results as JSON")->group(kCommonGroup);
   app.add_flag("--quiet", common.quiet, "no summary, no progress, only warnings and errors in the log")
       ->group(kCommonGroup);
-  app.add_option("--log-level", common.log_level, "debug, info, warning, error or off")
-      ->type_name("LEVEL")
-      ->check(CLI::IsMember({"debug", "info", "warning", "error", "off"}))
-      ->capture_default_str()
+  add_choice(app, "--log-level", common.log_level, "LEVEL", "debug|info|warning|error|off",
+             "the lowest level that is logged")
       ->group(kCommonGroup);
-  app.add_option("--log-format", common.log_format, "text, or json: one object a line")
-      ->type_name("FORMAT")
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str()
+  add_choice(app, "--log-format", common.log_format, "FORMAT", "text|json", "text, or json for one object a line")
       ->group(kCommonGroup);
 }
 
@@ -108,29 +102,34 @@ void Session::add_otlp_option(CLI::App& app) {
 std::unique_ptr<Observer> Session::observer() const {
   if (common.otlp.empty()) return std::make_unique<Observer>();
 #ifdef WAYBILL_WITH_OTLP
-  return otlp::open_observer(otlp::read_settings(common.otlp), log());
+  return otlp::open_observer(otlp::read_settings(common.otlp, log()), log());
 #else
   throw ConfigError("--otlp: this build has no OpenTelemetry; build with -DWAYBILL_WITH_OTLP=ON");
 #endif
 }
 
 Url Session::store_url() const {
-  if (!common.listed.empty()) throw ConfigError("which store of '" + common.config + "'? Say " + store_choices(common));
+  if (!common.listed.empty())
+    throw ConfigError("'" + common.config + "' lists several stores; choose with " + store_choices(common));
   if (common.store.empty())
     throw ConfigError(
-        "no store given: say --store URL, such as --store sqlite:events.db, or store = \"…\" in --config, or set "
+        "no store is given; use --store URL, such as --store sqlite:events.db, or store = \"…\" in --config, or set "
         "WAYBILL_STORE");
   return Url::parse(common.store);
 }
 
 std::unique_ptr<IEventRepository> Session::open(OpenMode mode) const { return open(store_url(), mode); }
 
-std::unique_ptr<IEventRepository> Session::open(const Url& url, OpenMode mode) const {
+OpenContext Session::open_context(OpenMode mode) const {
   OpenContext context;
   context.mode = mode;
   context.log = log();
   context.table = common.table;
-  return stores.open(url.to_string(), context);
+  return context;
+}
+
+std::unique_ptr<IEventRepository> Session::open(const Url& url, OpenMode mode) const {
+  return stores.open(url.to_string(), open_context(mode));
 }
 
 std::unique_ptr<IEventRepository> Session::open_receiving() const {
@@ -141,17 +140,6 @@ std::unique_ptr<IEventRepository> Session::open_receiving() const {
 
 Store Session::connector(OpenMode mode) const {
   return Store{[this, mode] { return open(mode); }};
-}
-
-Limits Session::store_limits() const {
-  Limits limits;
-  const Url url = store_url();
-  const auto entry = stores.entries().find(url.scheme);
-  if (entry == stores.entries().end()) return limits;  // open() has the message
-  for (const OptionSpec& spec : entry->second.options)
-    if (spec.name == "max_payload")
-      limits.max_payload_bytes = static_cast<std::size_t>(Options{url, entry->second.options}.bytes(spec.name));
-  return limits;
 }
 
 std::string Session::store_name() const { return redact_url(common.store); }
@@ -174,6 +162,10 @@ std::function<void(std::string_view)> Session::debug_log() const {
 
 void Session::tell(const std::string& line) const {
   if (!common.quiet) write_line("info", line);
+}
+
+void Session::pass_check(const std::string& line) const {
+  common.json ? print_line(nlohmann::ordered_json{{"ok", true}, {"message", safe_text(line)}}.dump()) : tell(line);
 }
 
 void Session::complain(std::string_view verb, const std::string& message) const {

@@ -9,7 +9,6 @@
 
 #include "relay/observer.hpp"
 #include "waybill/backends/builtin.hpp"
-#include "waybill/limits.hpp"
 #include "waybill/relay_service.hpp"
 #include "waybill/transports/builtin.hpp"
 
@@ -75,8 +74,8 @@ class Session {
   /// Returns open() as a Store, which the session must outlive.
   [[nodiscard]] Store connector(OpenMode mode) const;
   [[nodiscard]] Url store_url() const;
-  /// As far as its URL says them: a bad event is then told apart before it costs a batch.
-  [[nodiscard]] Limits store_limits() const;
+  /// Returns what a store is opened with: the mode, the log and the [table] of the configuration.
+  [[nodiscard]] OpenContext open_context(OpenMode mode) const;
   /// For messages: without password.
   [[nodiscard]] std::string store_name() const;
   /// To standard error, from the level asked for.
@@ -85,6 +84,8 @@ class Session {
   [[nodiscard]] std::function<void(std::string_view)> debug_log() const;
   /// A line for people on standard error; not with --quiet.
   void tell(const std::string& line) const;
+  /// Ends a --check that has passed: tells `line`, or with --json prints it in an object.
+  void pass_check(const std::string& line) const;
   /// Why the verb ends, on standard error, as a line of the log where that is JSON.
   void complain(std::string_view verb, const std::string& message) const;
 

@@ -30,6 +30,7 @@ plug-ins.)";
 using Action = std::function<int()>;
 
 struct Verb {
+  std::string_view group;  ///< Its heading in the overview and the man page.
   std::string_view name;
   std::string_view summary;
   Action (*define)(CLI::App& app, Session& session);  ///< adds the verb's options; they live as long as the action
@@ -61,6 +62,8 @@ Action define_cancel(CLI::App& app, Session& session);
 Action define_archive(CLI::App& app, Session& session);
 Action define_purge(CLI::App& app, Session& session);
 Action define_rollup(CLI::App& app, Session& session);
+Action define_backup(CLI::App& app, Session& session);
+Action define_restore(CLI::App& app, Session& session);
 Action define_check(CLI::App& app, Session& session);
 Action define_doctor(CLI::App& app, Session& session);
 Action define_serve(CLI::App& app, Session& session);

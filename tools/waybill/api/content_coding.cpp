@@ -1,13 +1,12 @@
 #include "content_coding.hpp"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <optional>
 #include <sstream>
 #include <vector>
 
 #include "server/access.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/transports/detail/compression.hpp"
 
 namespace waybill::cli::api {
@@ -23,9 +22,9 @@ std::optional<std::string> undo_deflate(std::string_view body, std::size_t most)
   }
 }
 
-bool is_word(const std::string& text, const char* word) { return ::strcasecmp(text.c_str(), word) == 0; }
+bool is_word(const std::string& text, const char* words) { return !detail::find_choice(text, words).empty(); }
 
-/// In the order in which they were applied.
+/// Returns the codings in the order in which they were applied.
 std::vector<std::string> codings_of(const server::HttpRequest& request) {
   std::string list;
   for (const auto& [name, value] : request.headers)
@@ -35,7 +34,7 @@ std::vector<std::string> codings_of(const server::HttpRequest& request) {
   std::vector<std::string> codings;
   for (std::string word; words >> word;)
     // Some clients put their character set there.
-    if (!is_word(word, "identity") && !is_word(word, "utf-8") && !is_word(word, "utf8")) codings.push_back(word);
+    if (!is_word(word, "identity|utf-8|utf8")) codings.push_back(word);
   return codings;
 }
 
@@ -54,14 +53,14 @@ std::variant<std::string, server::HttpResponse> decoded_body(const server::HttpR
   if (codings.size() > kMostCodings) return unknown_coding();
   std::string body = request.body;
   for (auto coding = codings.rbegin(); coding != codings.rend(); ++coding) {
-    const bool is_gzip = is_word(*coding, "gzip") || is_word(*coding, "x-gzip");
+    const bool is_gzip = is_word(*coding, "gzip|x-gzip");
     if (!is_gzip && !is_word(*coding, "deflate")) return unknown_coding();
     try {
       auto plain = is_gzip ? input::inflated(body, input::Wrapper::gzip, most) : undo_deflate(body, most);
       if (!plain) return too_long_unpacked();
       body = std::move(*plain);
     } catch (const input::FormError&) {
-      return server::error_response(400, "invalid", "the body is damaged, cut short or no " + *coding);
+      return server::error_response(400, "invalid", "the body is damaged, cut short or not " + *coding);
     }
   }
   return body;

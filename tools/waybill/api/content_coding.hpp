@@ -9,11 +9,11 @@
 
 namespace waybill::cli::api {
 
-/// The body with its Content-Encoding undone, or the refusal: 415 for a coding that is not known, 400 for a body that
+/// Returns the body with its Content-Encoding undone, or the refusal: 415 for an unknown coding, 400 for a body that
 /// is not what it says, 413 as soon as more than `most` bytes have come out.
 [[nodiscard]] std::variant<std::string, server::HttpResponse> decoded_body(const server::HttpRequest& request,
                                                                            std::size_t most);
-/// That 413.
+/// Returns the 413 for a body that is too long when it is decompressed.
 [[nodiscard]] server::HttpResponse too_long_unpacked();
 
 }  // namespace waybill::cli::api

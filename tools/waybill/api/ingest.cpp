@@ -8,8 +8,10 @@
 
 #include "api.hpp"
 #include "content_coding.hpp"
+#include "output/text.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/transports/detail/compression.hpp"
@@ -29,25 +31,17 @@ struct Result {
   std::string message{};
 };
 
-/// ASCII letters only.
-std::string lower(std::string_view text) {
-  std::string result{text};
-  std::transform(result.begin(), result.end(), result.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? c + 32 : c; });
-  return result;
-}
-
 /// The media type in lower case, without parameters.
 std::string type_of(const HttpRequest& request) {
   const std::string_view header = request.header("Content-Type");
-  return lower(header.substr(0, header.find_first_of("; \t")));
+  return folded(header.substr(0, header.find_first_of("; \t")));
 }
 
 /// A parameter of the media type, in lower case; empty when it is not there.
 std::string type_parameter(const HttpRequest& request, const char* name) {
   const std::string_view header = request.header("Content-Type");
   if (header.find(';') == std::string_view::npos) return {};
-  std::string all = lower(header);
+  std::string all = folded(header);
   std::erase_if(all, [](char c) { return c == ' ' || c == '\t' || c == '"'; });
   const std::string key = std::string{";"} + name + "=";
   const std::size_t at = all.find(key);
@@ -55,9 +49,6 @@ std::string type_parameter(const HttpRequest& request, const char* name) {
   all.erase(0, at + key.size());
   return all.substr(0, all.find(';'));
 }
-
-/// Blanks behind a header's value are no part of it.
-std::string_view unpadded(std::string_view header) { return header.substr(0, header.find_last_not_of(" \t") + 1); }
 
 /// Undoes the escapes of CloudEvents' HTTP binding (3.1.3.2): a quoted string first, then %XX.
 std::string attribute_value(const std::string& name, std::string_view header) {
@@ -76,9 +67,9 @@ std::string attribute_value(const std::string& name, std::string_view header) {
 /// Those of binary mode, which are headers.
 std::vector<Attribute> attributes_of(const HttpRequest& request) {
   std::vector<Attribute> attributes;
-  const std::string_view type = unpadded(request.header("Content-Type"));
+  const std::string_view type = detail::trim(request.header("Content-Type"));
   for (const auto& [header, value] : request.headers) {
-    std::string name = lower(header);
+    std::string name = folded(header);
     if (!name.starts_with("ce-") || (name == "ce-datacontenttype" && !type.empty())) continue;
     name.erase(0, 3);
     attributes.emplace_back(name, attribute_value(name, value));
@@ -121,7 +112,7 @@ bool is_gzipped(std::string_view body, const Format& format) {
 HttpResponse unknown_type() {
   std::string types;
   for (const Format& format : kFormats) types.append(types.empty() ? "" : ", ").append(format.type);
-  return error_response(415, "unknown_type", "Content-Type is none of " + types);
+  return error_response(415, "unknown_type", "Content-Type must be one of " + types);
 }
 
 /// nullptr: the content is of no type that is known.
@@ -239,7 +230,7 @@ void read_items(const HttpRequest& request, std::string_view body, const Format&
 }
 
 void note_sender(const HttpRequest& request, input::Item& item) {
-  const std::string_view origin = unpadded(request.header(kOriginHeader));
+  const std::string_view origin = detail::trim(request.header(kOriginHeader));
   if (origin.empty() || is_origin(origin))
     mark_received(item.event, origin);
   else

@@ -11,14 +11,14 @@ namespace waybill::cli {
 class Session;
 
 /// Keeps a copy of main()'s arguments, then overwrites the secrets of their URLs, which `ps` shows to every user.
-/// Once, before any thread starts.
+/// Call it once, before any thread starts.
 void take_arguments(std::span<char*> arguments);
-/// As they were given, the program's name first.
+/// Returns the arguments as they were given, the program's name first.
 [[nodiscard]] const std::vector<std::string>& own_arguments();
-/// False for a value that came from the configuration file.
+/// Returns false for a value that came from the configuration file.
 [[nodiscard]] bool is_among_arguments(std::string_view value);
 
-/// `waybill VERB --store URL`, with --config where there is one: quoted for the shell, without the password.
+/// Returns `waybill VERB --store URL`, with --config if there is one, quoted for the shell, without the password.
 [[nodiscard]] std::string command_for(const Session& session, std::string_view verb);
 
 }  // namespace waybill::cli

@@ -60,30 +60,34 @@ std::string backslashed(std::string_view text, std::string_view special) {
   return escaped;
 }
 
-bool names_file(const CompletedFlag& flag) {
-  return flag.type == "FILE" || flag.type == "PATH" || flag.type == "PROGRAM" || flag.type.starts_with("DIR");
+std::string choice_words(const OptionHelp& flag) { return CLI::detail::find_and_replace(flag.choices, "|", " "); }
+
+bool names_file(const OptionHelp& flag) {
+  return flag.value == "FILE" || flag.value == "PATH" || flag.value == "PROGRAM" || flag.value.starts_with("DIR");
 }
 
-/// After a flag that takes a value only its values, if it has a list of them: else names of files. `verb` is the
-/// beginning of the shell's pattern, with its quote.
-void write_bash_values(std::ostream& out, const std::string& verb, const std::vector<CompletedFlag>& flags) {
-  for (const CompletedFlag& flag : flags)
-    if (!flag.type.empty()) out << "    " << verb << " --" << flag.name << "') words='" << flag.values << "' ;;\n";
+/// After a flag that takes a value, bash offers its choices, or else names of files. `verb` is the beginning of
+/// the shell's pattern, with its quote.
+void write_bash_values(std::ostream& out, const std::string& verb, const std::vector<OptionHelp>& flags) {
+  for (const OptionHelp& flag : flags)
+    if (!flag.value.empty())
+      out << "    " << verb << " --" << flag.name << "') words='" << choice_words(flag) << "' ;;\n";
 }
 
-std::string bash_flags(const std::vector<CompletedFlag>& flags) {
+std::string bash_flags(const std::vector<OptionHelp>& flags) {
   std::string words;
-  for (const CompletedFlag& flag : flags) words += "--" + flag.name + " ";
+  for (const OptionHelp& flag : flags) words += "--" + flag.name + " ";
   return words;
 }
 
-void write_zsh_flags(std::ostream& out, const std::vector<CompletedFlag>& flags) {
-  for (const CompletedFlag& flag : flags) {
-    std::string spec = (flag.repeats ? "*--" : "--") + flag.name + (flag.type.empty() ? "[" : "=[") +
-                       backslashed(flag.help, "[]") + "]";
+void write_zsh_flags(std::ostream& out, const std::vector<OptionHelp>& flags) {
+  for (const OptionHelp& flag : flags) {
+    std::string spec = (flag.repeats ? "*--" : "--") + flag.name + (flag.value.empty() ? "[" : "=[") +
+                       backslashed(flag.text, "[]") + "]";
     const std::string others = names_file(flag) ? "_files" : " ";
-    if (!flag.type.empty())
-      spec += ":" + backslashed(flag.type, ":") + ":" + (flag.values.empty() ? others : "(" + flag.values + ")");
+    if (!flag.value.empty())
+      spec +=
+          ":" + backslashed(flag.value, ":") + ":" + (flag.choices.empty() ? others : "(" + choice_words(flag) + ")");
     std::erase(spec, '`');  // shell_word() would spend a subshell on it
     out << "      " << shell_word(spec) << "\n";
   }
@@ -91,11 +95,11 @@ void write_zsh_flags(std::ostream& out, const std::vector<CompletedFlag>& flags)
 
 std::string fish_word(std::string_view text) { return "'" + backslashed(text, "'") + "'"; }
 
-void write_fish_flags(std::ostream& out, const std::string& condition, const std::vector<CompletedFlag>& flags) {
-  for (const CompletedFlag& flag : flags) {
-    out << "complete -c waybill -n " << fish_word(condition) << " -l " << flag.name << " -d " << fish_word(flag.help);
-    if (!flag.type.empty()) out << (names_file(flag) ? " -rF" : " -x");
-    if (!flag.values.empty()) out << " -a " << fish_word(flag.values);
+void write_fish_flags(std::ostream& out, const std::string& condition, const std::vector<OptionHelp>& flags) {
+  for (const OptionHelp& flag : flags) {
+    out << "complete -c waybill -n " << fish_word(condition) << " -l " << flag.name << " -d " << fish_word(flag.text);
+    if (!flag.value.empty()) out << (names_file(flag) ? " -rF" : " -x");
+    if (!flag.choices.empty()) out << " -a " << fish_word(choice_words(flag));
     out << "\n";
   }
 }

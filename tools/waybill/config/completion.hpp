@@ -1,30 +1,24 @@
 #pragma once
-// What shells complete verbs, flags and their values with.
+// Writes the scripts with which shells complete verbs, flags and their values.
 
 #include <ostream>
 #include <string>
 #include <vector>
 
-namespace waybill::cli {
+#include "config/help.hpp"
 
-struct CompletedFlag {
-  std::string name;  ///< without dashes
-  std::string help;
-  std::string type;    ///< `FILE`; empty: it takes no value
-  std::string values;  ///< between blanks; empty: any
-  bool repeats{false};
-};
+namespace waybill::cli {
 
 struct CompletedVerb {
   std::string name;
   std::string summary;
-  std::vector<CompletedFlag> flags{};
+  std::vector<OptionHelp> flags{};
   bool takes_files{false};
 };
 
 struct Completions {
   std::vector<CompletedVerb> verbs;
-  std::vector<CompletedFlag> common;
+  std::vector<OptionHelp> common;
 };
 
 void write_bash_completion(std::ostream& out, const Completions& all);

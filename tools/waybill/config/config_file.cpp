@@ -1,18 +1,17 @@
 #include "config/config_file.hpp"
 
-#include <toml++/toml.h>
-
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <map>
 #include <sstream>
 
 #include "config/arguments.hpp"
 #include "config/header_options.hpp"
 #include "config/store_list.hpp"
+#include "config/toml_text.hpp"
 #include "daemon/reload.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
 
@@ -42,28 +41,16 @@ const toml::array* sections_at(const toml::table& owner, std::string_view key) {
   return is_list_key(key) && node != nullptr && node->is_array_of_tables() ? node->as_array() : nullptr;
 }
 
-/// It is a label of metrics and a word of commands, and can't be taken for a URL or a flag.
+/// A store's name is a label of metrics and a word of commands, so it must not look like a URL or a flag.
 bool is_store_name(std::string_view name) {
   const auto fits = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.'; };
   return !name.empty() && name.size() <= 64 && name.front() != '-' && std::all_of(name.begin(), name.end(), fits);
 }
 
-std::string explanation_of(const toml::parse_error& error) {
-  const std::string what{error.description()};
-  // Without a line: the parser decodes ahead of where it stands.
-  if (what.find("utf-8") != std::string::npos) return ": its encoding is not known; save it as UTF-8";
-  return ":" + std::to_string(error.source().begin.line) + ": " + what;
-}
-
 class ConfigFile {
  public:
-  ConfigFile(std::string path, std::span<const VerbNames> known) : path_(std::move(path)), known_(known) {
-    try {
-      root_ = toml::parse(read_settings(path_, "--config"));
-    } catch (const toml::parse_error& error) {
-      throw ConfigError(path_ + explanation_of(error));
-    }
-  }
+  ConfigFile(std::string path, std::span<const VerbNames> known)
+      : path_(std::move(path)), known_(known), root_(parse_toml(read_settings(path_, "--config"), path_)) {}
 
   void check_names() const;
   void give(const toml::table* table, CLI::App& app) const;
@@ -75,12 +62,20 @@ class ConfigFile {
   [[nodiscard]] ConfiguredSubscriptions read_subscriptions() const;
 
  private:
+  [[nodiscard]] std::string place_of(const toml::node& node) const {
+    return path_ + ":" + std::to_string(node.source().begin.line);
+  }
   [[noreturn]] void fail(const toml::node& node, const std::string& what) const {
-    throw ConfigError(path_ + ":" + std::to_string(node.source().begin.line) + ": " + what);
+    throw ConfigError(place_of(node) + ": " + what);
+  }
+  /// Runs `read`, and puts the node's place and `prefix` in front of its ConfigError.
+  void at(const toml::node& node, const std::string& prefix, const std::function<void()>& read) const try {
+    read();
+  } catch (const ConfigError& error) {
+    fail(node, prefix + error.what());
   }
   [[noreturn]] void fail_unknown(const toml::node& node, const std::string& what, std::string_view name,
                                  const std::vector<std::string>& candidates) const;
-  [[nodiscard]] const VerbNames* find_verb(std::string_view name) const;
   void check_table(const toml::table& table, const std::string& place, const std::vector<std::string>& names) const;
   [[nodiscard]] std::vector<std::string> values(const toml::node& node) const;
   [[nodiscard]] std::string value(const toml::node& node) const;
@@ -88,7 +83,6 @@ class ConfigFile {
   [[nodiscard]] std::map<std::string, std::string> pairs(const toml::node* node) const;
   void read_status(const toml::node& node, StatusValues& status) const;
   [[nodiscard]] RouteOptions read_route(const toml::table& table) const;
-  void read_header_option(const toml::node& node, const char* key, std::string& url) const;
   [[nodiscard]] ListedStore read_store(const toml::table& table) const;
 
   std::string path_;
@@ -103,11 +97,6 @@ void ConfigFile::fail_unknown(const toml::node& node, const std::string& what, s
                  (near.empty() ? std::string{} : "; did you mean '" + near + "'?"));
 }
 
-const VerbNames* ConfigFile::find_verb(std::string_view name) const {
-  const auto found = std::find_if(known_.begin(), known_.end(), [&](const VerbNames& v) { return v.verb == name; });
-  return found == known_.end() ? nullptr : &*found;
-}
-
 void ConfigFile::check_table(const toml::table& table, const std::string& place,
                              const std::vector<std::string>& names) const {
   for (const auto& [key, node] : table)
@@ -115,7 +104,7 @@ void ConfigFile::check_table(const toml::table& table, const std::string& place,
       fail_unknown(node, "key in " + place, key.str(), names);
 }
 
-/// The whole file, whichever verb runs: a misspelt key must not wait for its verb to be found.
+/// Checks the whole file, whichever verb runs, so that a misspelt key is found at once.
 void ConfigFile::check_names() const {
   std::vector<std::string> verbs;
   std::vector<std::string> everywhere;
@@ -124,15 +113,15 @@ void ConfigFile::check_names() const {
     everywhere.insert(everywhere.end(), verb.options.begin(), verb.options.end());
   }
   for (const auto& [key, node] : root_) {
-    if (key.str() == kTableSection || key.str() == kRouteSection) continue;  // read_…() look at those
+    if (key.str() == kTableSection || key.str() == kRouteSection) continue;  // These are checked when they are read.
     if (sections_at(root_, key.str()) != nullptr) continue;
     if (const std::string name{key.str()}; is_list_key(name) && node.is_table())
       fail(node, std::string{name}.append("s are listed as [[").append(name).append("]], with two brackets"));
     if (const toml::table* table = node.as_table()) {
-      const VerbNames* verb = find_verb(key.str());
-      if (verb == nullptr) fail_unknown(node, "table", key.str(), verbs);
-      if (verb->options.empty()) continue;  // this build leaves the verb out
-      check_table(*table, "[" + std::string{key.str()} + "]", verb->options);
+      const auto index = static_cast<std::size_t>(std::find(verbs.begin(), verbs.end(), key.str()) - verbs.begin());
+      if (index == verbs.size()) fail_unknown(node, "table", key.str(), verbs);
+      if (known_[index].options.empty()) continue;  // This build leaves the verb out.
+      check_table(*table, "[" + verbs[index] + "]", known_[index].options);
     } else if (std::find(everywhere.begin(), everywhere.end(), key.str()) == everywhere.end()) {
       fail_unknown(node, "key", key.str(), everywhere);
     }
@@ -143,7 +132,7 @@ std::string ConfigFile::value(const toml::node& node) const {
   if (const auto text = node.value_exact<std::string>()) return *text;
   if (const auto flag = node.value_exact<bool>()) return *flag ? "true" : "false";
   if (const auto number = node.value_exact<std::int64_t>()) return std::to_string(*number);
-  if (!node.is_table() && !node.is_array()) {  // a float, date or time: as TOML writes it
+  if (!node.is_table() && !node.is_array()) {  // A float, date or time is taken as TOML writes it.
     std::ostringstream out;
     node.visit([&out](const auto& inner) { out << inner; });
     return out.str();
@@ -170,12 +159,7 @@ void ConfigFile::give(const toml::table* table, CLI::App& app) const {
       continue;
     CLI::Option* option = app.get_option_no_throw("--" + std::string{key.str()});
     if (option == nullptr || option->count() > 0 || (table == &root_ && !takes_shared_settings(*option))) continue;
-    try {
-      option->add_result(values(node));
-      option->run_callback();
-    } catch (const CLI::ParseError& error) {
-      fail(node, error.what());
-    }
+    give_values(*option, values(node), place_of(node));
   }
 }
 
@@ -238,68 +222,54 @@ std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const
   read("layout", model.layout);
   if (const toml::node* key = table.get("key")) model.key = values(*key);
   if (const toml::node* existing = table.get("existing")) {
-    model.skip_existing = value(*existing) == "skip";
-    if (!model.skip_existing && value(*existing) != "deliver") fail(*existing, "existing is \"deliver\" or \"skip\"");
+    const std::string_view word = detail::find_choice(value(*existing), "deliver|skip");
+    if (word.empty()) fail(*existing, R"(existing must be "deliver" or "skip")");
+    model.skip_existing = word == "skip";
   }
   model.paths = pairs(table.get("paths"));
   model.constants = pairs(table.get("constants"));
   if (const toml::node* status = table.get("status")) read_status(*status, model.status);
-  try {
-    require_valid(model);
-  } catch (const ConfigError& error) {
-    fail(*node, error.what());
-  }
+  at(*node, "", [&] { require_valid(model); });
   return model;
 }
 
 unsigned worker_count(const std::string& text) {
-  int count = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (error != std::errc{} || end != text.data() + text.size() || count < 1 || count > static_cast<int>(kMostWorkers))
-    throw ConfigError("'" + text + "' is no number of threads from 1 to " + std::to_string(kMostWorkers));
+  std::size_t count = 0;
+  if (const std::string problem = read_count(text, {1, kMostWorkers}, count); !problem.empty())
+    throw ConfigError(problem);
   return static_cast<unsigned>(count);
 }
 
 /// Throws ConfigError for a value that does not fit.
-void set_route_key(RouteOptions& route, std::string_view key, const std::string& value) {
-  if (key == "match")
-    route.pattern = RoutePattern::parse(value);
-  else if (key == "to")
-    route.url = value;
-  else if (key == "workers")
-    route.workers = worker_count(value);
-  else if (key != kHeaderKey && key != kBearerTokenKey)
-    route.policy.set(key, value);
+void set_route_key(RouteOptions& route, std::string_view key, const std::vector<std::string>& values) {
+  const std::string text = key == kHeaderKey ? header_lines(values) : values.front();
+  if (key == "to") {
+    route.url = text;
+  } else if (key == "match") {
+    route.pattern = RoutePattern::parse(text);
+  } else if (key == "workers") {
+    route.workers = worker_count(text);
+  } else if (key == kHeaderKey || key == kBearerTokenKey) {
+    if (Url::parse(route.url).option(key) != nullptr) throw ConfigError("`to` has this option, too; keep one of them");
+    set_url_option(route.url, key, text);
+  } else {
+    route.policy.set(key, text);
+  }
 }
 
 RouteOptions ConfigFile::read_route(const toml::table& table) const {
-  std::vector<std::string> names{"match", "to", "workers", kHeaderKey, kBearerTokenKey};
+  std::vector<std::string> names{"to", "match", "workers", kHeaderKey, kBearerTokenKey};  // `to` precedes its options.
   names.insert(names.end(), DeliveryPolicy::kKeys.begin(), DeliveryPolicy::kKeys.end());
   check_table(table, "[[route]]", names);
+  if (!table.contains("to") || value(*table.get("to")).empty())
+    fail(table, R"(a [[route]] needs a destination: to = "URL", such as to = "stdout:")");
   RouteOptions route;
-  for (const auto& [key, node] : table) {
-    const std::string text = key.str() == kHeaderKey ? "" : value(node);
-    try {
-      set_route_key(route, key.str(), text);
-    } catch (const ConfigError& error) {
-      fail(node, std::string(key.str()) + ": " + error.what());
+  for (const std::string& key : names)
+    if (const toml::node* node = table.get(key)) {
+      const std::vector<std::string> given = key == kHeaderKey ? values(*node) : std::vector{value(*node)};
+      at(*node, key + ": ", [&] { set_route_key(route, key, given); });
     }
-  }
-  if (route.url.empty()) fail(table, "a [[route]] says where: to = \"URL\", such as to = \"stdout:\"");
-  for (const char* key : {kHeaderKey, kBearerTokenKey})
-    if (const toml::node* node = table.get(key)) read_header_option(*node, key, route.url);
   return route;
-}
-
-void ConfigFile::read_header_option(const toml::node& node, const char* key, std::string& url) const {
-  const bool is_list = std::string_view{key} == kHeaderKey;
-  const std::vector<std::string> given = is_list ? values(node) : std::vector{value(node)};
-  try {
-    if (Url::parse(url).option(key) != nullptr) throw ConfigError("`to` has this option, too; keep one of them");
-    set_header_option(url, key, is_list ? header_lines(given) : given.front());
-  } catch (const ConfigError& error) {
-    fail(node, std::string{key} + ": " + error.what());
-  }
 }
 
 std::vector<RouteOptions> ConfigFile::read_routes(const toml::table& owner) const {
@@ -338,11 +308,7 @@ ListedStore ConfigFile::read_store(const toml::table& table) const {
     fail(table, R"(a [[store]] has a name and a URL, such as name = "eu" and url = "sqlite:eu.db")");
   ListedStore store{value(*name), value(*url), read_table(table), read_routes(table), read_sources(table)};
   if (!is_store_name(store.name)) fail(*name, "a store's name is 1 to 64 letters, digits and -._, and no - first");
-  try {
-    (void)Url::parse(store.url);
-  } catch (const ConfigError& error) {
-    fail(*url, error.what());
-  }
+  at(*url, "", [&] { (void)Url::parse(store.url); });
   return store;
 }
 
@@ -360,11 +326,8 @@ ConfiguredSubscriptions ConfigFile::read_subscriptions() const {
                           : number         ? nlohmann::json(*number)
                                            : nlohmann::json(value(inner));
     }
-    try {
-      all.emplace_back(read_subscription(fields), read_subscription_start(fields, SystemClock{}.now()));
-    } catch (const ConfigError& error) {
-      fail(one, error.what());
-    }
+    at(one, "",
+       [&] { all.emplace_back(read_subscription(fields), read_subscription_start(fields, SystemClock{}.now())); });
     const std::string& name = all.back().first.name;
     if (std::any_of(all.begin(), all.end() - 1, [&](const auto& earlier) { return earlier.first.name == name; }))
       fail(one, "two subscriptions are named '" + name + "'");

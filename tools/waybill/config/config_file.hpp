@@ -12,13 +12,13 @@
 
 namespace waybill::cli {
 
-/// The long names a verb knows; for checking the whole file, whichever verb runs.
+/// Holds the long names of a verb's options, so that the whole file can be checked whichever verb runs.
 struct VerbNames {
   std::string_view verb;
   std::vector<std::string> options;
 };
 
-/// The long names of an app's options, without `help` and `config`.
+/// Returns the long names of an app's options, without `help` and `config`.
 [[nodiscard]] std::vector<std::string> option_names(const CLI::App& app);
 
 /// Gives each option that was not on the command line the value the file has for it: from [verb], else from the top

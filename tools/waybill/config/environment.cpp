@@ -7,24 +7,23 @@
 #include <array>
 #include <cctype>
 #include <map>
-#include <sstream>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "config/arguments.hpp"
-#include "waybill/error.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/options.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill::cli {
 namespace {
 
-// Names are kept without it in this file.
+// This file keeps the names of variables without the prefix.
 constexpr std::string_view kVariablePrefix = "WAYBILL_";
 
-/// Names with another meaning: what exec: hands to programs, what other parts read, what Kubernetes makes of a service
-/// named waybill or waybill-*, and ENV, which by custom says "production".
+/// These names have another meaning: what exec: hands to programs, what other parts read, what Kubernetes makes of a
+/// service named waybill or waybill-*, and ENV, which by custom says "production".
 bool is_reserved_variable(std::string_view name) {
   constexpr std::array<std::string_view, 14> kReserved{
       "EVENT_*", "AGGREGATE_*", "ATTEMPT", "*_PASSWORD", "RELOAD_FD",      "TOKEN",        "URL",
@@ -39,7 +38,7 @@ std::map<std::string, std::string> given_variables() {
     std::string_view text = *entry;
     if (!text.starts_with(kVariablePrefix)) continue;
     text.remove_prefix(kVariablePrefix.size());
-    text = text.substr(0, text.find_last_not_of("\r\n") + 1);  // of a secret that was a file
+    text = text.substr(0, text.find_last_not_of("\r\n") + 1);  // A secret made from a file may end in a newline.
     const std::size_t equals = text.find('=');
     if (equals != std::string_view::npos && equals + 1 < text.size() && !is_reserved_variable(text.substr(0, equals)))
       given.emplace(text.substr(0, equals), text.substr(equals + 1));
@@ -52,8 +51,8 @@ std::string as_variable(std::string name) {
   return name;
 }
 
-/// The strongest first. A name without a verb sets up a service: it must not narrow the `list` or widen the `cancel`
-/// that somebody runs in the same container.
+/// Returns the names in order of precedence. A name without a verb sets up a service: it must not narrow the `list` or
+/// widen the `cancel` that somebody runs in the same container.
 std::vector<std::string> variables_of(const Verb& verb, const CLI::Option& option) {
   const bool is_service = verb.name == "relay" || verb.name == "work" || verb.name == "serve" || verb.name == "consume";
   std::vector<std::string> names;
@@ -76,17 +75,11 @@ std::vector<std::string> variables_of(const Verb& verb, const CLI::App& app) {
 }
 
 /// A flag that may be repeated takes one value a line: URLs and policies have commas and blanks of their own.
-void give_variable(CLI::Option& option, const std::string& name, const std::string& value) {
-  std::istringstream lines{value};
-  try {
-    for (std::string line; std::getline(lines, line);) {
-      if (line.ends_with('\r')) line.pop_back();
-      if (!line.empty()) option.add_result(line);
-    }
-    option.run_callback();
-  } catch (const CLI::ParseError& error) {
-    throw ConfigError(std::string{kVariablePrefix} + name + ": " + error.what());
-  }
+std::vector<std::string> values_in_variable(std::string_view text) {
+  std::vector<std::string> values;
+  while (!text.empty())
+    if (const auto line = detail::trim(detail::cut_word(text, '\n'), "\r"); !line.empty()) values.emplace_back(line);
+  return values;
 }
 
 bool some_verb_reads(const std::string& name) {
@@ -106,7 +99,7 @@ void apply_environment(const Verb& verb, CLI::App& app, CommonOptions& common) {
   for (CLI::Option* option : app.get_options())
     for (const std::string& name : variables_of(verb, *option)) {
       if (option->count() > 0 || !given.contains(name)) continue;
-      give_variable(*option, name, given.at(name));
+      give_values(*option, values_in_variable(given.at(name)), prefix + name);
       if (option->check_lname("store")) common.store_variable = prefix + name;
     }
   // Unlike a key of the file, an unknown name is no error: the environment is not ours alone.
@@ -114,7 +107,7 @@ void apply_environment(const Verb& verb, CLI::App& app, CommonOptions& common) {
   for (const auto& [name, value] : given) {
     const std::string near = nearest_name(name, known);
     if (!near.empty() && near != name && !some_verb_reads(name))
-      common.warnings.push_back(prefix + name + " is no setting; did you mean " + prefix + near + "?");
+      common.warnings.push_back(prefix + name + " is not a setting; did you mean " + prefix + near + "?");
   }
 }
 

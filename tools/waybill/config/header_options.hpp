@@ -13,7 +13,7 @@ namespace waybill::cli {
 inline constexpr const char* kHeaderKey = "header";
 inline constexpr const char* kBearerTokenKey = "bearer_token";
 
-/// The value of the option `header` for these "Name: value". The transport checks them when it is opened.
+/// Joins lines of "Name: value" for the option `header`. The transport checks them when it is opened.
 [[nodiscard]] inline std::string header_lines(const std::vector<std::string>& headers) {
   std::string lines;
   for (const std::string& one : headers) {
@@ -24,15 +24,16 @@ inline constexpr const char* kBearerTokenKey = "bearer_token";
   return lines;
 }
 
-/// Replaces one of the two options; an empty value removes it. Throws ConfigError, which never holds the value.
-inline void set_header_option(std::string& to, const char* option, const std::string& value) {
+/// Replaces an option of a URL; an empty value removes it. Throws ConfigError, which never holds the value.
+inline void set_url_option(std::string& to, std::string_view option, const std::string& value) {
   Url url = Url::parse(to);
   if (value == (url.option(option) != nullptr ? *url.option(option) : "")) return;
-  if (url.scheme != "http" && url.scheme != "https") throw ConfigError("is for http and https only");
+  if ((option == kHeaderKey || option == kBearerTokenKey) && url.scheme != "http" && url.scheme != "https")
+    throw ConfigError("is for http and https only");
   std::erase_if(url.query, [&](const auto& one) { return one.first == option; });
   if (!value.empty()) url.query.emplace_back(option, value);
   to = url.to_string();
-  (void)Url::parse(to);  // it may have grown too long
+  (void)Url::parse(to);  // It may have grown too long.
 }
 
 }  // namespace waybill::cli

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 
 #include "config/arguments.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/detail/route_state.hpp"
 
 namespace waybill::cli {
@@ -23,7 +24,7 @@ RouteOptions parse_route(std::string_view text, const TransportRegistry& transpo
   const bool has_query = text.find('?') < equals && !is_bare_url(text.substr(equals + 1), transports);
   if (equals == std::string_view::npos || has_query)
     throw ConfigError("--to '" + redact_url(text.substr(0, has_query ? text.find('?') : text.size())) +
-                      (has_query ? "?***" : "") + "' is no [PATTERN=]URL; this build delivers to: " +
+                      (has_query ? "?***" : "") + "' is not a URL or PATTERN=URL; this build delivers to: " +
                       transports.schemes() + ", as in --to stdout: or --to 'order.*=stdout:'");
   return {RoutePattern::parse(text.substr(0, equals)), std::string{text.substr(equals + 1)}};
 }
@@ -31,9 +32,10 @@ RouteOptions parse_route(std::string_view text, const TransportRegistry& transpo
 void add_upkeep_time(CLI::App& app, const std::string& name, std::optional<Duration>& target, const std::string& help,
                      std::optional<Duration> never = {}) {
   const auto read = [&target, name, never](const std::string& text) {
-    target = text == "never" ? never : parse_duration(text);
-    if (text == "never" || (target && *target > Duration{0} && *target <= DurationRange{}.max)) return;
-    throw CLI::ValidationError(name, "'" + text + "' is no duration above 0 and up to " +
+    const bool is_never = !detail::find_choice(text, "never").empty();
+    target = is_never ? never : parse_duration(text);
+    if (is_never || (target && *target > Duration{0} && *target <= DurationRange{}.max)) return;
+    throw CLI::ValidationError(name, "'" + text + "' is not a duration above 0 and up to " +
                                          format_duration(DurationRange{}.max) + "; write it like 12h or 30d, or never");
   };
   app.add_option_function<std::string>(name, read, help)->type_name("DURATION");

@@ -25,7 +25,7 @@ void choose_store(CommonOptions& common, bool to_given) {
       break;
     }
   if (common.listed_as.empty() && common.store.find(':') == std::string::npos)
-    throw ConfigError("no store '" + redact_url(common.store) + "' in '" + common.config + "': say " +
+    throw ConfigError("no store '" + redact_url(common.store) + "' in '" + common.config + "'; use " +
                       store_choices(common));
   if (common.listed_as.empty() && !common.store_variable.empty())
     common.warnings.push_back(common.store_variable + " wins over the stores in '" + common.config + "': using " +

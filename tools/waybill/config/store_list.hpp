@@ -8,7 +8,7 @@
 namespace waybill::cli {
 
 /// When `common.store` is the name or the URL of a listed store, makes the options those of a file with that store
-/// alone; any other URL replaces the list. `to_given`: by a flag or a variable, which win over the store's own routes.
+/// alone; any other URL replaces the list. With `to_given`, a flag or a variable overrides the store's routes.
 /// Throws ConfigError for a name that is not listed.
 void choose_store(CommonOptions& common, bool to_given);
 
@@ -16,7 +16,7 @@ void choose_store(CommonOptions& common, bool to_given);
 /// whose name begins each line of its log.
 [[nodiscard]] std::vector<Session> store_sessions(const Session& session);
 
-/// `--store NAME, one of eu, us`
+/// Returns a text such as `--store NAME, one of eu, us`
 [[nodiscard]] std::string store_choices(const CommonOptions& common);
 
 }  // namespace waybill::cli

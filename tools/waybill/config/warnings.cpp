@@ -22,7 +22,7 @@ bool names_secret_file(std::string_view option) {
   return std::any_of(kEndings.begin(), kEndings.end(), [&](std::string_view end) { return option.ends_with(end); });
 }
 
-/// The first {name}; empty: none. ${name} is a shell's.
+/// Returns the first {name}, or an empty view. ${name} belongs to a shell and does not count.
 std::string_view first_placeholder(std::string_view text) {
   for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', open + 1)) {
     const std::size_t close = text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_", open + 1);
@@ -46,7 +46,7 @@ void warn_of_url(const LogSink& log, std::string_view text) {
   try {
     url = Url::parse(text);
   } catch (const ConfigError&) {
-    return;  // who opens it has the message
+    return;  // The error is reported when the URL is opened.
   }
   for (const auto& [option, value] : url.query)
     if (names_secret_file(option)) warn_if_all_may_read(log, value);
@@ -64,7 +64,7 @@ void warn_of_settings(const Session& session) {
   const CommonOptions& common = session.common;
   const LogSink log = session.log();
   for (const std::string& warning : common.warnings) log(LogLevel::warning, warning);
-  // Who names a file may have forgotten the variable, and be about to purge another store.
+  // Someone who names a file may have forgotten the variable, and be about to purge another store.
   if (!common.store_variable.empty() && !common.store_in_file.empty() && common.store_in_file != common.store &&
       is_among_arguments(common.config))
     log(LogLevel::warning,

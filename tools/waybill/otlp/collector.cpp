@@ -12,7 +12,7 @@
 namespace waybill::otlp {
 namespace {
 
-/// libcurl's own would be inherited by the programs of exec:.
+/// The sockets that libcurl opens itself would be inherited by the programs of exec:.
 curl_socket_t open_private_socket(void* /*data*/, curlsocktype /*purpose*/, curl_sockaddr* address) {
   return ::socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
 }
@@ -29,7 +29,7 @@ Collector::Collector(const Target& target, Duration timeout, std::function<bool(
   set(CURLOPT_HTTPHEADER, headers_.get());
   set(CURLOPT_USERAGENT, "waybill");
   set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_QUICK_EXIT, 1L);  // else a name server that does not answer outlasts any timeout
+  set(CURLOPT_QUICK_EXIT, 1L);  // Otherwise a silent name server outlasts any timeout.
   set(CURLOPT_TIMEOUT_MS, std::chrono::duration_cast<std::chrono::duration<long, std::milli>>(timeout).count());
   set(CURLOPT_OPENSOCKETFUNCTION, open_private_socket);
   set(CURLOPT_WRITEFUNCTION, take_answer);
@@ -55,8 +55,8 @@ Reply Collector::post(const std::string& body) {
     tell(partial_failure(answer_));
     return {true, std::nullopt};
   }
-  tell("HTTP " + std::to_string(status));                          // without the answer, which may repeat a key
-  if (status != 429 && (status < 502 || status > 504)) return {};  // OTLP allows no other to be tried again
+  tell("HTTP " + std::to_string(status));                          // The answer is left out, as it may repeat a key.
+  if (status != 429 && (status < 502 || status > 504)) return {};  // OTLP allows a retry only for these.
   curl_off_t seconds = 0;
   curl_easy_getinfo(curl_.get(), CURLINFO_RETRY_AFTER, &seconds);
   return {false, std::chrono::seconds{std::clamp<curl_off_t>(seconds, 0, 3600)}};

@@ -1,5 +1,5 @@
 #pragma once
-// The connection over which one signal goes.
+// Sends one signal to the collector over HTTP.
 
 #include <curl/curl.h>
 
@@ -15,7 +15,7 @@ namespace waybill::otlp {
 
 struct Reply {
   bool taken{false};
-  std::optional<Duration> again{};  ///< the same request may succeed, no sooner than after this
+  std::optional<Duration> again{};  ///< If it is set, the request may be repeated after this time.
 };
 
 /// Posts requests, and logs when they begin to fail and when they pass again. Thread-confined.

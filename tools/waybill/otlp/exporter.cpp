@@ -47,7 +47,7 @@ void Exporter::stop() {
 }
 
 void Exporter::run() {
-  sigset_t all;  // signals are for the verb, and a collector that hangs up must not end it by SIGPIPE
+  sigset_t all;  // Signals are for the verb, and a collector that hangs up must not end it by SIGPIPE.
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, nullptr);
   try {
@@ -104,7 +104,7 @@ Exporter::Clock::time_point Exporter::send_spans() {
   return Clock::now() + settings_.span_delay;
 }
 
-// Not sent again: they are cumulative, so the next ones say it all.
+// Metrics are not sent again, because they are cumulative and the next export covers them.
 void Exporter::send_metrics() {
   if (!metrics_ || !write_) return;
   server::MetricsPage page;

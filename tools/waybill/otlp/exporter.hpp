@@ -1,5 +1,5 @@
 #pragma once
-// The queue between those who make spans and the thread that sends them.
+// Queues spans for the thread that sends them.
 
 #include <atomic>
 #include <chrono>
@@ -26,9 +26,9 @@ class Exporter {
   Exporter(Settings settings, LogSink log);
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
-  /// How many spans would be taken now: no more need be made.
+  /// Returns how many spans the queue would take now, so that no more need to be made.
   [[nodiscard]] std::size_t room() const;
-  /// `sampled` counts also those that were not made. What finds no room is dropped.
+  /// Queues the spans that fit and counts the rest as dropped. `sampled` includes those that were not even made.
   void add(std::vector<Span> spans, std::size_t sampled);
 
   void start(cli::Observer::WriteMetrics write);
@@ -40,9 +40,9 @@ class Exporter {
 
   void run();
   void send_until_stopped();
-  /// Until then, or until a batch is full. False: stopped.
+  /// Waits until then, or until a batch is full. Returns false after stop().
   bool wait_until(Clock::time_point time);
-  /// One batch; returns when the next is due.
+  /// Sends one batch and returns when the next is due.
   Clock::time_point send_spans();
   void send_metrics();
   [[nodiscard]] std::size_t unsent() const;
@@ -57,17 +57,17 @@ class Exporter {
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Span> queue_;
-  std::optional<Clock::time_point> deadline_;  ///< set by stop()
+  std::optional<Clock::time_point> deadline_;  ///< It is set by stop().
   std::atomic<std::uint64_t> dropped_{0};
 
-  // The thread's:
+  // Only the sending thread uses the following.
   std::optional<Collector> traces_;
   std::optional<Collector> metrics_;
   cli::Observer::WriteMetrics write_;
   std::string request_;
-  std::size_t in_request_{0};  ///< spans of a request that is to be sent again
+  std::size_t in_request_{0};  ///< It counts the spans of a request that is to be sent again.
   Duration backoff_{0};
-  std::uint64_t told_{0};  ///< of dropped_
+  std::uint64_t told_{0};  ///< So many dropped spans have been logged.
   std::thread thread_;
 };
 

@@ -15,7 +15,7 @@ namespace {
 using Json = nlohmann::json;
 using server::MetricsPage;
 
-/// A collector refuses a whole request for one byte that is no UTF-8.
+/// A collector refuses a whole request for one byte that is not UTF-8.
 std::string dumped(const Json& value) { return value.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
 std::string nanoseconds_of(Timestamp time) { return std::to_string(time.time_since_epoch().count() * 1000); }
@@ -60,7 +60,7 @@ void put_attribute(std::string& out, std::string_view key, std::int64_t number) 
 
 struct OperationNames {
   std::string_view name;
-  std::string_view type;  ///< of the semantic conventions for messaging
+  std::string_view type;  ///< The semantic conventions for messaging define it.
   std::string_view kind;  ///< SpanKind: 3 client, 4 producer
 };
 constexpr std::array<OperationNames, 3> kOperations{
@@ -157,7 +157,7 @@ std::string traces_message(const NamedTexts& resource, std::span<const Span> spa
   std::string out = R"("spans":[)";
   for (const Span& span : spans) {
     if (out.back() != '[') out += ',';
-    put_span(out, span, chance() | 1U);  // 0 is no id
+    put_span(out, span, chance() | 1U);  // 0 is not a valid id.
   }
   return request_of("Spans", resource, out += ']');
 }

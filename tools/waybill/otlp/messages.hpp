@@ -28,18 +28,18 @@ struct Span {
   std::string event_type{};
   std::string topic{};
   std::string route{};
-  std::int64_t batch{0};       ///< events of the same call
-  std::int64_t attempt{0};     ///< from 1; 0: none yet
-  std::string_view outcome{};  ///< of static lifetime
+  std::int64_t batch{0};       ///< It counts the events of the same call.
+  std::int64_t attempt{0};     ///< It counts from 1, and is 0 before the first attempt.
+  std::string_view outcome{};  ///< The text must have static lifetime.
   bool failed{false};
   std::string reason{};
 };
 
-/// An ExportTraceServiceRequest. The spans get their ids here: to try again, send the same text.
+/// Returns an ExportTraceServiceRequest. The spans get their ids here: to try again, send the same text.
 [[nodiscard]] std::string traces_message(const NamedTexts& resource, std::span<const Span> spans);
-/// An ExportMetricsServiceRequest, cumulative over the period.
+/// Returns an ExportMetricsServiceRequest, cumulative over the period.
 [[nodiscard]] std::string metrics_message(const NamedTexts& resource, const server::MetricsPage& page, Period period);
-/// What an answer of success says about a part that was rejected; empty: nothing.
+/// Returns what a successful answer says about a rejected part, or an empty text.
 [[nodiscard]] std::string partial_failure(std::string_view answer);
 
 }  // namespace waybill::otlp

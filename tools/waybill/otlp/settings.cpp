@@ -1,14 +1,13 @@
 #include "otlp/settings.hpp"
 
-#include <strings.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <charconv>
 #include <cstdlib>
-#include <sstream>
-#include <string_view>
+#include <limits>
+#include <set>
 
+#include "waybill/detail/choice.hpp"
 #include "waybill/error.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/quoting.hpp"
@@ -17,128 +16,135 @@
 namespace waybill::otlp {
 namespace {
 
-std::string trimmed(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\r\n";
-  text = text.substr(0, text.find_last_not_of(kBlanks) + 1);
-  return std::string{text.substr(std::min(text.find_first_not_of(kBlanks), text.size()))};
-}
+/// Collects what is wrong with the variables. Both signals may read the same one, which is then reported once.
+using Faults = std::set<std::string>;
 
-/// Empty: not set.
+/// Returns an empty text if the variable is not set.
 std::string variable(const std::string& name) {
   const char* value = std::getenv(name.c_str());
-  return trimmed(value == nullptr ? "" : value);
+  return std::string{detail::trim(value == nullptr ? "" : value)};
 }
 
-bool variable_is(const std::string& name, const char* word) { return ::strcasecmp(variable(name).c_str(), word) == 0; }
-
-/// The signal's own variable if that is set, else the one for all signals.
+/// Returns the name of the signal's own variable if that is set, else of the one for all signals.
 std::string exporter_variable(const std::string& signal, const char* what) {
   const std::string own = "OTEL_EXPORTER_OTLP_" + signal + "_" + what;
   return variable(own).empty() ? std::string{"OTEL_EXPORTER_OTLP_"} + what : own;
 }
 
-std::optional<double> number_in(const std::string& name, int least, int most) {
+std::string_view choice_in(const std::string& name, std::string_view choices, Faults& faults) {
+  const std::string text = variable(name);
+  const std::string_view word = detail::find_choice(text, choices);
+  if (word.empty() && !text.empty())
+    faults.insert(name + " is ignored: '" + text + "' is not supported, only " + std::string{choices});
+  return word;
+}
+
+std::optional<double> number_in(const std::string& name, int least, int most, Faults& faults) {
   const std::string text = variable(name);
   if (text.empty()) return std::nullopt;
   double number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error == std::errc{} && end == text.data() + text.size() && number >= least && number <= most) return number;
-  throw ConfigError(name + ": '" + text + "' is no number from " + std::to_string(least) + " to " +
-                    std::to_string(most));
+  faults.insert(name + " is ignored: '" + text + "' is not a number from " + std::to_string(least) + " to " +
+                std::to_string(most));
+  return std::nullopt;
 }
 
-Duration milliseconds_in(const std::string& name, Duration otherwise) {
-  const auto number = number_in(name, 1, 86'400'000);
+Duration milliseconds_in(const std::string& name, int least, Duration otherwise, Faults& faults) {
+  const auto number = number_in(name, least, std::numeric_limits<int>::max(), faults);
   return number ? std::chrono::milliseconds{static_cast<int>(*number)} : otherwise;
 }
 
-NamedTexts pairs_in(const std::string& name) {
+NamedTexts pairs_in(const std::string& name, Faults& faults) {
   NamedTexts pairs;
-  std::istringstream list{variable(name)};
-  for (std::string pair; std::getline(list, pair, ',');) {
-    if (trimmed(pair).empty()) continue;
+  const std::string list = variable(name);
+  for (const std::string_view pair : detail::split_at(',', list)) {
+    if (detail::trim(pair).empty()) continue;
     const std::size_t equals = pair.find('=');
-    const std::string key = trimmed(pair.substr(0, equals));
-    const auto value = percent_decode(trimmed(pair.substr(equals + 1)));
+    const std::string key{detail::trim(pair.substr(0, equals))};
+    const auto value = percent_decode(detail::trim(pair.substr(equals + 1)));
     if (equals == std::string::npos || key.empty() || key.find_first_of(": ") != std::string::npos || !value ||
-        printable_line(key + *value) != key + *value)
-      throw ConfigError(name + ": write NAME=VALUE,NAME=VALUE with printable values, in which %2C is a comma");
+        printable_line(key + *value) != key + *value) {
+      faults.insert(name + " is ignored: write NAME=VALUE,NAME=VALUE with printable values, and %2C for a comma");
+      return {};
+    }
     pairs[key] = *value;
   }
   return pairs;
 }
 
-std::string file_in(const std::string& name) {
+std::string file_in(const std::string& name, Faults& faults) {
   std::string path = variable(name);
-  if (!path.empty() && ::access(path.c_str(), R_OK) != 0) throw ConfigError(name + ": can't read '" + path + "'");
-  return path;
+  if (path.empty() || ::access(path.c_str(), R_OK) == 0) return path;
+  faults.insert(name + " is ignored: can't read '" + path + "'");
+  return {};
 }
 
-/// `path` is added to the URL's own, unless it is empty.
-std::string collector_url(const std::string& text, std::string_view path) {
+/// Adds `path` to the URL's own. Throws ConfigError, whose text begins with `origin`.
+std::string collector_url(const std::string& text, std::string_view path, const std::string& origin) {
   if ((!text.starts_with("http://") && !text.starts_with("https://")) || Url::parse(text).host.empty())
-    throw ConfigError("--otlp: '" + redact_url(text) + "' is no collector's URL, such as http://localhost:4318");
+    throw ConfigError(origin + ": '" + redact_url(text) + "' is not a collector's URL, such as http://localhost:4318");
   if (path.empty()) return text;
   const std::size_t query = std::min(text.find('?'), text.size());
   std::string base = text.substr(0, query);
   if (base.ends_with('/')) base.pop_back();
   if (base.ends_with("/v1/traces") || base.ends_with("/v1/metrics"))
-    throw ConfigError("--otlp: give the collector's URL without /v1/traces or /v1/metrics, which are added");
+    throw ConfigError(origin + ": give the collector's URL without /v1/traces or /v1/metrics, which are added");
   return base.append(path).append(text, query);
 }
 
-/// Empty: the environment has none for this signal.
-std::string url_in_environment(const std::string& signal, std::string_view path) {
+/// Returns an empty text if the environment has no valid URL for this signal.
+std::string url_in_environment(const std::string& signal, std::string_view path, Faults& faults) try {
   const std::string name = exporter_variable(signal, "ENDPOINT");
   if (variable(name).empty()) return {};
-  if (const std::string protocol = exporter_variable(signal, "PROTOCOL"); variable_is(protocol, "grpc"))
-    throw ConfigError(protocol + " is grpc, but waybill speaks OTLP/HTTP: say --otlp http://HOST:4318");
-  return collector_url(variable(name), name == "OTEL_EXPORTER_OTLP_ENDPOINT" ? path : "");
+  (void)choice_in(exporter_variable(signal, "PROTOCOL"), "http/json|http/protobuf", faults);
+  return collector_url(variable(name), name == "OTEL_EXPORTER_OTLP_ENDPOINT" ? path : "", name + " is ignored");
+} catch (const ConfigError& error) {
+  faults.insert(error.what());
+  return {};
 }
 
-std::optional<Target> target_of(const std::string& signal, std::string_view path, const std::string& flag) {
-  if (variable_is("OTEL_SDK_DISABLED", "true") || variable_is("OTEL_" + signal + "_EXPORTER", "none"))
+std::optional<Target> target_of(const std::string& signal, std::string_view path, const std::string& flag,
+                                Faults& faults) {
+  if (choice_in("OTEL_SDK_DISABLED", "true|false", faults) == "true" ||
+      choice_in("OTEL_" + signal + "_EXPORTER", "otlp|none", faults) == "none")
     return std::nullopt;
-  Target target;
-  target.url = flag == "env" ? url_in_environment(signal, path) : collector_url(flag, path);
-  if (target.url.empty()) return std::nullopt;
-  target.headers = pairs_in(exporter_variable(signal, "HEADERS"));
-  target.ca_file = file_in(exporter_variable(signal, "CERTIFICATE"));
-  target.certificate_file = file_in(exporter_variable(signal, "CLIENT_CERTIFICATE"));
-  target.key_file = file_in(exporter_variable(signal, "CLIENT_KEY"));
-  return target;
+  const std::string url = detail::find_choice(flag, "env").empty() ? collector_url(flag, path, "--otlp")
+                                                                   : url_in_environment(signal, path, faults);
+  if (url.empty()) return std::nullopt;
+  const auto file = [&](const char* what) { return file_in(exporter_variable(signal, what), faults); };
+  return Target{url, pairs_in(exporter_variable(signal, "HEADERS"), faults), file("CERTIFICATE"),
+                file("CLIENT_CERTIFICATE"), file("CLIENT_KEY")};
 }
 
-Sampler sampler_in_environment() {
-  constexpr std::string_view kParentBased = "parentbased_";
-  const std::string name = variable("OTEL_TRACES_SAMPLER");
+Sampler sampler_in_environment(Faults& faults) {
+  const std::string_view name = choice_in(
+      "OTEL_TRACES_SAMPLER",
+      "always_on|always_off|traceidratio|parentbased_always_on|parentbased_always_off|parentbased_traceidratio",
+      faults);
   if (name.empty()) return {};
-  const bool follows = name.starts_with(kParentBased);
-  const std::string root = name.substr(follows ? kParentBased.size() : 0);
-  if (root == "always_on") return {follows, 1};
-  if (root == "always_off") return {follows, 0};
-  if (root == "traceidratio") return {follows, number_in("OTEL_TRACES_SAMPLER_ARG", 0, 1).value_or(1)};
-  throw ConfigError("OTEL_TRACES_SAMPLER: '" + name +
-                    "' is not always_on, always_off or traceidratio, each also with parentbased_ in front");
+  const bool follows = name.starts_with("parentbased_");
+  if (name.ends_with("ratio")) return {follows, number_in("OTEL_TRACES_SAMPLER_ARG", 0, 1, faults).value_or(1)};
+  return {follows, name.ends_with("_on") ? 1.0 : 0.0};
 }
 
 }  // namespace
 
-Settings read_settings(const std::string& flag) {
-  Settings settings;
-  settings.traces = target_of("TRACES", "/v1/traces", flag);
-  settings.metrics = target_of("METRICS", "/v1/metrics", flag);
-  settings.resource = pairs_in("OTEL_RESOURCE_ATTRIBUTES");
+Settings read_settings(const std::string& flag, const LogSink& log) {
+  Faults faults;
+  Settings settings{target_of("TRACES", "/v1/traces", flag, faults), target_of("METRICS", "/v1/metrics", flag, faults),
+                    pairs_in("OTEL_RESOURCE_ATTRIBUTES", faults), sampler_in_environment(faults)};
   if (const std::string name = variable("OTEL_SERVICE_NAME"); !name.empty()) settings.resource["service.name"] = name;
   settings.resource.emplace("service.name", "waybill");
-  settings.resource.emplace("service.instance.id", unique_owner());  // keeps the counters of two relays apart
-  settings.sampler = sampler_in_environment();
-  settings.timeout = milliseconds_in("OTEL_EXPORTER_OTLP_TIMEOUT", settings.timeout);
-  settings.last_wait = milliseconds_in("OTEL_EXPORTER_OTLP_TIMEOUT", settings.last_wait);
-  settings.span_delay = milliseconds_in("OTEL_BSP_SCHEDULE_DELAY", settings.span_delay);
-  settings.metric_interval = milliseconds_in("OTEL_METRIC_EXPORT_INTERVAL", settings.metric_interval);
-  if (const auto most = number_in("OTEL_BSP_MAX_QUEUE_SIZE", 1, 1'000'000))
+  settings.resource.emplace("service.instance.id", unique_owner());  // This keeps the counters of two relays apart.
+  settings.timeout = milliseconds_in("OTEL_EXPORTER_OTLP_TIMEOUT", 0, settings.timeout, faults);
+  if (settings.timeout > Duration{0})  // Requests may have no time limit, but the process must be able to end.
+    settings.last_wait = milliseconds_in("OTEL_EXPORTER_OTLP_TIMEOUT", 0, settings.last_wait, faults);
+  settings.span_delay = milliseconds_in("OTEL_BSP_SCHEDULE_DELAY", 1, settings.span_delay, faults);
+  settings.metric_interval = milliseconds_in("OTEL_METRIC_EXPORT_INTERVAL", 1, settings.metric_interval, faults);
+  if (const auto most = number_in("OTEL_BSP_MAX_QUEUE_SIZE", 1, 1'000'000, faults))
     settings.most_spans = static_cast<std::size_t>(*most);
+  for (const std::string& fault : faults) log(LogLevel::warning, fault);
   return settings;
 }
 

@@ -7,13 +7,14 @@
 #include <string>
 
 #include "otlp/trace_context.hpp"
+#include "waybill/telemetry.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::otlp {
 
 using NamedTexts = std::map<std::string, std::string>;
 
-/// Where one signal goes.
+/// Says where one signal goes.
 struct Target {
   std::string url{};
   NamedTexts headers{};
@@ -23,18 +24,19 @@ struct Target {
 };
 
 struct Settings {
-  std::optional<Target> traces{};  ///< nullopt: not exported
+  std::optional<Target> traces{};  ///< A signal without a target is not exported.
   std::optional<Target> metrics{};
   NamedTexts resource{};
   Sampler sampler{};
-  Duration timeout{std::chrono::seconds{10}};    ///< of a request
-  Duration last_wait{std::chrono::seconds{2}};   ///< for all that is left at the end
-  Duration span_delay{std::chrono::seconds{5}};  ///< until a batch goes that is not full
+  Duration timeout{std::chrono::seconds{10}};    ///< This limits a request; zero means no limit.
+  Duration last_wait{std::chrono::seconds{2}};   ///< This limits the last export at exit.
+  Duration span_delay{std::chrono::seconds{5}};  ///< A partial batch waits this long.
   Duration metric_interval{std::chrono::seconds{60}};
-  std::size_t most_spans{16384};  ///< that wait
+  std::size_t most_spans{16384};  ///< This is the size of the queue.
 };
 
-/// `flag` is a collector's base URL, or "env". Throws ConfigError, which never holds the value of a header.
-[[nodiscard]] Settings read_settings(const std::string& flag);
+/// `flag` is a collector's base URL, or "env". Throws ConfigError if it is neither. An invalid variable is logged as a
+/// warning, never with the value of a header, and counts as unset, as OpenTelemetry's specification requires.
+[[nodiscard]] Settings read_settings(const std::string& flag, const LogSink& log);
 
 }  // namespace waybill::otlp

@@ -11,9 +11,9 @@
 namespace waybill::otlp {
 namespace {
 
-constexpr std::size_t kLongestState = 512;  ///< what the standard asks to be passed on
+constexpr std::size_t kLongestState = 512;  ///< The standard asks that this much be passed on.
 
-/// Of at most 16 digits, which the standard has in lower case only.
+/// Reads at most 16 hexadecimal digits, which the standard has in lower case only.
 std::optional<std::uint64_t> read_hex(std::string_view digits) {
   const auto is_digit = [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); };
   if (!std::all_of(digits.begin(), digits.end(), is_digit)) return std::nullopt;
@@ -22,7 +22,7 @@ std::optional<std::uint64_t> read_hex(std::string_view digits) {
   return value;
 }
 
-/// Counts as sampled, as in the header that the HTTP transport makes of it.
+/// Such a trace counts as sampled, as in the header that the HTTP transport makes of it.
 std::optional<TraceContext> read_trace_id(std::string_view text) {
   if (text.size() != 32) return std::nullopt;
   const auto high = read_hex(text.substr(0, 16));
@@ -82,7 +82,7 @@ TraceContext context_of(const EventContent& event, std::int64_t id) {
 
 bool Sampler::takes(const TraceContext& context) const noexcept {
   if (follows_parent && context.sampled) return *context.sampled;
-  constexpr std::uint64_t kRandomPart = std::uint64_t{1} << 56U;  // of a trace's id: its last seven bytes
+  constexpr std::uint64_t kRandomPart = std::uint64_t{1} << 56U;  // The last seven bytes of an id are random.
   return context.low % kRandomPart < static_cast<std::uint64_t>(ratio * static_cast<double>(kRandomPart));
 }
 

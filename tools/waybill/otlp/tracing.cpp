@@ -22,14 +22,14 @@ class TracedCall {
  public:
   TracedCall(Exporter& exporter, Operation operation) : exporter_(exporter), operation_(operation) {}
 
-  /// It has returned or thrown; `batch` events were in it.
+  /// Notes that the call has returned or thrown, and that it had `batch` events.
   void end(std::size_t batch) {
     period_.end = period_.start + std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - begun_);
     batch_ = static_cast<std::int64_t>(batch);
     room_ = std::min(batch, exporter_.room());
   }
 
-  /// To be filled in; nullptr: this event gets none.
+  /// Returns a span to fill in, or nullptr if this event gets none.
   Span* span_for(const EventContent& event, std::int64_t id) {
     TraceContext context = context_of(event, id);
     if (!exporter_.settings().sampler.takes(context) || ++sampled_ > room_) return nullptr;

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "waybill/limits.hpp"
-#include "waybill/quoting.hpp"
 #include "waybill/redaction.hpp"
 
 namespace waybill::cli {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "waybill/detail/wording.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill::cli {
 

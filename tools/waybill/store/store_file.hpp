@@ -1,12 +1,12 @@
 #pragma once
-// What the store's URL says about its file.
+// Reads from a store's URL what is known about its file before it is opened.
 
 #include "metrics/store_figures.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
 
-/// Empty when it is no SQLite store.
+/// The result is empty unless it is an SQLite store.
 [[nodiscard]] server::StoreFile store_file(const Url& store);
 
 }  // namespace waybill::cli

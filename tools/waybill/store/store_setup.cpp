@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "store/store_file.hpp"
+#include "waybill/detail/choice.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -93,7 +94,8 @@ bool check_store(const Session& session, bool create_tables) {
     const std::string* recover = url.option("recover");
     if (create_tables && lacks_tables(error))
       session.log()(LogLevel::info, "the tables of " + session.store_name() + " will be created");
-    else if (error.code() == ErrorCode::corrupt && recover != nullptr && *recover == "quarantine")
+    else if (error.code() == ErrorCode::corrupt && recover != nullptr &&
+             !detail::find_choice(*recover, "quarantine").empty())
       session.log()(LogLevel::warning, "'" + path + "' is damaged, and will be set aside");
     else
       throw;

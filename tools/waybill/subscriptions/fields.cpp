@@ -11,6 +11,7 @@
 #include "config/header_options.hpp"
 #include "config/time_spellings.hpp"
 #include "waybill/delivery_policy.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
@@ -41,7 +42,7 @@ std::vector<std::string> field_list(const GivenField& value) {
 
 ShownField text_or_null(const std::string& text) { return text.empty() ? ShownField() : ShownField(text); }
 
-/// "" where `to` does not parse: that of a configured subscription is only for people.
+/// Returns an empty text if `to` does not parse, since a configured subscription stores it only for display.
 std::string url_option(const std::string& to, const char* option) {
   try {
     const Url url = Url::parse(to);
@@ -51,15 +52,7 @@ std::string url_option(const std::string& to, const char* option) {
   }
 }
 
-void set_url_option(std::string& to, const char* option, const std::string& value) {
-  if (value == url_option(to, option)) return;
-  Url url = Url::parse(to);
-  std::erase_if(url.query, [&](const auto& one) { return one.first == option; });
-  if (!value.empty()) url.query.emplace_back(option, value);
-  to = url.to_string();
-}
-
-/// Scheme, host and port.
+/// Compares scheme, host and port.
 bool is_same_server(const std::string& one, const std::string& other) {
   const Url a = Url::parse(one);
   const Url b = Url::parse(other);
@@ -80,21 +73,16 @@ void set_destination(const GivenField& value, Subscription& subscription) {
   for (const char* option : kHeaderOptions)
     if (const std::string kept = url_option(subscription.to, option);
         !kept.empty() && url_option(to, option).empty() && is_same_server(to, subscription.to))
-      set_header_option(to, option, kept);
+      set_url_option(to, option, kept);
   subscription.to = std::move(to);
 }
 
 std::vector<std::string> headers_in(const Subscription& subscription) {
   const std::string lines = url_option(subscription.to, kHeaderKey);
-  std::vector<std::string> headers;
-  for (std::size_t begin = 0, end = 0; begin < lines.size(); begin = end + 1) {
-    end = std::min(lines.find('\n', begin), lines.size());
-    headers.push_back(lines.substr(begin, end - begin));
-  }
-  return headers;
+  return lines.empty() ? std::vector<std::string>{} : CLI::detail::split(lines, '\n');
 }
 
-/// Of a configured subscription the store knows not even the names.
+/// Hides the value. For a configured subscription, the store does not have the name either.
 std::string hidden_header(const std::string& line) {
   return line.find(':') == std::string::npos ? "***" : line.substr(0, line.find(':')) + ": ***";
 }
@@ -113,7 +101,7 @@ void set_headers(const GivenField& value, Subscription& subscription) {
       throw ConfigError("'" + hidden_header(line) + "' keeps a value, but there is none for this server; write it out");
     line = *kept;
   }
-  set_header_option(subscription.to, kHeaderKey, header_lines(headers));
+  set_url_option(subscription.to, kHeaderKey, header_lines(headers));
 }
 
 ShownField hidden_headers(const Subscription& subscription) {
@@ -123,21 +111,18 @@ ShownField hidden_headers(const Subscription& subscription) {
 }
 
 void set_bearer_token(const GivenField& value, Subscription& subscription) {
-  if (value != "***") return set_header_option(subscription.to, kBearerTokenKey, field_text(value));
+  if (value != "***") return set_url_option(subscription.to, kBearerTokenKey, field_text(value));
   if (url_option(subscription.to, kBearerTokenKey).empty())
     throw ConfigError("*** keeps a token, but there is none for this server; write it out");
 }
 
 void set_chosen_members(const GivenField& value, Subscription& subscription) {
-  std::string list;
-  for (const std::string& one : field_list(value)) list += (list.empty() ? "" : ",") + one;
-  set_url_option(subscription.to, "fields", list);
+  set_url_option(subscription.to, "fields", CLI::detail::join(field_list(value), ","));
 }
 
 void set_template(const GivenField& value, Subscription& subscription) {
   if (value == "***") throw ConfigError("*** stands for a template that was hidden; write it out");
   set_url_option(subscription.to, "template", field_text(value));
-  (void)Url::parse(subscription.to);  // it may have grown too long
 }
 
 void set_member_matches(const GivenField& value, Subscription& subscription) {
@@ -161,18 +146,20 @@ void set_attempts(const GivenField& value, Subscription& subscription) {
   subscription.attempts = static_cast<std::int32_t>(count);
 }
 
-/// Whether it is the second word; nullopt: neither is given.
-std::optional<bool> is_second_word(const GivenField& value, const std::string& first, const std::string& second) {
+/// Returns `first` or `second` for the two words of `choices`, or nullopt if no word is given.
+template <class Enum>
+std::optional<Enum> field_choice(const GivenField& value, const std::string& choices, Enum first, Enum second) {
   const std::string text = field_text(value);
   if (text.empty()) return std::nullopt;
-  if (text != first && text != second) throw ConfigError("is " + first + " or " + second + ", not '" + text + "'");
-  return text == second;
+  const std::string_view word = detail::find_choice(text, choices);
+  if (word.empty()) throw ConfigError("must be " + in_words(choices) + ", not '" + text + "'");
+  return choices.starts_with(word) ? first : second;
 }
 
 struct SubscriptionField {
   const char* key;
   void (*set)(const GivenField& value, Subscription& subscription);
-  ShownField (*get)(const Subscription& subscription);  ///< nullptr: it is not kept
+  ShownField (*get)(const Subscription& subscription);  ///< It is nullptr for a field that is not stored.
 };
 
 template <auto kList>
@@ -181,7 +168,7 @@ constexpr SubscriptionField glob_field(const char* key) {
           [](const Subscription& one) { return ShownField(one.wants.*kList); }};
 }
 
-/// A key of DeliveryPolicy, which knows how to read and write it.
+/// Makes the field for a key of DeliveryPolicy, which knows how to read and write it.
 constexpr SubscriptionField policy_field(const char* key) { return {key, nullptr, nullptr}; }
 
 void set_field(const SubscriptionField& field, const GivenField& value, Subscription& subscription) {
@@ -195,7 +182,7 @@ void set_max_age(const GivenField& value, Subscription& subscription) {
   subscription.max_age = parse_policy_duration(field_text(value));
 }
 
-/// In the order in which they are set: `to` before its options.
+/// The fields are set in this order, so `to` comes before its options.
 constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
     {"name", [](const GivenField& value, Subscription& one) { one.name = field_text(value); },
      [](const Subscription& one) { return ShownField(one.name); }},
@@ -219,18 +206,14 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
      [](const Subscription& one) { return one.attempts ? ShownField(*one.attempts) : ShownField(); }},
     {"order",
      [](const GivenField& value, Subscription& one) {
-       one.order.reset();
-       if (const auto is = is_second_word(value, "none", "aggregate"))
-         one.order = *is ? Ordering::aggregate : Ordering::none;
+       one.order = field_choice(value, "none|aggregate", Ordering::none, Ordering::aggregate);
      },
      [](const Subscription& one) {
        return one.order ? ShownField(*one.order == Ordering::aggregate ? "aggregate" : "none") : ShownField();
      }},
     {"dead_head",
      [](const GivenField& value, Subscription& one) {
-       one.dead_head.reset();
-       if (const auto is = is_second_word(value, "block", "skip"))
-         one.dead_head = *is ? DeadHead::skip : DeadHead::block;
+       one.dead_head = field_choice(value, "block|skip", DeadHead::block, DeadHead::skip);
      },
      [](const Subscription& one) {
        return one.dead_head ? ShownField(*one.dead_head == DeadHead::skip ? "skip" : "block") : ShownField();
@@ -276,19 +259,20 @@ Subscription read_subscription(const nlohmann::json& fields) {
 
 SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestamp now) {
   const auto given = fields.find("from");
-  if (given == fields.end() || given->is_null() || *given == "" || *given == "now") return {};
-  if (*given == "start") return {SubscriptionStart::From::oldest, {}};
-  if (const auto time = given->is_string() ? read_time(given->get<std::string>(), now) : std::nullopt)
-    return {SubscriptionStart::From::time, *time};
-  throw ConfigError("from: is now, start, a time such as 2026-11-30T17:38:00Z, or 2h for two hours ago");
+  if (given == fields.end() || given->is_null() || *given == "") return {};
+  const std::string text = given->is_string() ? given->get<std::string>() : given->dump();
+  if (const std::string_view word = detail::find_choice(text, "now|start"); !word.empty())
+    return word == "now" ? SubscriptionStart{} : SubscriptionStart{SubscriptionStart::From::oldest, {}};
+  if (const auto time = read_time(text, now)) return {SubscriptionStart::From::time, *time};
+  throw ConfigError("from: must be now, start, a time such as 2026-11-30T17:38:00Z, or 2h for two hours ago");
 }
 
 std::string shown_destination(const Subscription& subscription) {
   try {
-    std::string to = subscription.to;
-    for (const char* option : kShapeOptions) set_url_option(to, option, "");
-    for (const char* option : kHeaderOptions) set_url_option(to, option, "");
-    return Url::parse(to).redacted();
+    Url url = Url::parse(subscription.to);
+    for (const auto& options : {kShapeOptions, kHeaderOptions})
+      for (const char* option : options) std::erase_if(url.query, [&](const auto& one) { return one.first == option; });
+    return url.redacted();
   } catch (const ConfigError&) {
     return redact_url(subscription.to);
   }

@@ -9,8 +9,7 @@
 
 namespace waybill::cli {
 
-/// name, to, from, channel, topic, type, aggregate_type, where, fields, template, header, bearer_token, retry, rate,
-/// breaker, deadline, attempts, order, dead_head, on_dead, max_age, pause_after.
+/// Returns the names of all fields, in the order in which they are set.
 [[nodiscard]] std::vector<std::string> subscription_keys();
 
 /// Sets the fields that the object names, but `from`, and leaves the others; null, "" and [] unset one. A text stands
@@ -19,16 +18,16 @@ namespace waybill::cli {
 /// Throws ConfigError that begins with the key. Checks neither the name nor what `to` says.
 void apply_subscription_fields(const nlohmann::json& fields, Subscription& subscription);
 
-/// A whole one: it has a name and a destination, and passes require_valid(). Throws ConfigError.
+/// Returns a whole subscription, which has a name and a destination, and passes require_valid(). Throws ConfigError.
 [[nodiscard]] Subscription read_subscription(const nlohmann::json& fields);
 
-/// By `from`: now (the default), start, or a time as read_time() takes it. Throws ConfigError.
+/// Reads `from`, which is now (the default), start, or a time as read_time() takes it. Throws ConfigError.
 [[nodiscard]] SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestamp now);
 
-/// `to` without its secrets, its fields, its template and its headers.
+/// Returns `to` without its secrets, its fields, its template and its headers.
 [[nodiscard]] std::string shown_destination(const Subscription& subscription);
 
-/// Every key but `from`; what is not set is null or []. `to` is shown_destination(). A template may hold the
+/// Returns all but `from`; what is not set is null or []. `to` is shown_destination(). A template may hold the
 /// receiver's key, so it is `***` unless asked for. The values of headers and the token always are.
 [[nodiscard]] nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool with_template);
 

@@ -1,4 +1,6 @@
-#include "verbs/backup.hpp"
+// `waybill backup` and `waybill restore`.
+
+#include "waybill/backends/backup.hpp"
 
 #include <CLI/CLI.hpp>
 #include <csignal>
@@ -6,7 +8,7 @@
 
 #include "output/text.hpp"
 #include "session.hpp"
-#include "waybill/backends/backup.hpp"
+#include "verb.hpp"
 
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
@@ -34,23 +36,21 @@ Examples:
   waybill restore --store sqlite:events.db --force monday.db
   waybill restore --store mysql://app@db.example/shop outbox.sql)";
 
-/// `work` with the options of the store's kind.
+/// Calls `work` with the options of the store's kind.
 template <class Work>
 BackupFacts on_stored_data(const Session& session, const BackupFile& file, OpenMode mode, [[maybe_unused]] Work work) {
-  if (file.path.empty() || file.path == "-") throw ConfigError("which file? Name one, such as monday.db");
-  std::signal(SIGXFSZ, SIG_IGN);  // an error instead, behind which half a file is removed
+  if (file.path.empty() || file.path == "-") throw ConfigError("a file name is required, such as monday.db");
+  std::signal(SIGXFSZ, SIG_IGN);  // The write then fails, and the partial file is removed.
   const Url url = session.store_url();
-  OpenContext context;
-  context.mode = mode;
-  context.table = session.common.table;
-  context.log = session.log();
+  const OpenContext context = session.open_context(mode);
 #ifdef WAYBILL_WITH_SQLITE
   if (url.scheme == "sqlite") return work(sqlite_options(url, context), file);
 #endif
 #ifdef WAYBILL_WITH_MYSQL
   if (url.scheme == "mysql" || url.scheme == "mariadb") return work(mysql_options(url, context), file);
 #endif
-  throw ConfigError("the store " + redacted_with_unknown(url, {}) + " has no backups: that takes SQLite or MySQL");
+  throw ConfigError("the store " + redacted_with_unknown(url, {}) +
+                    " can't be backed up or restored; only SQLite and MySQL can");
 }
 
 int tell_of_backup(const BackupFacts& facts, const char* done, const BackupFile& file, const Session& session) {
@@ -71,7 +71,7 @@ int tell_of_backup(const BackupFacts& facts, const char* done, const BackupFile&
 
 Action define_backup(CLI::App& app, Session& session) {
   const auto file = std::make_shared<BackupFile>();
-  app.add_option("FILE", file->path, "where to write it")->type_name("");
+  app.add_option("FILE", file->path, "where to write it");
   app.add_flag("--force", file->replace, "replace FILE if it exists");
   app.footer(kBackupExamples);
   return [file, &session] {
@@ -82,7 +82,7 @@ Action define_backup(CLI::App& app, Session& session) {
 
 Action define_restore(CLI::App& app, Session& session) {
   const auto file = std::make_shared<BackupFile>();
-  app.add_option("FILE", file->path, "what `waybill backup` has written")->type_name("");
+  app.add_option("FILE", file->path, "what `waybill backup` has written");
   app.add_flag("--force", file->replace, "replace a SQLite file that exists, or the rows in MySQL's tables");
   app.footer(kRestoreExamples);
   return [file, &session] {

@@ -1,9 +1,8 @@
 // `waybill init`: the tables.
 
-#include <CLI/CLI.hpp>
-#include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "config/arguments.hpp"
 #include "config/store_list.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
@@ -48,21 +47,12 @@ struct InitOptions {
   bool dry_run{false};
 };
 
-/// The URL with `indexes=` as the flag says; only stores that have tables know it.
+/// Returns the URL with the `indexes=` of the flag, which only stores with tables accept.
 Url with_indexes(Url url, const std::string& indexes) {
   if (indexes.empty()) return url;
-  const auto key = [](const auto& pair) { return pair.first == "indexes"; };
-  url.query.erase(std::remove_if(url.query.begin(), url.query.end(), key), url.query.end());
+  std::erase_if(url.query, [](const auto& pair) { return pair.first == "indexes"; });
   url.query.emplace_back("indexes", indexes);
   return url;
-}
-
-OpenContext reading_context(const Session& session) {
-  OpenContext context;
-  context.mode = OpenMode::read_only;
-  context.table = session.common.table;
-  context.log = session.log();
-  return context;
 }
 
 #ifdef WAYBILL_WITH_MYSQL
@@ -77,7 +67,7 @@ std::string server_schema(const MysqlOptions& options, const std::string& server
     const std::string text = mysql_schema_sql(options);
     options.log(LogLevel::info, std::string(error.what()) +
                                     ". So the text names the collations of both servers in comments; for a " +
-                                    "tool that strips comments, say --dialect mysql or --dialect mariadb");
+                                    "tool that strips comments, use --dialect mysql or --dialect mariadb");
     return text;
   }
   return mysql_schema_sql(options, kind);
@@ -86,20 +76,21 @@ std::string server_schema(const MysqlOptions& options, const std::string& server
 
 std::string schema_text(const Url& url, [[maybe_unused]] const InitOptions& options, const Session& session) {
 #ifdef WAYBILL_WITH_SQLITE
-  if (url.scheme == "sqlite") return sqlite_schema_sql(sqlite_options(url, reading_context(session)));
+  if (url.scheme == "sqlite") return sqlite_schema_sql(sqlite_options(url, session.open_context(OpenMode::read_only)));
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-  if (is_server(url)) return server_schema(mysql_options(url, reading_context(session)), options.server);
+  if (is_server(url))
+    return server_schema(mysql_options(url, session.open_context(OpenMode::read_only)), options.server);
 #endif
   throw ConfigError("the store " + redacted_with_unknown(url, {}) + " has no tables to print");
 }
 
 std::vector<std::string> planned_changes(const Url& url, const Session& session) {
 #ifdef WAYBILL_WITH_SQLITE
-  if (url.scheme == "sqlite") return sqlite_init_plan(sqlite_options(url, reading_context(session)));
+  if (url.scheme == "sqlite") return sqlite_init_plan(sqlite_options(url, session.open_context(OpenMode::read_only)));
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-  if (is_server(url)) return mysql_init_plan(mysql_options(url, reading_context(session)));
+  if (is_server(url)) return mysql_init_plan(mysql_options(url, session.open_context(OpenMode::read_only)));
 #endif
   session.stores.check(url.to_string());
   return {};
@@ -122,7 +113,8 @@ int run(const InitOptions& options, const Session& session) {
   if (!options.origin.empty() && !is_origin(options.origin))
     throw ConfigError("--origin must be 1 to 64 letters, digits and -._:/@");
   if (options.print_sql) {
-    print(schema_text(url, options, session));
+    const std::string sql = schema_text(url, options, session);
+    print(session.common.json ? nlohmann::ordered_json{{"sql", sql}}.dump() + "\n" : sql);
     return kDone;
   }
   if (options.dry_run) {
@@ -158,16 +150,13 @@ int init_each_store(const InitOptions& options, const Session& session) {
 
 Action define_init(CLI::App& app, Session& session) {
   const auto options = std::make_shared<InitOptions>();
-  app.add_option("--indexes", options->indexes, "lean or full; default: as the store's URL says")
-      ->type_name("SET")
-      ->check(CLI::IsMember({"full", "lean"}));
+  add_choice(app, "--indexes", options->indexes, "SET", "full|lean", "lean or full; default: as the store's URL says");
   app.add_option("--origin", options->origin,
                  "the name by which another waybill knows this store; default: a random one")
       ->type_name("NAME");
   app.add_flag("--print-sql", options->print_sql, "only print the statements for a new store; nothing is changed");
-  app.add_option("--dialect", options->server, "with --print-sql: mysql, mariadb or any; default: as the server says")
-      ->type_name("KIND")
-      ->check(CLI::IsMember({"mysql", "mariadb", "any"}));
+  add_choice(app, "--dialect", options->server, "KIND", "mysql|mariadb|any",
+             "with --print-sql: mysql, mariadb or any; default: as the server says");
   app.add_flag("--dry-run", options->dry_run, "only say what would be changed");
   app.footer(kInitExamples);
   return [options, &session] { return init_each_store(*options, session); };

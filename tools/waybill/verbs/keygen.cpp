@@ -5,6 +5,7 @@
 
 #include <CLI/CLI.hpp>
 #include <cerrno>
+#include <nlohmann/json.hpp>
 #include <system_error>
 
 #include "output/text.hpp"
@@ -33,20 +34,19 @@ void write_secret(const std::string& path, const std::string& text) {
 
 }  // namespace
 
-Action define_keygen(CLI::App& app, Session&) {
+Action define_keygen(CLI::App& app, Session& session) {
   const auto out = std::make_shared<std::string>();
   app.add_option("--out", *out, "a new file for both keys")->type_name("FILE");
   app.footer(kKeygenExamples);
-  return [out] {
+  return [out, &session] {
     const CurveKeys keys = make_curve_keys();
     const std::string both = "public " + keys.public_key + "\nsecret " + keys.secret_key + "\n";
-    if (out->empty()) {
-      print(both);
-    } else {
+    nlohmann::ordered_json object{{"public", keys.public_key}};
+    if (out->empty())
+      object["secret"] = keys.secret_key;
+    else
       write_secret(*out, both);
-      print_line("public " + keys.public_key);
-    }
-    finish_output();
+    print(session.common.json ? object.dump() + "\n" : out->empty() ? both : "public " + keys.public_key + "\n");
     return kDone;
   };
 }

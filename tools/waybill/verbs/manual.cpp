@@ -1,9 +1,9 @@
 // `waybill manual`: the man page and the shell's completion, from the same options that --help shows.
 
-#include <CLI/CLI.hpp>
-#include <algorithm>
+#include <nlohmann/json.hpp>
 #include <sstream>
 
+#include "config/arguments.hpp"
 #include "config/completion.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
@@ -13,7 +13,7 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kManualExamples =
-    R"(The man page is in the language of troff.
+    R"(The man page is written in troff. With --json, each verb and its options are one object a line instead.
 
 Examples:
   waybill manual > waybill.1 && man ./waybill.1
@@ -22,11 +22,11 @@ Examples:
   waybill manual --completion fish > ~/.config/fish/completions/waybill.fish)";
 
 constexpr const char* kIntroduction =
-    R"(Waybill keeps events in the same database as the data they tell of, written in the same transaction, and delivers
-each of them at least once. All that flags say can also stand in the file of --config.
+    R"(Waybill keeps events in the same database as the data they describe, written in the same transaction, and
+delivers each of them at least once. Flags can also be set in the file of --config.
 )";
 
-/// Nothing in it is a request of troff's.
+/// Escapes what troff would take for a request.
 std::string troff(std::string_view text) {
   std::string out;
   if (text.starts_with('.') || text.starts_with('\'')) out = "\\&";
@@ -41,7 +41,7 @@ std::string troff(std::string_view text) {
   return out;
 }
 
-/// Paragraphs, and indented lines as they are.
+/// Writes paragraphs, and keeps indented lines as they are.
 void write_text(std::ostream& out, const std::string& text) {
   std::istringstream lines(text);
   bool as_is = false;
@@ -55,23 +55,9 @@ void write_text(std::ostream& out, const std::string& text) {
   if (as_is) out << ".EE\n";
 }
 
-std::vector<const CLI::Option*> options_of(const CLI::App& app, bool common) {
-  std::vector<const CLI::Option*> options = app.get_options();
-  std::erase_if(options, [&](const CLI::Option* one) { return (one->get_group() == kCommonGroup) != common; });
-  return options;
-}
-
-bool takes_value(const CLI::Option& option) { return option.get_items_expected_max() != 0; }
-
-void write_options(std::ostream& out, const std::vector<const CLI::Option*>& options) {
-  for (const CLI::Option* option : options) {
-    const std::string names = option->get_positional() ? option->get_name(true) : option->get_name(false, true);
-    out << ".TP\n.B " << troff(names);
-    if (takes_value(*option) && !option->get_positional()) out << " " << troff(option->get_type_name());
-    out << "\n" << troff(option->get_description());
-    if (!option->get_default_str().empty()) out << " (default: " << troff(option->get_default_str()) << ")";
-    out << "\n";
-  }
+void write_options(std::ostream& out, const std::vector<OptionHelp>& options) {
+  for (const OptionHelp& option : options)
+    out << ".TP\n.B " << troff(option.usage) << "\n" << troff(option.text) << "\n";
 }
 
 void write_man_page(std::ostream& out, const std::vector<VerbApp>& verbs) {
@@ -82,35 +68,30 @@ void write_man_page(std::ostream& out, const std::vector<VerbApp>& verbs) {
   out << ".PP\n";
   write_text(out, kConventions);
   out << ".SH COMMON OPTIONS\n";
-  write_options(out, options_of(*verbs.front().app, true));
-  out << ".SH VERBS\n";
+  write_options(out, describe_options(*verbs.front().app, true));
+  std::string_view group;
   for (const VerbApp& one : verbs) {
+    if (std::exchange(group, one.verb->group) != one.verb->group) out << ".SH VERBS: " << group << "\n";
     out << ".SS waybill " << one.verb->name << "\n" << troff(one.verb->summary) << ".\n";
-    write_options(out, options_of(*one.app, false));
+    write_options(out, describe_options(*one.app, false));
     out << ".PP\n";
     write_text(out, one.app->get_footer());
   }
 }
 
-/// Of `LEVEL:{info,off}`: "info off".
-std::string values_of(const CLI::Option& option) {
-  const std::string type = option.get_type_name();
-  const std::size_t begin = type.find(":{");
-  if (begin == std::string::npos || !type.ends_with('}')) return {};
-  std::string values = type.substr(begin + 2, type.size() - begin - 3);
-  std::replace(values.begin(), values.end(), ',', ' ');
-  return values;
+/// Writes one object a line for each verb, with all its options.
+void write_json_manual(std::ostream& out, const std::vector<VerbApp>& verbs) {
+  for (const VerbApp& one : verbs) {
+    nlohmann::ordered_json verb{{"verb", one.verb->name}, {"group", one.verb->group}, {"help", one.verb->summary}};
+    for (const bool common : {false, true})
+      for (const OptionHelp& option : describe_options(*one.app, common)) verb["options"][option.usage] = option.text;
+    out << verb.dump() << "\n";
+  }
 }
 
-std::vector<CompletedFlag> flags_of(const CLI::App& app, bool common) {
-  std::vector<CompletedFlag> flags;
-  for (const CLI::Option* option : options_of(app, common)) {
-    if (option->get_positional()) continue;
-    const std::string type = takes_value(*option) ? option->get_type_name() : "";
-    flags.push_back(
-        {option->get_lnames().front(), option->get_description(), type.substr(0, type.find(':')), values_of(*option),
-         option->get_items_expected_max() > 1 || option->get_multi_option_policy() == CLI::MultiOptionPolicy::TakeAll});
-  }
+std::vector<OptionHelp> flags_of(const CLI::App& app, bool common) {
+  std::vector<OptionHelp> flags = describe_options(app, common);
+  std::erase_if(flags, [](const OptionHelp& option) { return option.name.empty(); });
   return flags;
 }
 
@@ -129,21 +110,19 @@ void write_completion(std::ostream& out, const std::string& shell, const std::ve
 
 }  // namespace
 
-Action define_manual(CLI::App& app, Session&) {
+Action define_manual(CLI::App& app, Session& session) {
   const auto shell = std::make_shared<std::string>();
   const CLI::Option* completion =
-      app.add_option("--completion", *shell, "what that shell completes verbs, flags and values with")
-          ->type_name("SHELL")
+      add_choice(app, "--completion", *shell, "SHELL", "bash|zsh|fish", "print the completion script of this shell")
           ->expected(0, 1)
-          ->default_str("bash")
-          ->check(CLI::IsMember({"bash", "zsh", "fish"}));
+          ->default_str("bash");
   app.footer(kManualExamples);
-  return [shell, completion] {
+  return [shell, completion, &session] {
     std::ostringstream out;
     if (completion->count() > 0)
       write_completion(out, *shell, all_verbs());
     else
-      write_man_page(out, all_verbs());
+      (session.common.json ? write_json_manual : write_man_page)(out, all_verbs());
     print(out.str());
     return kDone;
   };

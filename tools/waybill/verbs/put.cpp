@@ -17,7 +17,6 @@
 #include "session.hpp"
 #include "verb.hpp"
 #include "waybill/limits.hpp"
-#include "waybill/quoting.hpp"
 #include "waybill/transports/detail/encoding.hpp"
 #include "waybill/transports/detail/input_file.hpp"
 
@@ -65,13 +64,13 @@ struct PutCounts {
   std::uint64_t refused{0};
 };
 
-/// An event of the input.
+/// Says where an event is in the input.
 struct PutEntry {
   input::Place place;
   std::uint64_t number{0};  ///< from 1
 };
 
-/// The aggregates that miss an event: once it is mended and put again, it stands behind their later ones.
+/// Remembers the aggregates that miss an event, because that event will follow their later ones when it is put again.
 class OrderGaps {
  public:
   void add(const NewEvent& missing, const PutEntry& entry) {
@@ -84,7 +83,7 @@ class OrderGaps {
     if (entry.number < gap.entry.number) gap.entry = entry;  // a conflict shows only when its batch is written
   }
 
-  /// What an event that was stored has overtaken; each gap is told once.
+  /// Returns what a stored event has overtaken. Each gap is reported once.
   [[nodiscard]] std::optional<std::string> overtaken_by(const NewEvent& stored, const PutEntry& entry) {
     const auto found = gaps_.empty() ? gaps_.end() : gaps_.find({stored.aggregate_type, stored.aggregate_id});
     if (found != gaps_.end() && found->second.is_news(entry))
@@ -96,7 +95,7 @@ class OrderGaps {
   }
 
  private:
-  // Bounds of the memory.
+  // These bound the memory.
   static constexpr std::size_t kMost = 10'000;
   static constexpr std::size_t kLongest = 512;
 
@@ -111,13 +110,12 @@ class OrderGaps {
   std::optional<Gap> nameless_;  ///< the first whose aggregate is not known
 };
 
-/// One run: lines in, batches out.
+/// Reads the input of one run and appends it in batches.
 class PutJob {
  public:
   PutJob(const PutOptions& options, const Session& session, Observer& observer)
       : options_(options),
         session_(session),
-        limits_(session.store_limits()),
         repository_(observer.trace_store(session.open_receiving())),
         input_(options.file) {}
 
@@ -141,8 +139,8 @@ class PutJob {
 
   const PutOptions& options_;
   const Session& session_;
-  Limits limits_;
   std::unique_ptr<IEventRepository> repository_;
+  Limits limits_{repository_->store_traits().limits};
   input::InputFile input_;
   std::unique_ptr<input::EventReader> reader_;
   std::uint64_t read_{0};
@@ -170,7 +168,7 @@ input::ReadOptions PutJob::read_options() const {
   return options;
 }
 
-/// An event that is not stored.
+/// Reports an event that is not stored.
 void PutJob::report(const NewEvent& event, const PutEntry& entry, const std::string& reason) {
   clear_progress();
   std::fprintf(stderr, "%s: %s\n", to_string(entry.place).c_str(), printable_line(reason).c_str());
@@ -251,7 +249,7 @@ void PutJob::flush() {
     const auto results = repository_->append(batch_);
     for (std::size_t index = 0; index < results.size(); ++index) account(index, results[index]);
   } catch (const InvalidEvent&) {
-    append_one_by_one();  // a limit of the store's that we do not know: its good lines must get in
+    append_one_by_one();  // The store has a limit that it does not declare, and the good lines must get in.
   }
   batch_.clear();
   entries_.clear();
@@ -354,22 +352,17 @@ int PutJob::run() {
 Action define_put(CLI::App& app, Session& session) {
   const auto options = std::make_shared<PutOptions>();
   app.add_option("FILE", options->file, "JSON, NDJSON, CSV or TSV file; - is standard input")->capture_default_str();
-  app.add_option("--format", options->format, "what the keys are: auto, events or cloudevents")
-      ->type_name("FORMAT")
-      ->check(CLI::IsMember({"auto", "events", "cloudevents"}))
-      ->capture_default_str();
-  app.add_option("--encoding", options->encoding, "of a file that is not UTF-8 and has no byte-order mark")
+  add_choice(app, "--format", options->format, "FORMAT", "auto|events|cloudevents", "what the keys of the input are");
+  app.add_option("--encoding", options->encoding, "the encoding of a file that is not UTF-8 and has no byte-order mark")
       ->type_name("NAME")
       ->check([](const std::string& name) -> std::string {
-        return input::is_encoding(name) ? "" : "not known; iconv -l lists the names";
+        return input::is_encoding(name) ? "" : "this encoding is not known; iconv -l lists the names";
       });
-  app.add_option("--backslash", options->backslash, "what it is in TSV: auto, escape (mysql, jq) or text")
-      ->type_name("MEANING")
-      ->check(CLI::IsMember({"auto", "escape", "text"}))
-      ->capture_default_str();
+  add_choice(app, "--backslash", options->backslash, "MEANING", "auto|escape|text",
+             "what a backslash is in TSV: auto, escape (mysql, jq) or text");
   app.add_flag("--decode-payload", options->decode_payload,
                "a payload that is a string with JSON in it becomes that JSON");
-  app.add_flag("--stop-on-error", options->stop_on_error, "store nothing behind the first refusal or conflict");
+  app.add_flag("--stop-on-error", options->stop_on_error, "store nothing after the first refusal or conflict");
   add_count(app, "--batch", options->batch, "events in one transaction", {1, 10000});
   session.add_otlp_option(app);
   app.footer(kPutExamples);

@@ -53,7 +53,7 @@ int run(const RollupOptions& options, const Session& session) {
 Action define_rollup(CLI::App& app, Session& session) {
   const auto options = std::make_shared<RollupOptions>();
   add_count(app, "--batch", options->batch, "days in one transaction", {1, 100000});
-  add_duration(app, "--pause", options->pause, "rest between two transactions", {Duration{0}, std::chrono::hours{1}});
+  add_duration(app, "--pause", options->pause, "wait between two transactions", {Duration{0}, std::chrono::hours{1}});
   app.footer(kRollupExamples);
   return [options, &session] { return run(*options, session); };
 }

@@ -11,6 +11,7 @@
 #include "daemon/reload.hpp"
 #include "metrics/traffic.hpp"
 #include "metrics/watch_pages.hpp"
+#include "output/text.hpp"
 #include "session.hpp"
 #include "store/store_file.hpp"
 #include "store/store_setup.hpp"
@@ -68,8 +69,8 @@ server::Access access_of(const ServeArguments& arguments, const server::HttpServ
     return server::Access::from_text(read_settings(arguments.tokens, "--tokens"), arguments.tokens);
   const std::string& host = options.address.host;
   if (!server::is_this_machine(host))
-    throw ConfigError("others than this machine can reach " + host +
-                      ": say who may ask with --tokens FILE, or listen on 127.0.0.1");
+    throw ConfigError("other machines can reach " + host +
+                      "; require tokens with --tokens FILE, or listen on 127.0.0.1");
   return {};
 }
 
@@ -78,10 +79,10 @@ void warn_of_open_secrets(const ServeArguments& arguments, const server::ListenA
   warn_if_all_may_read(log, arguments.key);
   if (!arguments.tokens.empty() && arguments.certificate.empty() && !server::is_this_machine(address.host))
     log(LogLevel::warning, "without TLS, tokens and events can be read on their way to " + address.host +
-                               ": say --certificate and --key, or listen on 127.0.0.1 behind a proxy that speaks TLS");
+                               "; use --certificate and --key, or listen on 127.0.0.1 behind a proxy that speaks TLS");
 }
 
-/// As Context::table.
+/// Returns the value for api::Context::table.
 std::string table_of(const Url& store, const Session& session) {
   const std::string* given = store.option("table");
   if (session.common.table) return {};
@@ -89,7 +90,7 @@ std::string table_of(const Url& store, const Session& session) {
   return *given == "biz_message_event" ? *given : std::string{};
 }
 
-/// Empty: it answers. Only the kind of an error, for those without a token; the log has the rest.
+/// Returns an empty text if the store answers, else only the kind of error, since callers need no token to see it.
 std::string problem_of(server::StorePool& stores, const server::Traffic& traffic) {
   if (const auto code = traffic.refusal()) return "the store: " + std::string{to_string(*code)};
   try {
@@ -121,9 +122,9 @@ int check(const ServeArguments& arguments, const Session& session) {
   ListenCheck{"serve", session.log()}.address(options.address);
   check_retention(arguments.maintenance.retention, session.connector(OpenMode::read_only));
   check_store(session, arguments.create_tables);
-  options.address = {};  // the right one is in use when a running server asks
+  options.address = {};  // The real address is in use when a running server checks a reload.
   const server::HttpServer trial{options, [](const server::HttpRequest&) { return server::HttpResponse{}; }, {}};
-  session.tell("options and files are sound");
+  session.pass_check("the options and files are valid");
   return kDone;
 }
 
@@ -166,6 +167,8 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   own.port = server.port();
   const BackgroundMaintenance maintenance{arguments.maintenance, session.connector(OpenMode::read_write), traits, log};
   session.tell("listening on " + own.to_string());
+  if (session.common.json) print_line(R"({"listening":")" + own.to_string() + "\"}");
+  finish_output();
   daemon.attend();
 }
 
@@ -188,11 +191,8 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_option("--tokens", arguments->tokens, "who may ask: lines of ROLE NAME TOKEN")->type_name("FILE");
   app.add_option("--certificate", arguments->certificate, "PEM, with its chain: serve HTTPS")->type_name("FILE");
   app.add_option("--key", arguments->key, "the certificate's private key, PEM")->type_name("FILE");
-  app.add_option("--tls-min-version", arguments->tls_min_version,
-                 "the lowest version of TLS that clients may use; 1.2 is advised")
-      ->check(CLI::IsMember({"1.0", "1.1", "1.2", "1.3"}))
-      ->type_name("VERSION")
-      ->capture_default_str();
+  add_choice(app, "--tls-min-version", arguments->tls_min_version, "VERSION", "1.0|1.1|1.2|1.3",
+             "the lowest version of TLS that clients may use; 1.2 is advised");
   add_count(app, "--max-body", arguments->max_body, "bytes of a request's body, also when unpacked", {1024, 1 << 30});
   app.add_option("--audit", arguments->audit,
                  "gets a line of JSON for each change made by hand; without it the log does")

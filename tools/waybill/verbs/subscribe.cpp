@@ -131,11 +131,9 @@ Action define_subscribe(CLI::App& app, Session& session) {
   const auto options = std::make_shared<SubscribeOptions>();
   app.add_option("URL", options->url, "the publisher")->required();
   add_list(app, "--topic", options->topics, "only topics that begin so; repeat for more")->type_name("PREFIX");
-  app.add_option("--state", options->state, "keeps how far it has come")->type_name("FILE");
-  app.add_option("--from", options->from, "without a state: now, or start: the oldest event there is")
-      ->type_name("WHERE")
-      ->check(CLI::IsMember({"now", "start"}))
-      ->capture_default_str();
+  app.add_option("--state", options->state, "the file that keeps its position")->type_name("FILE");
+  add_choice(app, "--from", options->from, "WHERE", "now|start",
+             "where to begin without a state: now, or at the start of the store");
   app.add_option("--name", options->name, "zmq+ack: this subscriber's name")->type_name("NAME");
   add_count(app, "--count", options->count, "end after so many events; 0: never");
   app.footer(kSubscribeExamples);

@@ -67,9 +67,8 @@ int tell_what_is_due(const Upkeep& upkeep, IStoreCare* care, Timestamp before, c
 
 int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& session) {
   if (options.older_than_given == !options.before.empty())
-    throw ConfigError(
-        std::string{"from when on? Say either --older-than DURATION (such as --older-than 7d) or --before "
-                    "TIME"});
+    throw ConfigError(std::string{"give the age of the events to "} + upkeep.verb +
+                      " with either --older-than DURATION, such as 7d, or --before TIME");
   const auto repository = session.open(options.dry_run ? OpenMode::read_only : OpenMode::read_write);
   const std::string text = options.before.empty() ? format_duration(options.older_than) : options.before;
   const Timestamp before = resolve_time(text, repository->now());
@@ -98,8 +97,8 @@ Action define(CLI::App& app, Session& session, const Upkeep& upkeep, const char*
       add_duration(app, "--older-than", options->older_than, "last changed longer ago than this")->default_str("");
   add_time(app, "--before", options->before, "last changed before this time");
   add_count(app, "--batch", options->batch, "events in one transaction", {1, 100000});
-  add_duration(app, "--pause", options->pause, "rest between two transactions", {Duration{0}, std::chrono::hours{1}});
-  app.add_flag("--dry-run", options->dry_run, "only say how many it would be");
+  add_duration(app, "--pause", options->pause, "wait between two transactions", {Duration{0}, std::chrono::hours{1}});
+  app.add_flag("--dry-run", options->dry_run, "only count the events; change nothing");
   app.footer(examples);
   return [options, older_than, &session, &upkeep] {
     options->older_than_given = older_than->count() > 0;

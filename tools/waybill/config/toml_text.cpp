@@ -1,0 +1,85 @@
+#include "config/toml_text.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+
+#include "waybill/error.hpp"
+#include "waybill/routing.hpp"
+
+namespace waybill::cli {
+namespace {
+
+constexpr const char* kBackslashCure =
+    R"(in double quotes a backslash begins an escape; put a path in single quotes, as in 'C:\data', or write \\)";
+constexpr const char* kListCure = R"(several values are written as a list, as in to = ["a", "b"])";
+
+/// The first pattern that matches the parser's description gives the cure.
+constexpr auto kTomlCures = std::to_array<std::pair<std::string_view, const char*>>({
+    {"*table header: cannot*", "this section is given twice; merge the two, or write each of a list like [[route]]"},
+    {"*: cannot*", R"(this key is given twice; keep one, or make the values a list, as in to = ["a", "b"])"},
+    {"*escape sequence*", kBackslashCure},
+    {"*unicode scalar*", kBackslashCure},
+    {"*string:*", "a quote is not closed; close it on the same line"},
+    {"*table header:*", "a section begins with a line such as [relay] or [[route]]"},
+    {"*array:*", kListCure},
+    {"*saw ','", kListCure},
+    {"*expected value*", "the key has no value; give it one, or remove the line"},
+    {"*root table:*", "a line holds key = value, a [section], or a comment that begins with #"},
+    {"*expected '='*", R"(a setting is written with an equals sign, as in order = "aggregate")"},
+    {"*",
+     R"(only numbers, true and false go without quotes; put other values in straight quotes, as in lease = "30s")"},
+});
+
+/// Returns the position behind the string that begins at `at`.
+std::size_t behind_toml_string(std::string_view text, std::size_t at) {
+  const char quote = text[at];
+  const std::string closing(text.substr(at, 3) == std::string(3, quote) ? 3 : 1, quote);
+  for (at += closing.size(); at < text.size() && !text.substr(at).starts_with(closing); ++at)
+    if (quote == '"' && text[at] == '\\') ++at;
+  return std::min(text.find_first_not_of(quote, at), text.size());
+}
+
+/// Returns whether a string begins with a drive letter and a single backslash, as `C:\temp` and `sqlite:C:\new` do.
+bool is_unescaped_path(std::string_view text) {
+  if (text.starts_with("sqlite:")) text.remove_prefix(text.find(':') + 1);
+  return text.size() > 4 && text.substr(1, 2) == ":\\" && std::islower(static_cast<unsigned char>(text[3])) != 0 &&
+         std::isalnum(static_cast<unsigned char>(text[4])) != 0;
+}
+
+/// Finds what the parser would not report: a key of so many parts that its recursion overflows the stack, and a
+/// Windows path such as "C:\temp", whose escapes happen to be valid.
+void check_toml_text(std::string_view text, const std::string& path) {
+  constexpr int kDeepest = 16;
+  int dots = 0;
+  int depth = 0;
+  for (std::size_t at = 0, end = 0; at < text.size(); at = end) {
+    const char c = text[at];
+    end = c == '"' || c == '\'' ? behind_toml_string(text, at) : c == '#' ? text.find('\n', at) : at + 1;
+    dots = c == '\n' || c == '=' || c == ',' ? 0 : dots + (c == '.' ? 1 : 0);
+    depth += c == '[' || c == '{' ? 1 : c == ']' || c == '}' ? -1 : 0;
+    const bool is_path = c == '"' && is_unescaped_path(text.substr(at + 1, end - at - 1));
+    if (dots > kDeepest || depth > kDeepest || is_path)
+      throw ConfigError(path + ":" + std::to_string(1 + std::count(text.begin(), text.begin() + at, '\n')) + ": " +
+                        (is_path ? kBackslashCure
+                                 : "keys or brackets are nested more than 16 deep, which no setting is; remove them"));
+  }
+}
+
+}  // namespace
+
+toml::table parse_toml(std::string_view text, const std::string& path) {
+  check_toml_text(text, path);
+  try {
+    return toml::parse(text);
+  } catch (const toml::parse_error& error) {
+    const std::string what{error.description()};
+    // The parser decodes ahead of its position, so the line would be wrong.
+    if (glob_match("*utf-8*", what)) throw ConfigError(path + ": its encoding is not known; save it as UTF-8");
+    const auto matches = [&](const auto& cure) { return glob_match(cure.first, what); };
+    throw ConfigError(path + ":" + std::to_string(error.source().begin.line) + ": " +
+                      std::find_if(kTomlCures.begin(), kTomlCures.end(), matches)->second + " (" + what + ")");
+  }
+}
+
+}  // namespace waybill::cli
