@@ -25,7 +25,8 @@ OptionHelp describe_option(const CLI::Option& option) {
   // What the description says in its own words is not said again.
   const auto lacks = [&](std::string_view word) { return help.text.find(word) == std::string::npos; };
   const auto choices = detail::split_at('|', help.choices);
-  if (std::any_of(choices.begin(), choices.end(), lacks)) help.text += "; one of " + in_words(help.choices);
+  if (std::any_of(choices.begin(), choices.end(), lacks))
+    help.text.insert(std::min(help.text.find("; default"), help.text.size()), " (" + in_words(help.choices) + ")");
   if (help.repeats && !is_operand && lacks("repeat")) help.text += "; may be repeated";
   std::set<std::string> excluded;
   for (const CLI::Option* other : option.get_excludes()) excluded.insert(other->get_name());
