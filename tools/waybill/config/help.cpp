@@ -1,6 +1,8 @@
 #include "config/help.hpp"
 
 #include <algorithm>
+#include <set>
+#include <utility>
 
 #include "config/arguments.hpp"
 #include "session.hpp"

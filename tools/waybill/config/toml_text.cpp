@@ -60,9 +60,11 @@ void check_toml_text(std::string_view text, const std::string& path) {
     depth += c == '[' || c == '{' ? 1 : c == ']' || c == '}' ? -1 : 0;
     const bool is_path = c == '"' && is_unescaped_path(text.substr(at + 1, end - at - 1));
     if (dots > kDeepest || depth > kDeepest || is_path)
-      throw ConfigError(path + ":" + std::to_string(1 + std::count(text.begin(), text.begin() + at, '\n')) + ": " +
-                        (is_path ? kBackslashCure
-                                 : "keys or brackets are nested more than 16 deep, which no setting is; remove them"));
+      throw ConfigError(
+          path + ":" +
+          std::to_string(1 + std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(at), '\n')) + ": " +
+          (is_path ? kBackslashCure
+                   : "keys or brackets are nested more than 16 deep, which no setting is; remove them"));
   }
 }
 
