@@ -87,7 +87,8 @@ class UsageTest(unittest.TestCase):
     def test_every_verb_that_lists_json_prints_it(self):
         lines = [json.loads(line) for line in self.call("manual", "--json").stdout.splitlines()]
         self.assertEqual([line["verb"] for line in lines], self.verbs())
-        self.assertIn("CREATE TABLE", json.loads(self.call("init", "--print-sql", "--json").stdout)["sql"])
+        # SQL is no result, so a `json` that the configuration sets for all verbs must not spoil it.
+        self.assertEqual(self.call("init", "--print-sql", "--json").stdout, self.call("init", "--print-sql").stdout)
         self.assertTrue(json.loads(self.call("serve", "--check", "--listen", "0", "--json").stdout)["ok"])
         server = self.world.start(WAYBILL, "serve", "--store", "sqlite:events.db", "--listen", 0, "--json", "--quiet",
                                   stdout=subprocess.PIPE)

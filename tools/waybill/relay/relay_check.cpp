@@ -63,7 +63,7 @@ void check_relay(const Session& session, const RelayArguments& arguments, std::s
       session.log());
   const std::string but = std::to_string(away) + " of " + std::to_string(stores.size()) + " stores can't be opened";
   if (away == stores.size() || (away > 0 && arguments.drain)) throw StorageError(ErrorCode::unavailable, but);
-  session.tell("the options and routes are valid" + (away == 0 ? "" : "; " + but));
+  session.pass_check("the options and routes are valid" + (away == 0 ? "" : "; " + but));
 }
 
 void rehearse_relay(const RelayArguments& arguments, std::span<const Session> stores) {

@@ -18,6 +18,7 @@
 #include "store/store_setup.hpp"
 #include "subscriptions/built_in.hpp"
 #include "verb.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/exec.hpp"
 
@@ -79,7 +80,8 @@ void warn_of_subscriptions(const Session& store, Duration lease) {
 void warn_of_partitions(const Session& store, const RelayArguments& arguments) {
   if (!arguments.service.partitions || arguments.drain) return;
   const Url url = store.store_url();
-  if (const std::string* profile = url.option("profile"); profile != nullptr && *profile == "device")
+  if (const std::string* profile = url.option("profile");
+      profile != nullptr && !detail::find_choice(*profile, "device").empty())
     store.log()(LogLevel::warning,
                 "--partitions renews a lease in the store several times per --lease, so this relay writes to the "
                 "device while it is idle, despite profile=device; leave --partitions out: relays share a store safely "

@@ -113,8 +113,7 @@ int run(const InitOptions& options, const Session& session) {
   if (!options.origin.empty() && !is_origin(options.origin))
     throw ConfigError("--origin must be 1 to 64 letters, digits and -._:/@");
   if (options.print_sql) {
-    const std::string sql = schema_text(url, options, session);
-    print(session.common.json ? nlohmann::ordered_json{{"sql", sql}}.dump() + "\n" : sql);
+    print(schema_text(url, options, session));
     return kDone;
   }
   if (options.dry_run) {

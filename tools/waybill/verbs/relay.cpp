@@ -115,15 +115,10 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   app.add_flag("--create-tables", arguments.create_tables, kCreateTablesHelp);
   app.add_flag("--drain", arguments.drain, "end when nothing is left to do now");
   app.add_flag("--fail-on-dead", arguments.fail_on_dead, "end with status 3 when events died in this run");
-  app.add_option("--order", arguments.order, "none, or aggregate: the events of an aggregate in the order they came")
-      ->type_name("ORDER")
-      ->check(CLI::IsMember({"none", "aggregate"}))
-      ->capture_default_str();
-  app.add_option("--dead-head", arguments.dead_head,
-                 "with --order aggregate, a dead event: block those behind it, or skip")
-      ->type_name("RULE")
-      ->check(CLI::IsMember({"block", "skip"}))
-      ->capture_default_str();
+  add_choice(app, "--order", arguments.order, "ORDER", "none|aggregate",
+             "none, or aggregate: the events of an aggregate in the order they came");
+  add_choice(app, "--dead-head", arguments.dead_head, "RULE", "block|skip",
+             "with --order aggregate, a dead event: block those behind it, or skip");
   app.add_option("--retry", arguments.retry, "when to try again")->type_name("POLICY")->capture_default_str();
   add_list(app, "--cancel-dead", arguments.service.cancel_dead, "dead events of these types are cancelled")
       ->type_name("GLOB");
@@ -165,14 +160,10 @@ Action define_work(CLI::App& app, Session& session) {
   app.add_option("--exec", arguments->program, "the program that handles a message")->type_name("PROGRAM");
   add_duration(app, "--timeout", arguments->timeout, "of one run; then it and its children are killed",
                {std::chrono::milliseconds{1}, std::chrono::hours{24}});
-  app.add_option("--other", arguments->other, "an exit status beside 0 and 75: retry, or reject for good")
-      ->type_name("RULE")
-      ->check(CLI::IsMember({"retry", "reject"}))
-      ->capture_default_str();
-  app.add_option("--format", arguments->format, "of the line on its standard input: cloudevents, event or payload")
-      ->type_name("FORMAT")
-      ->check(CLI::IsMember({"cloudevents", "event", "payload"}))
-      ->capture_default_str();
+  add_choice(app, "--other", arguments->other, "RULE", "retry|reject",
+             "an exit status beside 0 and 75: retry, or reject for good");
+  add_choice(app, "--format", arguments->format, "FORMAT", "cloudevents|event|payload",
+             "of the line on its standard input: cloudevents, event or payload");
   app.add_option("--env", arguments->env, "the environment variables it inherits: all (default), none, or PATH,LC_*")
       ->type_name("NAMES");
   add_delivery_options(app, arguments->relay);

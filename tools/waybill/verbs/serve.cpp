@@ -106,9 +106,8 @@ std::string problem_of(server::StorePool& stores, const server::Traffic& traffic
 
 /// A backlog grows most while no relay is there to write it into the history.
 void note_backlog(IEventRepository& store, const server::Figures& figures) {
-  if (const auto routes = saved_routes(store))
-    add_to_history(store, figures.time,
-                   backlog_samples(*routes, count_by_route(figures.by_channel, filter_of(*routes))));
+  add_to_history(store, figures.time,
+                 backlog_samples(figures.routes, count_by_route(figures.by_channel, filter_of(figures.routes))));
 }
 
 int check(const ServeArguments& arguments, const Session& session) {
