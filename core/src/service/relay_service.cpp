@@ -104,7 +104,10 @@ class RelayService::Impl {
     const auto is_awaited = [this](const State& state) {
       return state.phase != Phase::ended && !(give_up_ && state.phase == Phase::opening);
     };
-    const auto ends_all = [](const State& state) { return state.error || !state.report.summary.finished.empty(); };
+    const auto ends_all = [drain](const State& state) {
+      const bool has_drained_sources = drain && !state.report.sources.empty();
+      return (state.error && !has_drained_sources) || !state.report.summary.finished.empty();
+    };
     std::unique_lock lock(mutex_);
     while (any_state(is_awaited)) {
       if (!give_up_ && any_state(ends_all))

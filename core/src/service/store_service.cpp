@@ -88,7 +88,10 @@ void StoreService::warn_of_clock() {
 
 StoreReport StoreService::run() {
   StoreReport report;
-  sources_.start([this] { stop(false); });
+  // A drain goes on without a source that fails, or one broker that is down would keep the others from being read.
+  sources_.start([this] {
+    if (!drain_) stop(false);
+  });
   if (drain_ || !runner_) sources_.wait();
   if (runner_) {
     subscriptions_->begin();
