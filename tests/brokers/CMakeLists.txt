@@ -14,6 +14,11 @@ foreach(broker Kafka Amqp Nats Mqtt Rocketmq)
     ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 200)
 endforeach()
 
+# tests/readme builds the program of docs/consuming.md, except with a sanitizer.
+if(WAYBILL_WITH_NATS AND NOT WAYBILL_SANITIZE)
+  set_property(TEST brokers.nats APPEND PROPERTY ENVIRONMENT "WAYBILL_SOURCE_EXAMPLE=$<TARGET_FILE:readme_consuming_1>")
+endif()
+
 if(kinds)
   add_custom_target(broker_packages COMMAND ${broker_server} install ${kinds} USES_TERMINAL)
   add_dependencies(test_packages broker_packages)

@@ -14,6 +14,7 @@ from stage import FAILED, stop
 
 class Mqtt(Contract, SourceContract, unittest.TestCase):
     peer_class = mqtt_peer.Mqtt
+    tells_lag = False
     says_missing, says_wrong_password, says_forbidden = " subscribe", "login is refused", "Not authorized"
 
     def check_native(self, message):

@@ -11,11 +11,12 @@ import nats_peer
 from consume_contract import ConsumeContract
 from contract import PATIENT, Bounded, Contract
 from peer import PATIENCE, Message
+from service_contract import ServiceContract
 from source_contract import SourceContract
 from stage import stop
 
 
-class Nats(Contract, Bounded, SourceContract, ConsumeContract, unittest.TestCase):
+class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, unittest.TestCase):
     peer_class = nats_peer.Nats
     says_missing, says_wrong_password, says_forbidden = "no .*stream", "Auth", "Permissions Violation"
     says_full = "maximum messages"

@@ -1,14 +1,19 @@
 """What holds for `waybill consume` on every broker, against a real server."""
 
 import base64
+import fcntl
 import json
 import os
 import re
 import signal
+import subprocess
+import time
 
 from contract import PATIENT
 from peer import Message
 from stage import FAILED, stop
+
+LISTEN = ["--listen", "127.0.0.1:0"]
 
 
 class SourceContract:
@@ -17,10 +22,24 @@ class SourceContract:
     only_new = {}  # the options by which a new consumer leaves out older messages, where it has a choice
     says_source_missing = None  # a pattern; None: the broker has no topics that could be missing
     takes_empty_bodies = True
+    tells_lag = True
 
-    def start_consumer(self, store="sqlite:events.db", **options):
+    def start_consumer(self, store="sqlite:events.db", words=(), stdout=None, **options):
         url = self.peer.source(self.topic, **{**PATIENT, "accept": "any", **options})
-        return self.stage.run("consume", url, store=store)
+        return self.stage.run("consume", url, *words, store=store, stdout=stdout)
+
+    def start_printing(self, **options):
+        """Starts a consumer that blocks until the test reads its next line, so that the test sets its speed."""
+        consumer = self.start_consumer(words=["--inbox", "test", *LISTEN], stdout=subprocess.PIPE, **options)
+        fcntl.fcntl(consumer.stdout, fcntl.F_SETPIPE_SZ, 4096)
+        return consumer
+
+    def write_long_messages(self, count):
+        self.peer.write(self.topic, [Message({}, b'"' + b"x" * 4000 + b'"')] * count)
+
+    def gauge(self, name):
+        """Returns the value for the only source, or None."""
+        return next(iter(self.stage.metric("waybill_source_" + name).values()), None)
 
     def wait_for_log(self, pattern):
         self.stage.wait(lambda: re.search(pattern, self.stage.log()))
@@ -85,16 +104,57 @@ class SourceContract:
         self.write_numbers(numbers)
 
     def test_source_that_is_silent_is_named(self):
-        consumer = self.start_consumer(timeout="1s", connect_timeout="3s")
+        consumer = self.start_consumer(words=LISTEN, timeout="1s", connect_timeout="3s")
         self.wait_for_log("consuming")
         before = len(self.stage.log())
         os.kill(self.peer.number("pid"), signal.SIGSTOP)
         try:
             self.stage.wait(lambda: f"127.0.0.1:{self.peer.port}: " in self.stage.log()[before:])
+            self.stage.wait(lambda: self.gauge("up") == 0 and self.gauge("lag_seconds") > 0)
         finally:
             os.kill(self.peer.number("pid"), signal.SIGCONT)
         self.write_numbers(range(3))
         self.wait_for_numbers(range(3))
+        self.assertEqual(stop(consumer), 0)
+
+    def test_source_shows_a_lag_only_while_it_hangs_or_is_slow(self):
+        self.subscribe()
+        unread = 120
+        self.write_long_messages(unread)
+        consumer = self.start_printing(in_flight=4)
+
+        def read(count):
+            nonlocal unread
+            for _ in range(count):
+                self.assertTrue(consumer.stdout.readline(), self.stage.log())
+                unread -= 1
+
+        def lag_grows_over_four_batches():
+            self.stage.wait(lambda: self.gauge("lag_seconds") > 0)  # Nobody reads, so it hangs.
+            lags = []
+            while len(lags) < 16 and 0 not in lags:
+                time.sleep(0.02)
+                read(1)
+                lags.append(self.gauge("lag_seconds"))
+            return lags[0] > 0 and lags == sorted(lags)
+
+        read(16)
+        # A broker that gets no processor for a while looks like one that has no more messages.
+        self.assertTrue(any(lag_grows_over_four_batches() for _ in range(4)))
+        self.assertEqual(self.gauge("up"), 1)
+        self.assertEqual(self.gauge("lag_messages") is not None, self.tells_lag)
+        if self.tells_lag:
+            self.stage.wait(lambda: self.gauge("lag_messages") > 0 or read(1))
+
+        def keeps_up_with_a_stream():
+            nonlocal unread
+            self.write_long_messages(1)
+            unread += 1
+            read(unread)
+            return self.gauge("lag_seconds") == 0
+
+        self.stage.wait(keeps_up_with_a_stream)
+        self.stage.wait(lambda: not self.gauge("lag_messages"))
         self.assertEqual(stop(consumer), 0)
 
     def test_source_gives_an_event_for_any_message(self):

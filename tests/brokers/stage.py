@@ -1,6 +1,7 @@
 """A store beside a broker, and the books of what went from one to the other."""
 
 import contextlib
+import http.client
 import json
 import os
 import re
@@ -21,10 +22,24 @@ def peak_megabytes(process):
 
 
 class Stage(World):
-    def run(self, verb, *words, store="sqlite:events.db"):
-        """In the background."""
+    def run(self, verb, *words, store="sqlite:events.db", **more):
+        """Starts the command in the background. With store=None, it gets no --store."""
         with (self.folder / "log").open("a") as log:
-            return self.start(WAYBILL, verb, "--store", store, *words, stderr=log)
+            return self.start(WAYBILL, verb, *["--store", store] * bool(store), *words, stderr=log, **more)
+
+    def get(self, path):
+        """Returns the status and the text of a page of the process that has last named its port in the log."""
+        self.wait(lambda: "health on port" in self.log())
+        port = int(re.findall(r"health on port (\d+)", self.log())[-1])
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+            connection.request("GET", path)
+            answer = connection.getresponse()
+            return answer.status, answer.read().decode()
+
+    def metric(self, name):
+        """Returns the values by the text of their labels."""
+        samples = re.findall(rf"(?m)^{name}\{{(.*)\}} (\S+)$", self.get("/metrics")[1])
+        return {labels: float(value) for labels, value in samples}
 
     def deliver(self, url, *words):
         (self.folder / "relay.toml").write_text(f'[[route]]\nto = {json.dumps(url)}\nbreaker = "200ms,1s"\n')

@@ -7,3 +7,8 @@ find_package(waybill 0.1 REQUIRED)
 
 add_executable(consumer main.cpp)
 target_link_libraries(consumer PRIVATE waybill::core waybill::backends waybill::transports waybill::waybill)
+
+if(TARGET waybill::sources)
+  add_executable(sources sources.cpp)
+  target_link_libraries(sources PRIVATE waybill::sources)
+endif()

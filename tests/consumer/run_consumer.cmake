@@ -45,3 +45,12 @@ file(GLOB_RECURSE consumer_object "${WORK}/build/main.cpp.o")
 run("${CXX}" "${consumer_object}" ${libs} -o consumer)
 run("${CXX}" first_program.o ${libs} -o first_program)
 require_delivery("${WORK}/first_program")
+
+# The libraries are those that docs/consuming.md names.
+file(GLOB_RECURSE sources_archive "${WORK}/prefix/libwaybill_sources.a")
+if(sources_archive)
+  run("${WORK}/build/sources")
+  file(GLOB_RECURSE sources_object "${WORK}/build/sources.cpp.o")
+  run("${CXX}" "${sources_object}" -lwaybill_sources ${libs} -lcsv -lz -o sources)
+  run("${WORK}/sources")
+endif()

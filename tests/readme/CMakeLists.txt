@@ -6,7 +6,7 @@ function(readme_program name)
   add_executable(${name} "${CMAKE_CURRENT_BINARY_DIR}/${name}.cpp")
   waybill_target(${name})
   target_compile_options(${name} PRIVATE -O0)
-  target_link_libraries(${name} PRIVATE waybill::waybill SQLiteCpp)
+  target_link_libraries(${name} PRIVATE waybill::sources waybill::waybill SQLiteCpp)
 endfunction()
 
 function(readme_page name page)

@@ -25,7 +25,8 @@ class Block:
 
     @property
     def runs(self):
-        return self.is_program or self.language in ("sh", "python", "sql", "mysql")
+        needs_broker = "broker_source(" in self.text  # tests/brokers runs that program
+        return (self.is_program and not needs_broker) or self.language in ("sh", "python", "sql", "mysql")
 
     @property
     def needs_mysql(self):

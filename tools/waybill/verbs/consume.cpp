@@ -1,17 +1,19 @@
 // `waybill consume`: a broker's messages into the store, or through its inbox. Acknowledged only after the commit.
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
 #include <atomic>
 #include <mutex>
+#include <set>
 
 #include "config/arguments.hpp"
+#include "config/store_list.hpp"
 #include "config/warnings.hpp"
 #include "output/text.hpp"
 #include "relay/relay_job.hpp"
 #include "verb.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/redaction.hpp"
 #include "waybill/transports/sources.hpp"
 
 namespace waybill::cli {
@@ -43,14 +45,24 @@ void print_new_events(std::span<const Event> events) {
   finish_output();
 }
 
-/// The URL of the command line wins over the file's sources.
+/// Returns the sources of one store. The URL of the command line wins over those of the file.
 std::vector<BrokerSourceOptions> sources_of(const ConsumeArguments& arguments, const Session& store) {
   std::vector<BrokerSourceOptions> sources;
+  std::set<std::string> names;
   for (const std::string& url :
        arguments.source.url.empty() ? store.common.sources : std::vector{arguments.source.url}) {
-    sources.push_back(arguments.source);
-    sources.back().url = url;
-    if (!arguments.source.inbox.empty()) sources.back().on_new = print_new_events;
+    BrokerSourceOptions& source = sources.emplace_back(arguments.source);
+    source.url = url;
+    if (!source.inbox.empty()) source.on_new = print_new_events;
+    try {
+      if (!arguments.reread) (void)broker_source(source);
+      // The name is the key of a source's stored place and of its metrics.
+      if (!names.insert(source_name(Url::parse(url))).second)
+        throw ConfigError("it is listed twice; remove one, or give it another group, queue or client_id");
+    } catch (const ConfigError& error) {
+      if (!arguments.source.url.empty()) throw;
+      throw ConfigError(store.common.log_prefix + "source '" + redact_url(url) + "': " + error.what());
+    }
   }
   if (sources.empty()) throw ConfigError("there is no source: give a broker's URL, or [[source]] sections in --config");
   return sources;
@@ -63,28 +75,24 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
   const auto exporting = observer->start({});
   const auto trace = [&](std::unique_ptr<IEventRepository> store) { return observer->trace_store(std::move(store)); };
   int status = kDone;
-  for (const BrokerSourceOptions& source : sources_of(arguments, session)) {
-    const RereadResult result = reread_messages(source, {session.connector(OpenMode::read_write), session.log(), trace},
-                                                [&] { return !stopped; });
-    session.tell("read " + counted(result.read, "message") + " of " + source_name(Url::parse(source.url)) +
-                 " again, still dead " + std::to_string(result.still_dead));
-    if (result.still_dead > 0) status = kNotAccepted;
-  }
+  for (const Session& store : store_sessions(session))
+    for (const BrokerSourceOptions& source : sources_of(arguments, store)) {
+      const RereadResult result = reread_messages(source, {store.connector(OpenMode::read_write), store.log(), trace},
+                                                  [&] { return !stopped; });
+      store.tell(store.common.log_prefix + "read " + counted(result.read, "message") + " of " +
+                 source_name(Url::parse(source.url)) + " again, still dead " + std::to_string(result.still_dead));
+      if (result.still_dead > 0) status = kNotAccepted;
+    }
   return status;
 }
 
 int consume(ConsumeArguments& arguments, Session& session) {
-  // Only [[store.source]] says which of several stores gets the messages.
-  std::vector<ListedStore>& listed = session.common.listed;
-  const auto has_none = [](const ListedStore& store) { return store.sources.empty(); };
-  if (!arguments.source.url.empty() || !session.common.sources.empty() ||
-      std::all_of(listed.begin(), listed.end(), has_none)) {
-    for (const BrokerSourceOptions& source : sources_of(arguments, session)) warn_of_url(session.log(), source.url);
-    if (!listed.empty()) (void)session.store_url();
-  }
-  std::erase_if(listed, has_none);
-  for (const ListedStore& store : listed)
-    for (const std::string& url : store.sources) warn_of_url(session.log(), url);
+  // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
+  if (!arguments.source.url.empty() || !session.common.sources.empty()) (void)session.store_url();
+  std::erase_if(session.common.listed, [](const ListedStore& store) { return store.sources.empty(); });
+  for (const Session& store : store_sessions(session))
+    for (const BrokerSourceOptions& source : sources_of(arguments, store)) warn_of_url(store.log(), source.url);
+  if (arguments.reread && arguments.relay.check) throw ConfigError("--check and --reread can't be used together");
   if (arguments.reread) return reread(arguments, session);
   arguments.relay.service.maintenance.every = Duration{0};
   arguments.relay.sources = [&arguments](const Session& store) {

@@ -65,6 +65,7 @@ class AmqpConsumer final : public IConsumer {
     }
     if (messages.size() == settings_.in_flight) place_.fall_behind();
     if (!messages.empty()) next_question_ = Countdown{Duration{0}};
+    if (!place_.is_stream() && prefetch_ > 0) watch_length(messages.empty());
     away_ = Countdown{kMoment};
     return messages;
   }
@@ -94,6 +95,10 @@ class AmqpConsumer final : public IConsumer {
   }
   [[nodiscard]] std::string trouble() const override {
     return waiting_ == 0 ? "" : "the messages stay in queue '" + queue_ + "', whose delivery limit would drop them";
+  }
+  /// It is not known for a stream, whose length says nothing about the place of one reader.
+  [[nodiscard]] std::optional<std::uint64_t> lag() const override {
+    return length_ ? std::optional<std::uint64_t>{*length_ + arrived_.size()} : std::nullopt;
   }
   [[nodiscard]] std::vector<Loss> take_losses() override { return place_.take_losses(); }
   [[nodiscard]] std::string checkpoint() const override { return place_.checkpoint(); }
@@ -161,7 +166,18 @@ class AmqpConsumer final : public IConsumer {
     const amqp_queue_declare_ok_t* queue =
         api_.amqp_queue_declare(connection_.state(), channel_, amqp_view(queue_), /*passive=*/1, 0, 0, 0, {});
     connection_.require_answer(queue);
-    waiting_ = queue->message_count;
+    length_ = waiting_ = queue->message_count;
+  }
+
+  /// Asks for the queue's length while messages are coming. The answer is not waited for: it arrives among them.
+  void watch_length(bool is_idle) {
+    if (is_idle) length_ = 0;
+    if (is_idle || !next_length_.over()) return;
+    next_length_ = Countdown{2 * kMoment};
+    amqp_queue_declare_t request{};
+    request.queue = amqp_view(queue_);
+    request.passive = 1;
+    connection_.require(api_.amqp_send_method(connection_.state(), channel_, AMQP_QUEUE_DECLARE_METHOD, &request));
   }
 
   /// The channel gets another number, so that late frames of the previous one can be told from its own.
@@ -251,6 +267,7 @@ class AmqpConsumer final : public IConsumer {
     }
     if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
       throw TransportError(amqp_text(amqp_fields<amqp_channel_close_t>(method).reply_text));
+    if (method.id == AMQP_QUEUE_DECLARE_OK_METHOD) length_ = amqp_fields<amqp_queue_declare_ok_t>(method).message_count;
     if (method.id != AMQP_BASIC_DELIVER_METHOD) return;
     const auto& delivery = amqp_fields<amqp_basic_deliver_t>(method);
     coming_ = Arrival{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
@@ -282,7 +299,9 @@ class AmqpConsumer final : public IConsumer {
   std::size_t prefetch_{0};  ///< It is 0 while there is no subscription.
   std::size_t room_{SIZE_MAX};
   bool counts_deliveries_{false};
-  std::uint32_t waiting_{0};  ///< So many messages are left in the queue for lack of room.
+  std::uint32_t waiting_{0};             ///< So many messages are left in the queue for lack of room.
+  std::optional<std::uint32_t> length_;  ///< The messages in the queue that no consumer has been sent yet.
+  Countdown next_length_{Duration{0}};
   std::optional<Arrival> coming_;
   std::deque<Arrival> arrived_;
   std::size_t arrived_bytes_{0};

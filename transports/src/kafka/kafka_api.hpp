@@ -51,6 +51,7 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_event_topic_partition_list);
   WAYBILL_IMPORT(rd_kafka_fatal_error);
   WAYBILL_IMPORT(rd_kafka_flush);
+  WAYBILL_IMPORT(rd_kafka_get_watermark_offsets);
   WAYBILL_IMPORT(rd_kafka_header_add);
   WAYBILL_IMPORT(rd_kafka_header_get_all);
   WAYBILL_IMPORT(rd_kafka_headers_destroy);

@@ -128,6 +128,21 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return text;
   }
 
+  /// Counts offsets up to the end that the last fetch has named. A partition that has reported its end counts nothing,
+  /// because only the records of open transactions can lie behind that.
+  [[nodiscard]] std::optional<std::uint64_t> lag() const override {
+    if (!assigned_ || !unplaced_.empty()) return std::nullopt;
+    std::uint64_t waiting = 0;
+    for (const auto& [name, reader] : readers_) {
+      if (reader.at_end || reader.place().next == LogPlace::kOldest) continue;
+      std::int64_t oldest = 0;
+      std::int64_t end = 0;
+      api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &oldest, &end);
+      if (end > reader.place().next) waiting += static_cast<std::uint64_t>(end - reader.place().next);
+    }
+    return waiting - std::min<std::uint64_t>(waiting, taken_.size());
+  }
+
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
   [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(places_, group_); }
 

@@ -68,7 +68,7 @@ NatsArrival nats_arrival(natsMsg* received) {
                       .body = std::string{nats_body(received)},
                       .position = sequence + '-' + std::to_string(meta->Timestamp)},
           .reply = reply,
-          .numbers = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending == 0}};
+          .numbers = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending}};
 }
 
 class NatsConsumer final : public IConsumer {
@@ -84,7 +84,7 @@ class NatsConsumer final : public IConsumer {
     starved_ = room_ == 0 && info_->Config->MaxDeliver > 0;
     if (starved_) {
       std::this_thread::sleep_for(wait);
-      info_ = group_.ask();
+      ask_group();
       return {};
     }
     if (holds_back(wait)) return {};
@@ -113,6 +113,7 @@ class NatsConsumer final : public IConsumer {
   void keep_alive() override { answer(given_.size(), "+WPI"); }
   void set_room(std::size_t count) override { room_ = count; }
   [[nodiscard]] bool ready() const override { return caught_up_ || starved_ || (!held_ && stalled_); }
+  [[nodiscard]] std::optional<std::uint64_t> lag() const override { return pending_ + place_.owed(); }
   [[nodiscard]] std::vector<Loss> take_losses() override { return place_.take_losses(); }
   [[nodiscard]] std::string checkpoint() const override { return place_.checkpoint(); }
 
@@ -136,12 +137,17 @@ class NatsConsumer final : public IConsumer {
     return limit > 0 ? std::min(wish, static_cast<std::uint64_t>(limit)) : wish;
   }
 
+  void ask_group() {
+    info_ = group_.ask();
+    pending_ = info_->NumPending;
+  }
+
   bool holds_back(Duration wait) {
     if (!held_) return false;
     std::this_thread::sleep_for(std::min(wait, held_->left()));
     const bool over = held_->over();
     if (!over && !next_question_.over()) return true;
-    info_ = group_.ask();
+    ask_group();
     next_question_ = Countdown{std::chrono::milliseconds{500}};
     if (over || info_->NumAckPending == 0) {
       held_.reset();
@@ -209,7 +215,8 @@ class NatsConsumer final : public IConsumer {
     numbers.reserve(given_.size());
     for (const NatsArrival& one : given_) numbers.push_back(one.numbers);
     place_.pass(numbers);
-    caught_up_ = numbers.back().is_last && place_.owed() == 0;
+    pending_ = numbers.back().pending;
+    caught_up_ = lag() == 0U;
     stalled_ = false;
     patience_ = Countdown{settings_.timeout};
     const auto earlier = [](const auto& a, const auto& b) { return a.numbers.in_stream < b.numbers.in_stream; };
@@ -218,7 +225,7 @@ class NatsConsumer final : public IConsumer {
 
   void note_rest() {
     const std::uint64_t delivered = info_->Delivered.Consumer;
-    info_ = group_.ask();
+    ask_group();
     place_.rest(*info_);
     caught_up_ = info_->NumPending == 0;
     next_question_ = Countdown{settings_.timeout};
@@ -240,6 +247,7 @@ class NatsConsumer final : public IConsumer {
   NatsInbox<NatsArrival> inbox_;
   NatsPlace place_{settings_, group_};
   NatsGroup::Info info_{place_.open()};
+  std::uint64_t pending_{info_->NumPending};  ///< The server's last count of messages that wait for the group.
   std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
   std::vector<NatsArrival> given_;  ///< It keeps the last receive() until that is acknowledged.
   std::size_t requests_{0};

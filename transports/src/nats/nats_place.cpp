@@ -63,7 +63,7 @@ void NatsPlace::pass(std::span<const NatsNumbers> batch) {
   delivered_ = last.in_group;
   if (owed_ > 0 && !last.again) close_debt(*group_.ask(), batch.size());
   move_on(last.in_stream, fresh, alone);
-  behind_ = !last.is_last;
+  behind_ = last.pending > 0;
   if (losses_.empty()) return;
   // The checkpoint moves now, so that the loss is reported once even if these messages can't be stored.
   const auto earlier = [](const NatsNumbers& a, const NatsNumbers& b) { return a.in_stream < b.in_stream; };

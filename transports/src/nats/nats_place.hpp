@@ -17,7 +17,7 @@ struct NatsNumbers {
   std::uint64_t in_stream{0};
   std::uint64_t in_group{0};  ///< Counts redeliveries, too.
   bool again{false};
-  bool is_last{false};  ///< No further message was waiting for the group.
+  std::uint64_t pending{0};  ///< So many further messages were waiting for the group.
 };
 
 /// Thread-compatible. Its methods throw TransportError.

@@ -38,6 +38,7 @@ struct Cursor {
   std::optional<Asked> pull{};
   std::optional<Asked> check{};
   Countdown next_check{kBetweenChecks};
+  std::int64_t end{LogPlace::kOldest};  ///< The queue ended here at the last pull.
 };
 
 std::int64_t offset_in(const Response& response, const std::string& field) {
@@ -97,6 +98,14 @@ class Consumer final : public IConsumer {
     std::string text;
     for (const std::string& reason : reasons) text += (text.empty() ? topic_name() + ": " : "; ") + reason;
     return text;
+  }
+
+  [[nodiscard]] std::optional<std::uint64_t> lag() const override {
+    if (cursors_.empty()) return std::nullopt;
+    std::uint64_t waiting = 0;
+    for (const Cursor& cursor : cursors_)
+      if (cursor.end > cursor.next) waiting += static_cast<std::uint64_t>(cursor.end - cursor.next);
+    return waiting - std::min<std::uint64_t>(waiting, taken_.size());
   }
 
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
@@ -208,8 +217,8 @@ class Consumer final : public IConsumer {
   void take_pull(Cursor& cursor, Response& response) {
     const std::int64_t oldest = offset_in(response, "minOffset");
     const bool vouched_for = cursor.committed || cursor.landmark;
-    if (cursor.next > offset_in(response, "maxOffset") || (!vouched_for && cursor.next > oldest))
-      return begin_anew(cursor);
+    cursor.end = offset_in(response, "maxOffset");
+    if (cursor.next > cursor.end || (!vouched_for && cursor.next > oldest)) return begin_anew(cursor);
     if (cursor.next != LogPlace::kOldest && cursor.next < oldest)
       losses_.push_back(loss_to_retention(
           topic_name() + ", queue " + std::to_string(cursor.queue.number) + " of " + cursor.queue.broker, cursor.next,

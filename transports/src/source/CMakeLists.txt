@@ -20,6 +20,7 @@ waybill_library(sources SOURCES ${input_sources}
   message_reader.cpp
   message_sink.cpp
   reread.cpp
+  source_health.cpp
   unreadable.cpp)
 target_include_directories(waybill_sources PRIVATE ..)
 target_include_directories(waybill_sources SYSTEM PRIVATE "${WAYBILL_CSV_INCLUDE_DIR}")

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <mutex>
 #include <utility>
 
 #include "source/message_sink.hpp"
+#include "source/source_health.hpp"
 #include "waybill/detail/periodic_task.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/transports/broker.hpp"
@@ -21,33 +21,39 @@ class BrokerSource final : public IEventSource {
         drain_(context.drain),
         log_(context.log),
         sink_(options, context, [this](const StorageError& error) { return wait_for_store(error); }),
-        status_{.name = sink_.source(), .trouble = "it has not connected yet"} {}
+        health_(sink_.source(), brokers::settings_of(brokers::broker_of(url_), brokers::Role::consumer, url_)) {}
 
   void run() override {
+    try {
+      consume();
+    } catch (const std::exception& error) {
+      health_.report(error.what(), std::nullopt);
+      health_.end();
+      throw;
+    }
+    health_.end();
+  }
+
+  void stop() noexcept override { stop_.stop(); }
+
+  [[nodiscard]] SourceStatus status() const override { return health_.status(); }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  static constexpr Duration kWait = std::chrono::seconds{1};
+
+  void consume() {
     open_consumer();
     for (bool more = true; more && !stop_.is_stopped();) {
       try {
         more = step();
       } catch (const TransportError& error) {
-        remember();
+        save_progress();
         if (drain_) throw;
         more = wait_out(error.what());
       }
     }
   }
-
-  void stop() noexcept override { stop_.stop(); }
-
-  [[nodiscard]] SourceStatus status() const override {
-    const std::lock_guard lock(mutex_);
-    SourceStatus status = status_;
-    if (behind_since_) status.behind_for = std::chrono::ceil<Duration>(Clock::now() - *behind_since_);
-    return status;
-  }
-
- private:
-  using Clock = std::chrono::steady_clock;
-  static constexpr Duration kWait = std::chrono::seconds{1};
 
   void open_consumer() {
     std::string reader;
@@ -55,20 +61,22 @@ class BrokerSource final : public IEventSource {
     use_notes([&] { place_ = read_source_place(sink_.plain_store(), sink_.source()); });
     wanted_bytes_ = place_.wanted_bytes;
     consumer_ = brokers::make_consumer(brokers::broker_of(url_), url_, std::move(reader), place_.checkpoint);
-    tell_room();
+    update_room();
   }
 
   /// Returns false when the source is done.
   bool step() {
     const bool was_ready = consumer_->ready();
+    health_.wait_for("its broker");
     const std::vector<brokers::Message> messages = consumer_->receive(was_ready ? kWait : kWait / 10);
-    remember();
-    messages.empty() ? tell_room() : take(messages);
+    health_.received(messages);
+    save_progress();
+    messages.empty() ? update_room() : take(messages);
     const std::string trouble = source_trouble();
     if (!trouble.empty())
       warn(trouble);
     else if (!messages.empty() || consumer_->ready())
-      announce(messages.size());
+      announce();
     const auto now = Clock::now();
     if (!messages.empty() || !was_ready) quiet_since_ = now;
     if (options_.count != 0 && sink_.counts().taken >= options_.count) return false;
@@ -79,32 +87,34 @@ class BrokerSource final : public IEventSource {
   }
 
   void take(std::span<const brokers::Message> messages) {
+    health_.wait_for(options_.inbox.empty() ? "its store" : "the receiver of its events or its store");
     try {
       sink_.take(messages);
     } catch (const StorageError&) {
-      give_back_the_rest();
+      acknowledge_stored();
       throw;
     }
     wanted_bytes_ = 0;
-    tell_room();
+    update_room();
+    health_.wait_for("its broker");
     consumer_->acknowledge();
-    remember();
+    save_progress();
   }
 
   /// Acknowledges what was stored before the store failed. An error here is only logged, so that the store's is
   /// reported.
-  void give_back_the_rest() noexcept {
+  void acknowledge_stored() noexcept {
     try {
       wanted_bytes_ = sink_.refused_bytes();
       consumer_->set_room(0);
       if (sink_.kept() > 0) consumer_->acknowledge_first(sink_.kept());
-      remember();
+      save_progress();
     } catch (const std::exception& error) {
       log_(LogLevel::warning, error.what());
     }
   }
 
-  void tell_room() {
+  void update_room() {
     room_ = sink_.room(wanted_bytes_);
     consumer_->set_room(room_);
   }
@@ -114,16 +124,15 @@ class BrokerSource final : public IEventSource {
     return trouble.empty() || room_ > 0 ? trouble : "the store is full (max_events or max_bytes); " + trouble;
   }
 
-  /// The losses are recorded first, because nobody would find them again behind a checkpoint that is stored.
-  void remember() {
+  /// Publishes the counts, and stores losses and checkpoint. The losses are recorded first, because nobody would find
+  /// them again behind a checkpoint that is stored.
+  void save_progress() {
+    health_.wait_for("its store");
     const std::vector<brokers::Loss> losses = consumer_->take_losses();
-    std::unique_lock lock(mutex_);
-    status_.taken = sink_.counts().taken;
-    status_.repeated = sink_.counts().repeated;
-    status_.dead = sink_.counts().dead;
+    SourceStatus& counts = sink_.counts();
     for (const brokers::Loss& loss : losses)
-      (loss.count ? status_.lost : status_.uncounted_losses) += loss.count.value_or(1);
-    lock.unlock();
+      (loss.count ? counts.lost : counts.uncounted_losses) += loss.count.value_or(1);
+    health_.count(counts);
     for (const brokers::Loss& loss : losses) {
       log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
       use_notes([&] { record_loss(sink_.plain_store(), sink_.source(), loss.count, loss.reason); });
@@ -133,10 +142,10 @@ class BrokerSource final : public IEventSource {
       use_notes([&] { write_source_place(sink_.plain_store(), sink_.source(), place); });
   }
 
-  /// An account that may only append events can consume, too.
+  /// Goes on without the notes where they are denied, so that an account that may only append events can consume.
   void use_notes(const std::function<void()>& call) {
     try {
-      sink_.insist(call);
+      sink_.retry(call);
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::denied) throw;
       if (!std::exchange(notes_denied_, true))
@@ -144,7 +153,7 @@ class BrokerSource final : public IEventSource {
     }
   }
 
-  /// A drain ends at any error but for a lock, which other writers hold in the ordinary course of things.
+  /// A drain ends at any error except a lock, because it is normal that other writers hold one.
   bool wait_for_store(const StorageError& error) {
     return (error.code() == ErrorCode::busy || !drain_) && wait_out(error.what());
   }
@@ -153,6 +162,7 @@ class BrokerSource final : public IEventSource {
   bool wait_out(const std::string& trouble) {
     warn(trouble + "; trying again");
     for (Duration left = backoff_.next(); left > Duration{0}; left -= kWait) {
+      health_.wait_for("its store or its broker");
       if (!stop_.sleep(std::min(left, kWait))) return false;
       try {
         if (consumer_) consumer_->keep_alive();
@@ -165,24 +175,12 @@ class BrokerSource final : public IEventSource {
   }
 
   void warn(const std::string& trouble) {
-    if (report(trouble, false)) log_(LogLevel::warning, trouble);
+    if (health_.report(trouble, consumer_ ? consumer_->lag() : std::nullopt)) log_(LogLevel::warning, trouble);
   }
 
-  /// A source keeps up while no more waits for it than it has just taken.
-  void announce(std::size_t received) {
-    if (report("", consumer_->lag().value_or(0) <= received)) log_(LogLevel::info, "consuming " + url_.redacted());
+  void announce() {
+    if (health_.report("", consumer_->lag())) log_(LogLevel::info, "consuming " + url_.redacted());
     backoff_.reset();
-  }
-
-  /// Returns whether the trouble is another one than before.
-  bool report(const std::string& trouble, bool keeps_up) {
-    const std::lock_guard lock(mutex_);
-    status_.lag = consumer_ ? consumer_->lag() : std::nullopt;
-    if (keeps_up)
-      behind_since_.reset();
-    else if (!behind_since_)
-      behind_since_ = Clock::now();
-    return std::exchange(status_.trouble, trouble) != trouble;
   }
 
   const BrokerSourceOptions options_;
@@ -198,9 +196,7 @@ class BrokerSource final : public IEventSource {
   Clock::time_point quiet_since_{};
   Backoff backoff_;
   StopFlag stop_;
-  mutable std::mutex mutex_;  ///< It guards the next two members.
-  SourceStatus status_;
-  std::optional<Clock::time_point> behind_since_{Clock::now()};
+  SourceHealth health_;
 };
 
 }  // namespace

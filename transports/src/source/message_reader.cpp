@@ -27,7 +27,7 @@ void take_item(Item item, const brokers::Message& message, const Limits& limits,
 void take_body(const brokers::Message& message, Format format, const Limits& limits, MessageContent& content) {
   std::string_view body = message.body;
   std::optional<std::string> unpacked;
-  if (body.starts_with(kGzipMark)) {  // the reader would unpack it without a bound
+  if (body.starts_with(kGzipMark)) {  // The reader would unpack it without a bound.
     unpacked = inflated(body, Wrapper::gzip, brokers::kMostReceived);
     if (!unpacked || unpacked->starts_with(kGzipMark)) throw FormError("compressed twice, or too long when unpacked");
     body = *unpacked;

@@ -1,5 +1,5 @@
 #pragma once
-// The events of a broker's message.
+// Reads the events out of a broker's message.
 
 #include <string>
 #include <string_view>
@@ -12,15 +12,15 @@ namespace waybill::input {
 
 struct MessageEvent {
   NewEvent event{};
-  bool addressed{false};  ///< brokers::add_address() has changed it
+  bool addressed{false};  ///< It is true if brokers::add_address() has changed the event.
 };
 
 struct MessageContent {
-  std::vector<MessageEvent> events{};  ///< within the limits
-  std::string refusal{};               ///< of the first thing in it that is no event; empty: there is none
+  std::vector<MessageEvent> events{};  ///< All of them are within the limits.
+  std::string refusal{};               ///< It says why the first part that gives no event is refused, or is empty.
 };
 
-/// Immutable, thread-safe.
+/// Reads messages as a source's URL says. It is immutable and thread-safe.
 class MessageReader {
  public:
   /// Throws ConfigError.
@@ -28,7 +28,7 @@ class MessageReader {
       : binding_(broker.binding), mapping_(broker, url), limits_(limits) {}
 
   /// A CloudEvent stays what it is. Any other message becomes one event if the URL asks for that, and is otherwise read
-  /// as EventReader does. `spare_number`: see MessageMapping::event_of().
+  /// as EventReader does. MessageMapping::event_of() explains `spare_number`.
   [[nodiscard]] MessageContent read(const brokers::Message& message, std::string_view spare_number) const;
   [[nodiscard]] bool takes_any() const noexcept { return mapping_.takes_any(); }
   [[nodiscard]] const Limits& limits() const noexcept { return limits_; }

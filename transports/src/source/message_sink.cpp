@@ -27,9 +27,9 @@ IConsumingStore& as_consuming(IEventRepository& store) {
 
 }  // namespace
 
-MessageSink::MessageSink(const BrokerSourceOptions& options, const SourceContext& context, Patience patience)
+MessageSink::MessageSink(const BrokerSourceOptions& options, const SourceContext& context, WaitForStore wait_for_store)
     : options_(options),
-      patience_(std::move(patience)),
+      wait_for_store_(std::move(wait_for_store)),
       log_(context.log),
       source_(source_name(Url::parse(options.url))),
       store_(context.store.connect()),
@@ -43,21 +43,22 @@ MessageSink::MessageSink(const BrokerSourceOptions& options, const SourceContext
 
 std::size_t MessageSink::room(std::size_t payload_bytes) const {
   std::size_t events = SIZE_MAX;
-  if (options_.inbox.empty()) insist([&] { events = consuming_.room(payload_bytes); });
+  if (options_.inbox.empty()) retry([&] { events = consuming_.room(payload_bytes); });
   return events;
 }
 
 void MessageSink::take(std::span<const brokers::Message> messages) {
   begin(messages);
   for (const brokers::Message& message : messages) read(message, run_ + '-' + std::to_string(++unnamed_));
-  pass_events();
+  // The store may fill up before all events are in, and then the messages before them can be acknowledged.
+  pass_events([this](std::size_t written) { keep_dead(message_of_[written]); });
   keep_dead(messages.size());
 }
 
 std::string MessageSink::take_again(const brokers::Message& message, const std::string& number) {
   begin({});
   read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
-  pass_events();
+  pass_events({});
   return refusals_.front();
 }
 
@@ -82,10 +83,11 @@ void MessageSink::read(const brokers::Message& message, std::string spare_number
   spare_numbers_.push_back(std::move(spare_number));
 }
 
-void MessageSink::pass_events() {
+void MessageSink::pass_events(std::function<void(std::size_t)> on_progress) {
   if (events_.empty()) return;
   if (!options_.inbox.empty()) return pass_new_events();
-  in_parts(events_, 0, events_.size(), [this](std::size_t first, std::size_t count) { append(first, count); });
+  const auto write = [this](std::size_t first, std::size_t count) { append(first, count); };
+  in_parts({events_, write, std::move(on_progress)}, 0, events_.size());
 }
 
 void MessageSink::append(std::size_t first, std::size_t count) {
@@ -125,7 +127,7 @@ void MessageSink::pass_new_events() {
   for (const NewEvent& event : events_) {
     const std::string number = inbox_number(event);
     bool seen = false;
-    insist([&] { seen = consuming_.is_consumed(options_.inbox, number); });
+    retry([&] { seen = consuming_.is_consumed(options_.inbox, number); });
     if (seen || !fresh.insert(number).second) continue;
     Event& shown = passed.emplace_back();
     static_cast<EventContent&>(shown) = event;
@@ -133,7 +135,7 @@ void MessageSink::pass_new_events() {
   }
   if (!passed.empty()) options_.on_new(passed);
   const std::vector<std::string> numbers(fresh.begin(), fresh.end());
-  if (!numbers.empty()) insist([&] { consuming_.mark_consumed(options_.inbox, numbers); });
+  if (!numbers.empty()) retry([&] { consuming_.mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
   counts_.repeated += events_.size() - numbers.size();
 }
@@ -160,35 +162,36 @@ void MessageSink::keep_dead(std::size_t end) {
   if (dead.empty()) return;
   log_(LogLevel::warning, counted(refused, "message") + " kept as dead; " + dead[0].event_no + ": " + reasons[0] +
                               (reader_.takes_any() ? "" : "; accept=any in the URL makes an event of any message"));
-  in_parts(dead, 0, dead.size(), [&](std::size_t first, std::size_t count) {
+  const auto write = [&](std::size_t first, std::size_t count) {
     consuming_.append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
     kept_ = message_of[first + count];
-  });
+  };
+  in_parts({dead, write}, 0, dead.size());
   counts_.dead += refused;
 }
 
 /// A part that the store refuses is halved until it fits, or the event at fault is alone.
-void MessageSink::in_parts(std::span<const NewEvent> events, std::size_t first, std::size_t count, const Write& write) {
+void MessageSink::in_parts(const Writer& writer, std::size_t first, std::size_t count) {
   try {
-    insist([&] { write(first, count); }, count == 1);
+    retry([&] { writer.write(first, count); }, count == 1);
   } catch (const StorageError& error) {
+    const NewEvent& event = writer.events[first];
     if (count == 1 && error.code() == ErrorCode::full)
-      refused_bytes_ = events[first].event_payload.size() + events[first].event_headers.value_or("").size();
+      refused_bytes_ = event.event_payload.size() + event.event_headers.value_or("").size();
     if (count == 1 || (error.code() != ErrorCode::invalid && error.code() != ErrorCode::full)) throw;
-    in_parts(events, first, count / 2, write);
-    // The store may fill up before the second half is in, and then what came before it can be acknowledged.
-    if (events.data() == events_.data() && !messages_.empty()) keep_dead(message_of_[first + count / 2]);
-    in_parts(events, first + count / 2, count - count / 2, write);
+    in_parts(writer, first, count / 2);
+    if (writer.on_progress) writer.on_progress(first + count / 2);
+    in_parts(writer, first + count / 2, count - count / 2);
   }
 }
 
-void MessageSink::insist(const std::function<void()>& call, bool waits_for_room) const {
+void MessageSink::retry(const std::function<void()>& call, bool waits_for_room) const {
   for (;;) {
     try {
       return call();
     } catch (const StorageError& error) {
       const ErrorCode code = error.code();
-      if (!waiting_helps(code) || (code == ErrorCode::full && !waits_for_room) || !patience_(error)) throw;
+      if (!waiting_helps(code) || (code == ErrorCode::full && !waits_for_room) || !wait_for_store_(error)) throw;
     }
   }
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Where the messages of a source go: into the store as events, or to a function through the store's inbox.
+// The messages of a source go into the store as events, or to a function through the store's inbox.
 
 #include <functional>
 #include <span>
@@ -12,20 +12,14 @@
 
 namespace waybill::input {
 
-/// Thread-confined.
+/// Turns messages into events and stores them. Thread-confined.
 class MessageSink {
  public:
   /// Is asked when a call of the store has failed in a way that waiting may mend. It returns true after waiting.
-  using Patience = std::function<bool(const StorageError&)>;
-
-  struct Counts {
-    std::size_t taken{0};
-    std::size_t repeated{0};
-    std::size_t dead{0};
-  };
+  using WaitForStore = std::function<bool(const StorageError&)>;
 
   /// Connects to the store. Throws ConfigError and StorageError.
-  MessageSink(const BrokerSourceOptions& options, const SourceContext& context, Patience patience);
+  MessageSink(const BrokerSourceOptions& options, const SourceContext& context, WaitForStore wait_for_store);
 
   /// Returns source_name() of the URL.
   [[nodiscard]] const std::string& source() const noexcept { return source_; }
@@ -36,48 +30,55 @@ class MessageSink {
 
   /// Returns when each message is an event or kept as dead. After an exception, kept() tells how far it came.
   void take(std::span<const brokers::Message> messages);
-  /// How many of the last take()'s messages, from the first on, are safe.
+  /// Returns how many of the last take()'s messages, from the first on, are stored.
   [[nodiscard]] std::size_t kept() const noexcept { return kept_; }
-  /// For a message that is kept as dead under `number`. Returns why it still gives no event, or "".
+  /// Reads a message that is kept as dead under `number`. Returns why it still gives no event, or "".
   [[nodiscard]] std::string take_again(const brokers::Message& message, const std::string& number);
 
-  /// Repeats a call of the store for as long as Patience says so.
-  void insist(const std::function<void()>& call, bool waits_for_room = true) const;
-  [[nodiscard]] const Counts& counts() const noexcept { return counts_; }
+  /// Repeats a call of the store for as long as WaitForStore says so.
+  void retry(const std::function<void()>& call, bool waits_for_room = true) const;
+  /// Returns the counters. The sink keeps `taken`, `repeated` and `dead`, and leaves the others to the caller.
+  [[nodiscard]] SourceStatus& counts() noexcept { return counts_; }
   /// Returns the size of payload and headers of the last event that found no room, or 0.
   [[nodiscard]] std::size_t refused_bytes() const noexcept { return refused_bytes_; }
 
  private:
-  using Write = std::function<void(std::size_t first, std::size_t count)>;
+  /// Says how some events are written, whole or in parts.
+  struct Writer {
+    std::span<const NewEvent> events;
+    std::function<void(std::size_t first, std::size_t count)> write;
+    /// Is called between two parts, with the number of events that are written. It may be empty.
+    std::function<void(std::size_t)> on_progress{};
+  };
 
   void begin(std::span<const brokers::Message> messages);
   void read(const brokers::Message& message, std::string spare_number);
-  void pass_events();
+  void pass_events(std::function<void(std::size_t)> on_progress);
   void append(std::size_t first, std::size_t count);
   [[nodiscard]] bool came_by_another_address(std::size_t at);
   void pass_new_events();
   void keep_dead(std::size_t end);
-  void in_parts(std::span<const NewEvent> events, std::size_t first, std::size_t count, const Write& write);
+  void in_parts(const Writer& writer, std::size_t first, std::size_t count);
 
   const BrokerSourceOptions options_;
-  const Patience patience_;
+  const WaitForStore wait_for_store_;
   const LogSink log_;
   const std::string source_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& plain_store_;
   IConsumingStore& consuming_;  ///< It is the same object as plain_store_.
   const MessageReader reader_;
-  Counts counts_;
-  std::string run_;  ///< A random name which, with a count, names a message that has no position.
+  SourceStatus counts_;
+  std::string run_;  ///< It is a random name which, with a count, names a message that has no position.
   std::uint64_t unnamed_{0};
   std::size_t refused_bytes_{0};
-  // These describe the batch in hand.
+  // These describe the current batch.
   std::span<const brokers::Message> messages_;
-  std::vector<std::string> spare_numbers_;  ///< For each message.
-  std::vector<std::string> refusals_;       ///< For each message.
+  std::vector<std::string> spare_numbers_;  ///< It has one entry for each message.
+  std::vector<std::string> refusals_;       ///< It has one entry for each message.
   std::vector<NewEvent> events_;
-  std::vector<std::size_t> message_of_;  ///< For each event.
-  std::vector<bool> addressed_;          ///< For each event.
+  std::vector<std::size_t> message_of_;  ///< It has one entry for each event.
+  std::vector<bool> addressed_;          ///< It has one entry for each event.
   std::size_t kept_{0};
 };
 

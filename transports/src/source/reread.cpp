@@ -15,7 +15,7 @@ constexpr std::size_t kMostParts = 1'000'000;
 void cancel_parts(input::MessageSink& sink, const Event& first, EventFilter filter) {
   filter.aggregate_type = first.aggregate_type;
   filter.aggregate_id = first.aggregate_id;
-  sink.insist([&] { static_cast<void>(sink.plain_store().cancel(filter, "the message was read again", kMostParts)); });
+  sink.retry([&] { static_cast<void>(sink.plain_store().cancel(filter, "the message was read again", kMostParts)); });
 }
 
 }  // namespace

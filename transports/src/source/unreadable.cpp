@@ -55,7 +55,7 @@ std::string number_of_part(const std::string& first, std::size_t part) {
   return part == 1 ? first : first + '/' + std::to_string(part);
 }
 
-/// The characters of a member that is a string, or else its JSON; empty when it is not there.
+/// Returns the characters of a member that is a string, or else its JSON. It is empty for a missing member.
 std::string member_text(const JsonFields& fields, std::string_view name) {
   for (const auto& [key, value] : fields)
     if (key == name) return value.starts_with('"') ? json_unquote(value) : std::string{value};
@@ -64,7 +64,7 @@ std::string member_text(const JsonFields& fields, std::string_view name) {
 
 JsonFields all_fields(std::string_view object) { return json_fields(object, SIZE_MAX); }
 
-/// Empty when a part is missing.
+/// Returns the whole text, or "" when a part is missing.
 std::string joined_parts(const Event& first, IEventQueries& store) {
   const std::string parts = member_text(all_fields(first.event_payload), "parts");
   std::string whole;
@@ -84,7 +84,7 @@ std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::st
   const std::string number = "unreadable" + digested.substr(digested.rfind('~'));
   std::vector<NewEvent> events;
   const auto add = [&](std::string payload) {
-    // An aggregate of its own, so that it holds nobody up.
+    // It gets an aggregate of its own, so that it blocks no other event.
     events.push_back(new_event(number_of_part(number, events.size() + 1), {"waybill.message", number},
                                std::string{kUnreadableType}, std::move(payload)));
     events.back().max_retry_count = 0;
@@ -94,7 +94,7 @@ std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::st
   if (whole.size() <= most) {
     add(std::move(whole));
   } else if (most < 2 * kBytesAroundPart) {
-    add("0");  // no part has room in such a store
+    add("0");  // No part has room in such a store.
   } else {
     const std::size_t step = (most - kBytesAroundPart) / 4 * 3;
     const std::string parts = std::to_string((whole.size() + step - 1) / step);

@@ -1,5 +1,5 @@
 #pragma once
-// A message that gave no event, kept whole in dead events so that it can be read again.
+// A message that gave no event is kept whole in dead events so that it can be read again.
 
 #include <optional>
 #include <string>
@@ -14,17 +14,17 @@ namespace waybill::input {
 
 inline constexpr std::string_view kUnreadableType = "waybill.unreadable";
 
-/// One event, or several parts if the message does not fit into one payload. They are one aggregate. `identity` tells
-/// the message from all others, and gives the numbers.
+/// Returns one event, or several parts if the message does not fit into one payload. They are one aggregate. `identity`
+/// tells the message from all others, and gives the numbers.
 [[nodiscard]] std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::string_view source,
                                                       std::string_view identity, const Limits& limits);
 
 struct KeptMessage {
   brokers::Message message{};
-  std::string source{};  ///< empty: it was not recorded
+  std::string source{};  ///< It is empty when it was not recorded.
 };
 
-/// The message that this event holds or is the first part of. nullopt: it is a later part, or something is missing.
+/// Returns the message that this event holds or begins, or nullopt if it is a later part or something is missing.
 [[nodiscard]] std::optional<KeptMessage> kept_message(const Event& event, IEventQueries& store);
 
 }  // namespace waybill::input

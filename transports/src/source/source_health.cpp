@@ -1,0 +1,72 @@
+#include "source/source_health.hpp"
+
+#include <numeric>
+#include <utility>
+
+namespace waybill::input {
+namespace {
+
+/// An idle source hears from its broker once a second, so a shorter time since it last caught up means nothing.
+constexpr Duration kLeastLag = std::chrono::seconds{2};
+/// A message that was already waiting at a nearby broker arrives sooner than this.
+constexpr Duration kRoundTrip = std::chrono::milliseconds{10};
+
+}  // namespace
+
+SourceHealth::SourceHealth(std::string name, const brokers::Settings& settings)
+    : in_flight_(settings.in_flight),
+      longest_call_(settings.connect_timeout + settings.timeout + kLeastLag),
+      status_{.name = std::move(name), .trouble = "it has not connected yet"} {}
+
+void SourceHealth::wait_for(const char* what) {
+  const std::lock_guard lock(mutex_);
+  waits_for_ = what;
+  call_begun_ = Clock::now();
+}
+
+void SourceHealth::received(std::span<const brokers::Message> messages) {
+  std::size_t bytes = 0;
+  for (const brokers::Message& message : messages) bytes += message.body.size();
+  batches_ = {bytes >= brokers::kMostReceived ? in_flight_ : messages.size(), batches_[0], batches_[1]};
+  waited_ = Clock::now() - call_begun_ >= kRoundTrip;
+}
+
+// A broker that does not tell the lag still sends `in_flight` messages ahead while it has that many. They may arrive
+// in several batches, so the last few are added up. With an `in_flight` so small that single messages fill it, only
+// having to wait for one shows that there are no more.
+bool SourceHealth::keeps_up(std::optional<std::uint64_t> lag) const {
+  if (lag) return *lag <= batches_[0];
+  const std::size_t recent = std::accumulate(batches_.begin(), batches_.end(), std::size_t{0});
+  return batches_[0] == 0 || recent < in_flight_ || (recent <= batches_.size() && waited_);
+}
+
+bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_t> lag) {
+  const std::lock_guard lock(mutex_);
+  status_.lag = lag;
+  if (trouble.empty() && keeps_up(lag)) caught_up_ = Clock::now();
+  return std::exchange(status_.trouble, trouble) != trouble;
+}
+
+void SourceHealth::count(const SourceStatus& counts) {
+  const std::lock_guard lock(mutex_);
+  for (const auto counter : {&SourceStatus::taken, &SourceStatus::repeated, &SourceStatus::dead, &SourceStatus::lost,
+                             &SourceStatus::uncounted_losses})
+    status_.*counter = counts.*counter;
+}
+
+void SourceHealth::end() { wait_for(nullptr); }
+
+SourceStatus SourceHealth::status() const {
+  const std::lock_guard lock(mutex_);
+  SourceStatus status = status_;
+  if (waits_for_ == nullptr) return status;
+  const Clock::time_point now = Clock::now();
+  if (now - caught_up_ >= kLeastLag) status.behind_for = std::chrono::ceil<Duration>(now - caught_up_);
+  // The text names the limit and not the time so far, because each new text is written to the store.
+  if (now - call_begun_ > longest_call_)
+    status.trouble =
+        std::string{"it has waited for "} + waits_for_ + " for more than " + format_duration(longest_call_);
+  return status;
+}
+
+}  // namespace waybill::input

@@ -1,0 +1,50 @@
+#pragma once
+// Decides whether a source keeps up with its broker, and notices when its thread hangs.
+
+#include <array>
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "waybill/source.hpp"
+#include "waybill/transports/broker_client.hpp"
+
+namespace waybill::input {
+
+/// Holds the status of one source. status() may be called from any thread, and the rest from the source's.
+class SourceHealth {
+ public:
+  SourceHealth(std::string name, const brokers::Settings& settings);
+
+  /// Notes that the source begins a call that may hang. `what` is a literal such as "its store".
+  void wait_for(const char* what);
+  /// Notes what the call to the broker that began with the last wait_for() has brought.
+  void received(std::span<const brokers::Message> messages);
+  /// Takes the state after a batch or an error. Returns whether the trouble is another one than before.
+  bool report(const std::string& trouble, std::optional<std::uint64_t> lag);
+  /// Takes the five counters of `counts`.
+  void count(const SourceStatus& counts);
+  /// Notes that the source has ended, so that it is neither behind nor hanging from now on.
+  void end();
+
+  [[nodiscard]] SourceStatus status() const;
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  [[nodiscard]] bool keeps_up(std::optional<std::uint64_t> lag) const;
+
+  const std::size_t in_flight_;
+  const Duration longest_call_;
+  std::array<std::size_t, 3> batches_{};  ///< The sizes of the last batches, the latest first.
+  bool waited_{false};                    ///< The latest batch was not there yet when the source asked for it.
+  mutable std::mutex mutex_;              ///< It guards the members below.
+  SourceStatus status_;
+  Clock::time_point caught_up_{Clock::now()};
+  Clock::time_point call_begun_{Clock::now()};
+  const char* waits_for_{"its store"};  ///< It is null after the end.
+};
+
+}  // namespace waybill::input
