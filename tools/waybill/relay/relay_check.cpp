@@ -48,6 +48,9 @@ void check_relay(const Session& session, const RelayArguments& arguments, std::s
     try {
       if (!check_store(store, arguments.create_tables)) return;
       log_writer_findings(*store.open(OpenMode::read_only), store.log());
+      if (arguments.sources)  // A source connects to its broker only when it runs.
+        for (const Source& open : arguments.sources(store))
+          (void)open({store.connector(OpenMode::read_only), store.log()});
       with_tables.push_back(&store);
     } catch (const StorageError& error) {
       if (store.common.served_as.empty()) throw;
