@@ -19,7 +19,8 @@ def source(url, section="source"):
 
 
 def store(name, *urls):
-    return f'[[store]]\nname = "{name}"\nurl = "sqlite:{name}.db"\n' + "".join(source(url, "store.source") for url in urls)
+    sources = "".join(source(url, "store.source") for url in urls)
+    return f'[[store]]\nname = "{name}"\nurl = "sqlite:{name}.db"\n{sources}'
 
 
 class ServiceContract:
@@ -39,8 +40,9 @@ class ServiceContract:
         (self.stage.folder / "consume.toml").write_text(text)
 
     def run_file(self, *words, status=0, **environment):
-        done = subprocess.run([WAYBILL, "consume", "--config", "consume.toml", *words], cwd=self.stage.folder, text=True,
-                              capture_output=True, timeout=120, env={**os.environ, **environment}, check=False)
+        done = subprocess.run([WAYBILL, "consume", "--config", "consume.toml", *words], cwd=self.stage.folder,
+                              env={**os.environ, **environment}, capture_output=True, text=True, timeout=120,
+                              check=False)
         self.assertEqual(done.returncode, status, done.stderr)
         return done.stderr
 
@@ -69,7 +71,8 @@ class ServiceContract:
         self.assertEqual(self.stage.get("/readyz")[0], 200)
         self.stage.wait(lambda: [(down in one["trouble"], one["lag"]) for one in self.listed_sources()]
                         == [(True, None), (False, 0)])
-        self.assertRegex(self.stage.waybill("who").stdout, rf"from \S+{down}/\S+ .*{down}: .*\n +from \S+:{self.peer.port}/")
+        self.assertRegex(self.stage.waybill("who").stdout,
+                         rf"from \S+{down}/\S+ .*{down}: .*\n +from \S+:{self.peer.port}/")
         self.write_numbers([3])
         self.wait_for_numbers(range(4))
         self.assertEqual(stop(consumer), 0)
@@ -109,7 +112,8 @@ class ServiceContract:
         consumer = self.start_printing()
         consumer.stdout.close()
         self.write_numbers([7])
-        self.assertEqual(consumer.wait(60), -signal.SIGPIPE)
+        self.assertEqual(consumer.wait(60), 1)
+        self.assertIn("could not write to standard output", self.stage.log())
         again = self.consume(self.stage, "--inbox", "test", "--count", "1", accept="any")
         self.assertEqual(json.loads(again.stdout)["data"], 7)
 
@@ -135,6 +139,7 @@ class ServiceContract:
         self.configure('listen = "no address"\ncheck = true\n' + STORE + source(self.source_url()))
         self.run_file("--check")
         self.run_file("--check", "--store", "sqlite:missing.db", status=1)
+        self.run_file("--check", "--store", "memory:", status=2)
         self.run_file("--check", "--listen", "no address", status=2)
         self.run_file("--check", "--reread", status=2)
         self.assertEqual(self.numbers(), [])
