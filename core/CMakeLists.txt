@@ -63,6 +63,8 @@ set(subscription_sources deliveries expiry fan_out fan_out_record history queue 
   subscription_relay subscription_runner subscriptions transaction worker)
 list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")
 target_sources(waybill_core PRIVATE ${subscription_sources})
+target_sources(waybill_core PRIVATE
+  src/admin/cause.cpp src/admin/failure_groups.cpp src/admin/manual_change.cpp src/admin/search.cpp)
 target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)
 if(CMAKE_SIZEOF_VOID_P EQUAL 4)
   # Files over 2 GB, times after 2038. PUBLIC: the linker keeps one copy of the standard library's inline functions,

@@ -37,6 +37,7 @@ set_tests_properties(fuzz.canary PROPERTIES PASS_REGULAR_EXPRESSION "does not ho
 waybill_fuzzer(cloudevent LIBS waybill::backends)
 waybill_fuzzer(event_line LIBS waybill::backends)
 waybill_fuzzer(json LIBS nlohmann_json::nlohmann_json)
+waybill_fuzzer(reason)
 waybill_fuzzer(url LIBS waybill::backends waybill::transports)
 waybill_fuzzer(values)
 
@@ -74,8 +75,6 @@ if(WAYBILL_BUILD_COMMAND)
     PUBLIC waybill::backends waybill::transports PRIVATE waybill::sources CLI11::CLI11 tomlplusplus::tomlplusplus)
   waybill_fuzzer(config LIBS waybill_config_text)
   waybill_fuzzer(framing LIBS waybill::sources)
-  waybill_fuzzer(reason SOURCES "${PROJECT_SOURCE_DIR}/tools/waybill/cause.cpp")
-  target_include_directories(waybill_fuzz_reason PRIVATE "${PROJECT_SOURCE_DIR}/tools/waybill")
 endif()
 
 if(WAYBILL_WITH_SQLITE)

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "waybill/error.hpp"
+#include "waybill/options.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill {
@@ -37,6 +39,28 @@ std::string format_short(Timestamp time) {
 
 std::string counted(std::uint64_t count, std::string_view noun) {
   return std::to_string(count) + " " + std::string{noun} + (count == 1 ? "" : "s");
+}
+
+std::string name_advice(std::string_view name, const std::vector<std::string>& known) {
+  if (known.empty()) return "none is known here";
+  if (const std::string near = nearest_name(name, known); !near.empty()) return "did you mean '" + near + "'?";
+  std::string text = "use one of ";
+  for (const std::string& one : known) text += (&one == &known.front() ? "" : ", ") + one;
+  return text;
+}
+
+void check_parameters(const std::vector<std::pair<std::string, std::string>>& parameters,
+                      const std::vector<std::string>& known) {
+  for (auto one = parameters.begin(); one != parameters.end(); ++one) {
+    const std::string& name = one->first;
+    if (std::find(known.begin(), known.end(), name) == known.end())
+      throw ConfigError("unknown parameter '" + name + "'; " + name_advice(name, known));
+    // Otherwise `topic=$UNSET` would cancel every topic.
+    if (one->second.empty()) throw ConfigError("parameter " + name + ": must not be empty; leave it out");
+    if (name != "status" &&
+        std::any_of(parameters.begin(), one, [&](const auto& other) { return other.first == name; }))
+      throw ConfigError("parameter " + name + ": is given twice");
+  }
 }
 
 }  // namespace waybill

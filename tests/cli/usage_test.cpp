@@ -72,7 +72,7 @@ TEST_CASE("values that do not fit are wrong usage, and the message says what wou
       {{"list", "--status", "dead", "--status", "failed"}, "stands alone"},
       {{"list", "--status", "lost"}, "expired"},
       {{"list", "--topic", ""}, "must not be empty"},
-      {{"list", "--after", "x"}, "no id"},
+      {{"list", "--after", "x"}, "not the id"},
       {{"put", "--format", "xml"}, "cloudevents"},
       {{"init", "--indexes", "none"}, "lean"},
       {{"show"}, "EVENT_NO"},

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { badMorning } from "./causes.mjs";
-import { receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
+import { deadDelivery, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
 
 const backlog = () => JSON.parse(waybill("stats", ["--json"])).backlog;
@@ -240,6 +240,7 @@ test("causes are found and cured", badMorning);
 
 test("a subscription is added, tested, paused, replayed and removed", subscriptionLife);
 test("a receiver that stays down is shown as paused, and its event has the attempts", receiverThatStaysDown);
+test("a dead delivery shows on its event's page and among the groups, and is retried there", deadDelivery);
 
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {
   const page = await open("");

@@ -127,3 +127,27 @@ export async function receiverThatStaysDown(context) {
   await picture(page, "delivery-attempts-phone");
   await close(page);
 }
+
+export async function deadDelivery() {
+  waybill("subscriptions", ["add", "books", "--to", "exec:false", "--topic", "books.*", "--attempts", "1"]);
+  put([event(902, { topic: "books.due" })]);
+  waybill("relay", ["--drain", "--to", "books.*=subscriptions:", "--allow-destination", "exec:false"]);
+  const page = await open("#/event/E902");
+  await see(page, ".outlook", /dead.*has not reached books \(dead\)/);
+  await inspect(page, "delivery-dead");
+  await page.evaluate(() => (location.hash = "#/dead?topic=books.due"));
+  await see(page, ".groups tr", "subscription:books");
+  await see(page, "main p", "These failures are deliveries");
+  await inspect(page, "delivery-groups");
+  await page.locator(".groups a").click();
+  await see(page, ".events tr", "E902");
+  await click(page, "Retry 1");
+  await see(page, "dialog", "Only for the subscription books");
+  await click(page, "Retry 1 event");
+  await see(page, "#notice", "1 event");
+  await page.evaluate(() => (location.hash = "#/event/E902"));
+  await see(page, ".outlook", /waiting.*No running relay is listed/);
+  await picture(page, "delivery-no-relay");
+  await close(page);
+  waybill("subscriptions", ["remove", "books"]);
+}

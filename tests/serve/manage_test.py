@@ -226,7 +226,7 @@ class RelayTest(Case):
         self.world.put([event(1)])
         self.world.waybill("relay", "--config", "a.toml", "--drain")
         for words in (["change", "a", "--topic", "x"], ["rotate", "a"], ["test", "a"]):
-            self.assertIn("stands in the configuration", self.refused("subscriptions", *words, status=1))
+            self.assertIn("is defined in the configuration", self.refused("subscriptions", *words, status=1))
         self.assertTrue(self.manage("pause", "a")["configured"])
         self.world.waybill("replay", "a", "--all")
         self.assertEqual(self.numbers("a", "--status", "waiting"), ["E1"])

@@ -131,7 +131,7 @@ class SearchTest(unittest.TestCase):
     def test_a_mistake_changes_nothing_and_is_explained(self):
         self.world.put([event(1, topic="order.paid")])
         for flag, text, told in [("--topic-like", "x,", "is empty"), ("--search", " ", "is empty"),
-                                 ("--route", "none", "no relay has run"), ("--group", "?", "no id of a group")]:
+                                 ("--route", "none", "no relay has run"), ("--group", "?", "not the id")]:
             self.assertIn(told, self.verb("cancel", flag, text, status=2).stderr)
         self.assertIn("--topic-like", self.verb("cancel", "--topic", "order.*").stderr)
         self.assertEqual(self.world.stats()["backlog"], 1)

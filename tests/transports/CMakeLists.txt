@@ -12,6 +12,7 @@ waybill_test(transports LIBS waybill::backends waybill::transports nlohmann_json
   ../support/process.cpp)
 
 if(WAYBILL_WITH_SUBSCRIPTIONS)
+  target_sources(waybill_transports_tests PRIVATE admin_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
 endif()
 

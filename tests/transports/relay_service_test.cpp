@@ -33,9 +33,9 @@ Connectors counting_connectors(std::atomic<int>& delivered) {
   return builtin_connectors(AllowedDestinations({"handler:"}), handlers);
 }
 
-void command_all_routes(const Store& store, RouteCommand::Kind kind) {
+void command_all_routes(const Store& store, DestinationCommand::Kind kind) {
   const auto connection = store.connect();
-  (void)apply_command(*connection, saved_routes(*connection).value(), {.kind = kind, .all = true, .by = "alice"});
+  (void)apply_command(*connection, {.kind = kind, .all_routes = true, .by = "alice"});
 }
 
 /// Appends one event, and then fails or waits to be stopped.
@@ -102,11 +102,11 @@ TEST_CASE("a running service is listed with its routes and sources, obeys a paus
   CHECK(relays[0].routes.at(0).name == "*=handler:");
   CHECK(relays[0].sources.at(0).lag == 7);
 
-  command_all_routes(store, RouteCommand::Kind::pause);
+  command_all_routes(store, DestinationCommand::Kind::pause);
   append_paid(store, "held");
   REQUIRE(eventually([&] { return service->status().routes.at(0).paused; }));
   CHECK(delivered == 1);
-  command_all_routes(store, RouteCommand::Kind::resume);
+  command_all_routes(store, DestinationCommand::Kind::resume);
   CHECK(eventually([&] { return delivered == 2; }));
   service.reset();
   CHECK(listed_relays(*store.connect()).empty());
@@ -167,10 +167,10 @@ TEST_CASE("a handler relay obeys a pause, and does nothing else unasked") {
   CHECK(logged.empty());
   CHECK(store.connect()->daily_stats({}).empty());
 
-  command_all_routes(store, RouteCommand::Kind::pause);
+  command_all_routes(store, DestinationCommand::Kind::pause);
   append_paid(store, "second");
   CHECK(relay.drain().total.delivered == 0);
-  command_all_routes(store, RouteCommand::Kind::resume);
+  command_all_routes(store, DestinationCommand::Kind::resume);
   CHECK(relay.drain().total.delivered == 1);
 }
 

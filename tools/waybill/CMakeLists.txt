@@ -1,7 +1,6 @@
 add_subdirectory(server)
 
 add_executable(waybill_command
-  cause.cpp
   config/arguments.cpp
   config/command_line.cpp
   config/completion.cpp
@@ -15,9 +14,7 @@ add_executable(waybill_command
   daemon/daemon.cpp
   daemon/listen_check.cpp
   daemon/reload.cpp
-  failure_groups.cpp
   main.cpp
-  manual_change.cpp
   output/daily.cpp
   output/route_findings.cpp
   output/route_json.cpp
@@ -29,7 +26,6 @@ add_executable(waybill_command
   relay/relay_job.cpp
   relay/relay_report.cpp
   relay/relay_watch.cpp
-  search.cpp
   session.cpp
   stat_after_2038.cpp
   store/store_file.cpp
@@ -60,7 +56,6 @@ endif()
 if(WAYBILL_WITH_SERVE)
   target_sources(waybill_command PRIVATE
     api/audit.cpp
-    api/choice.cpp
     api/content_coding.cpp
     api/control.cpp
     api/ingest.cpp
@@ -83,7 +78,6 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_sources(waybill_command PRIVATE
     subscriptions/fields.cpp
     subscriptions/manager.cpp
-    subscriptions/replay.cpp
     subscriptions/report.cpp
     subscriptions/sample.cpp
     verbs/replay.cpp

@@ -5,9 +5,11 @@
 #include <thread>
 #include <utility>
 
+#include "admin/search.hpp"
 #include "control/command_follower.hpp"
 #include "control/json_note.hpp"
-#include "waybill/detail/wording.hpp"
+#include "subscriptions/transaction.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill {
 namespace {
@@ -18,19 +20,38 @@ constexpr std::string_view kCommandsNote = "orders";
 constexpr std::chrono::milliseconds kCommandsHold{200};  ///< For so long a relay goes by what it has read.
 constexpr std::size_t kLongestPauseReason = 1000;
 
-std::optional<RoutePause> pause_in(const nlohmann::json& entry) {
+std::optional<Pause> pause_in(const nlohmann::json& entry) {
   const nlohmann::json& pause = member_at(entry, "paused");
   if (!pause.is_object()) return std::nullopt;
-  return RoutePause{time_at(pause, "since").value_or(Timestamp{}), text_at(pause, "by"), text_at(pause, "reason")};
+  return Pause{{time_at(pause, "since").value_or(Timestamp{}), text_at(pause, "by"), text_at(pause, "reason")}};
 }
 
-/// A pause outlives its route, and an operator must still be able to lift it.
-void add_paused_strays(const nlohmann::json& commands, std::vector<RouteState>& known) {
-  for (const auto& entry : commands.items()) {
-    const auto is_it = [&](const RouteState& route) { return route.pattern.to_string() == entry.key(); };
-    if (pause_in(entry.value()) && std::none_of(known.begin(), known.end(), is_it))
-      known.push_back({RoutePattern::parse(entry.key()), entry.key()});
+std::vector<RouteState> known_routes(IEventQueries& store, const DestinationCommand& command) {
+  std::vector<RouteState> known = saved_routes(store).value_or(std::vector<RouteState>{});
+  for (RouteState& route : states_of(command.new_routes)) add_route(std::move(route), known);
+  // A pause outlives its route, and an operator must still be able to lift it.
+  const nlohmann::json commands = read_json_note(store, kCommandsNote);
+  for (const auto& entry : commands.items())
+    if (pause_in(entry.value())) add_route({RoutePattern::parse(entry.key()), entry.key()}, known);
+  return known;
+}
+
+/// Returns none to a database user who has been granted only the tables of routes.
+std::vector<std::string> subscription_names(IEventRepository& store) {
+  std::vector<std::string> names;
+  if constexpr (admin::kWithSubscriptions) {
+    try {
+      if (Subscriptions{store}.any())
+        for (const Subscription& one : Subscriptions{store}.all()) names.push_back(one.name);
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::denied) throw;
+    }
   }
+  return names;
+}
+
+void require_short_reason(const DestinationCommand& command) {
+  if (command.reason.size() > kLongestPauseReason) throw ConfigError("the reason has more than 1000 bytes");
 }
 
 bool goes_by(const RouteState& route, const std::string& text) {
@@ -40,33 +61,47 @@ bool goes_by(const RouteState& route, const std::string& text) {
          pattern + "=" + redact_url(url) == route.name;
 }
 
-std::vector<CommandedRoute> routes_meant(const std::vector<RouteState>& known, const RouteCommand& command) {
+/// Returns the destinations that the command names. Throws ConfigError if one is unknown.
+CommandResult destinations_meant(IEventRepository& store, const DestinationCommand& command) {
+  CommandResult meant;
+  std::set<std::string> unknown(command.names.begin(), command.names.end());
+  std::vector<std::string> known;
+  for (const RouteState& route : known_routes(store, command)) {
+    known.push_back(route.pattern.to_string());
+    const auto is_it = [&](const std::string& text) { return goes_by(route, text); };
+    if (!command.all_routes && std::none_of(command.names.begin(), command.names.end(), is_it)) continue;
+    std::erase_if(unknown, is_it);
+    const DestinationState& state = route.destination;
+    const bool down = state.down_since || state.next_try || state.endpoints_paused > 0;
+    meant.destinations.push_back({route.name, known.back(), false, down});
+  }
+  for (const std::string& name : subscription_names(store)) {
+    known.push_back(name);
+    if (unknown.erase(name) + unknown.erase(Outage::key_of_subscription(name)) > 0)
+      meant.destinations.push_back({name});
+    else if (command.all_routes || std::count(command.names.begin(), command.names.end(), name) > 0)
+      meant.left_out.push_back(name);
+  }
   if (known.empty()) throw ConfigError("no routes are known: no relay has run on this table, and none are configured");
-  std::string patterns;
-  for (const RouteState& route : known) patterns += (patterns.empty() ? "'" : ", '") + route.pattern.to_string() + "'";
-  if (command.all != command.routes.empty()) throw ConfigError("name either all routes or some of " + patterns);
-  for (const std::string& text : command.routes)
-    if (std::none_of(known.begin(), known.end(), [&](const RouteState& route) { return goes_by(route, text); }))
-      throw ConfigError("no route '" + redact_url(text) + "'; there are " + patterns);
-  std::vector<CommandedRoute> meant;
-  for (const RouteState& route : known)
-    if (command.all || std::any_of(command.routes.begin(), command.routes.end(),
-                                   [&](const std::string& text) { return goes_by(route, text); }))
-      meant.push_back({route});
+  if (command.all_routes != command.names.empty())
+    throw ConfigError("name routes or subscriptions, or else ask for all routes; `waybill stats` lists them");
+  if (const auto name = unknown.begin(); name != unknown.end())
+    throw ConfigError("there is no route or subscription '" + redact_url(*name) + "'; " + name_advice(*name, known));
+  if (meant.destinations.empty()) throw ConfigError("no routes are known, and subscriptions have to be named");
   return meant;
 }
 
-void enter_command(const RouteCommand& command, Timestamp now, nlohmann::json& commands, CommandedRoute& one) {
-  const std::string key = one.route.pattern.to_string();
-  one.route.paused = pause_in(member_at(commands, key));
-  one.changed = one.route.paused.has_value() == (command.kind == RouteCommand::Kind::resume);
-  if (!one.changed) return;
-  nlohmann::json& entry = object_at(commands, key);
-  if (command.kind == RouteCommand::Kind::pause)
+void enter_command(const DestinationCommand& command, Timestamp now, nlohmann::json& commands,
+                   CommandedDestination& route) {
+  route.paused = pause_in(member_at(commands, route.pattern));
+  route.changed = route.paused.has_value() == (command.kind == DestinationCommand::Kind::resume);
+  if (!route.changed) return;
+  nlohmann::json& entry = object_at(commands, route.pattern);
+  if (command.kind == DestinationCommand::Kind::pause)
     entry["paused"] = {{"since", format_time(now)}, {"by", command.by}, {"reason", command.reason}};
   else  // Whoever resumes a route does not want to wait for its breaker either.
     entry = {{"tries", count_at(entry, "tries") + 1}};
-  one.route.paused = pause_in(entry);
+  route.paused = pause_in(entry);
 }
 
 /// A database user who may not read the notes can deliver all the same, and so can a store that keeps none. The status
@@ -84,33 +119,66 @@ nlohmann::json commands_if_readable(IEventQueries& store) {
 
 }  // namespace
 
-std::string_view verb_of(RouteCommand::Kind kind) {
-  if (kind == RouteCommand::Kind::pause) return "pause";
-  return kind == RouteCommand::Kind::resume ? "resume" : "try";
+Subscription require_subscription(IEventRepository& store, const std::string& name) {
+  if (std::optional<Subscription> found = Subscriptions{store}.find(name)) return *std::move(found);
+  throw ConfigError("there is no subscription '" + redact_url(name) + "'; " +
+                    name_advice(name, subscription_names(store)));
 }
 
-std::vector<CommandedRoute> apply_command(IEventRepository& store, std::vector<RouteState> known,
-                                          const RouteCommand& command) {
-  if (command.reason.size() > kLongestPauseReason)
-    throw ConfigError("the reason has more than " + std::to_string(kLongestPauseReason) + " bytes");
-  add_paused_strays(read_json_note(store, kCommandsNote), known);
-  std::vector<CommandedRoute> routes = routes_meant(known, command);
-  const Timestamp now = store.now();
-  edit_json_note(store, kCommandsNote, [&](nlohmann::json& commands) {
-    for (CommandedRoute& one : routes) enter_command(command, now, commands, one);
+CommandedDestination command_subscription(IEventRepository& store, const std::string& name,
+                                          const DestinationCommand& command) {
+  require_short_reason(command);
+  if (command.kind == DestinationCommand::Kind::resume)
+    return {name, {}, Subscriptions{store}.resume(name, command.by)};
+  CommandedDestination result;
+  subscribed::Catalog catalog;
+  subscribed::write_txn(store, catalog, [&](subscribed::Transaction& txn) {
+    subscribed::Definition one = catalog.get(name);
+    std::optional<Subscription::Pause>& paused = one.subscription.paused;
+    const subscribed::Progress* progress = txn.progress(one.id);
+    result = {name, {}, !paused, progress != nullptr && progress->down_since};
+    if (!paused && command.kind == DestinationCommand::Kind::pause)
+      paused = {txn.now, printable_line(command.by), printable_line(command.reason)};
+    if (paused) result.paused = Pause{*paused};
+    if (!result.changed) return;
+    if (!paused) ++one.tries;
+    txn.redefine(one);
   });
-  if (command.kind == RouteCommand::Kind::resume)
-    for (CommandedRoute& one : routes)
-      one.changed = resume_destination(store, Outage::key_of_route(one.route.pattern), command.by) || one.changed;
-  if (command.kind == RouteCommand::Kind::pause) std::this_thread::sleep_for(kCommandsHold);
-  return routes;
+  return result;
 }
 
-RoutePause pause_of(const Outage& outage) {
+CommandResult apply_command(IEventRepository& store, const DestinationCommand& command) {
+  require_short_reason(command);
+  CommandResult result = destinations_meant(store, command);
+  const bool has_routes = !result.destinations.front().pattern.empty();  // Routes come first.
+  const Timestamp now = store.now();
+  if (has_routes)
+    edit_json_note(store, kCommandsNote, [&](nlohmann::json& commands) {
+      for (CommandedDestination& one : result.destinations)
+        if (!one.pattern.empty()) enter_command(command, now, commands, one);
+    });
+  for (CommandedDestination& one : result.destinations) {
+    if constexpr (admin::kWithSubscriptions) {
+      if (one.pattern.empty()) one = command_subscription(store, one.name, command);
+    }
+    if (!one.pattern.empty() && command.kind == DestinationCommand::Kind::resume &&
+        resume_destination(store, Outage::key_of_route(RoutePattern::parse(one.pattern)), command.by))
+      one.changed = true;
+  }
+  if (has_routes && command.kind == DestinationCommand::Kind::pause) std::this_thread::sleep_for(kCommandsHold);
+  return result;
+}
+
+bool is_relay_listed(IEventRepository& store) {
+  const std::vector<ListedRelay> relays = listed_relays(store);
+  return std::any_of(relays.begin(), relays.end(), [](const auto& one) { return one.running && !one.routes.empty(); });
+}
+
+Pause pause_of(const Outage& outage) {
   const Timestamp paused = outage.paused.value_or(outage.since);
-  return {paused, "waybill",
-          "after " + format_age(age_of(outage.since, paused)) + " down, probed every " +
-              format_duration(outage.probe_interval) + " (" + outage.error + ")",
+  return {{paused, "waybill",
+           "after " + format_age(age_of(outage.since, paused)) + " down, probed every " +
+               format_duration(outage.probe_interval) + " (" + outage.error + ")"},
           outage.since};
 }
 
@@ -124,7 +192,7 @@ void add_pauses(IEventQueries& store, std::vector<RouteState>& routes) {
   }
 }
 
-std::string pause_text(const RoutePause& pause) {
+std::string pause_text(const Pause& pause) {
   return "paused" + (pause.by.empty() ? "" : " by " + pause.by) + " since " + format_short(pause.since) +
          (pause.reason.empty() ? "" : ": " + pause.reason);
 }
@@ -157,7 +225,7 @@ bool CommandFollower::apply(std::size_t at, const nlohmann::json& entry, Timesta
     gate.try_now(now);
     last_try_ = now;
   }
-  const std::optional<RoutePause> pause = pause_in(entry);
+  const std::optional<Pause> pause = pause_in(entry);
   if (pause.has_value() == gate.is_paused()) return is_tried;
   gate.set_paused(pause.has_value());
   log_(pause ? LogLevel::warning : LogLevel::info,

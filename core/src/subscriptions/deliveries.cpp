@@ -154,8 +154,14 @@ Found find_some(Transaction& txn, const Definition& definition, const EventFilte
                 std::optional<Ids>& coming) {
   Tables& tables = txn.tables;
   Found found;
-  const bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
-                        may_be(filter, Status::succeeded) || may_be(filter, Status::cancelled);
+  bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
+                  may_be(filter, Status::succeeded) || may_be(filter, Status::cancelled);
+  if (!by_event && may_be(filter, Status::pending)) {
+    // Where the deliveries that no relay has queued yet can't be listed, deliveries_among() is asked about each event.
+    if (!coming) coming = coming_events(txn);
+    const Progress* progress = txn.progress(definition.id);
+    by_event = coming->size() == kMostComing || (progress != nullptr && progress->catch_up_to);
+  }
   if (by_event) {
     found.events = tables.events(content_of(filter), {kRowsAtOnce, page.newest_first, page.after_id, false});
     if (found.events.size() == kRowsAtOnce) found.next = found.events.back().id;
@@ -167,7 +173,6 @@ Found find_some(Transaction& txn, const Definition& definition, const EventFilte
     Ids ids = events_of(tables.held(definition.id, walk));
     if (may_be(filter, Status::pending)) {
       for (const Tables::Queued& one : tables.queued(definition.id, walk)) ids.push_back(one.event);
-      if (!coming) coming = coming_events(txn);
       std::copy_if(coming->begin(), coming->end(), std::back_inserter(ids),
                    [&](Id id) { return !page.after_id || in_order(*page.after_id, id); });
     }

@@ -93,6 +93,7 @@ void definition_members(Member& member, Record& definition, Texts& where, Pause&
   member("from", definition.start.from);
   member("from_time", definition.start.time);
   member("newest", definition.newest);
+  member("tries", definition.tries);
   member("channels", one.wants.channels);
   member("topics", one.wants.topics);
   member("types", one.wants.event_types);

@@ -48,6 +48,7 @@ struct Definition {
   /// Only earlier releases write this: the highest id when the subscription was added. They did not mark the existing
   /// events at that moment, so the id has to tell old events from new ones until upgrade() has marked them.
   std::optional<Id> newest{};
+  std::uint64_t tries{0};  ///< When it changes, relays probe the destination at once.
 
   /// Returns whether it may get an event that is offered for the first time. It always may, unless `newest` is set.
   [[nodiscard]] bool reaches(const Event& event) const noexcept;

@@ -133,16 +133,15 @@ void upgrade(IEventRepository& store, Catalog& catalog) {
 }
 
 Ids coming_events(Transaction& txn) {
-  constexpr std::size_t kMostSteps = 10;
-  constexpr std::size_t kMost = kMostSteps * kScannedRows;
-  Ids ids = events_of(txn.tables.queued(Tables::kChanged, {kMost}));
-  const Ids behind_tail = txn.tables.event_ids({kMost, txn.head.tail});
+  constexpr std::size_t kMostSteps = kMostComing / kScannedRows;
+  Ids ids = events_of(txn.tables.queued(Tables::kChanged, {kMostComing}));
+  const Ids behind_tail = txn.tables.event_ids({kMostComing, txn.head.tail});
   ids.insert(ids.end(), behind_tail.begin(), behind_tail.end());
   PendingScan scan;
   for (std::size_t steps = 1; scan.step(txn, ids) && steps < kMostSteps; ++steps) continue;
   std::sort(ids.begin(), ids.end(), txn.by_id());
   ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
-  ids.resize(std::min(ids.size(), kMost));
+  ids.resize(std::min(ids.size(), kMostComing));
   return ids;
 }
 

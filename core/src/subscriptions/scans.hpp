@@ -64,5 +64,6 @@ void upgrade(IEventRepository& store, Catalog& catalog);
 
 /// Returns the events that were not offered yet, as far as a bounded search finds them: 10,000 at most.
 [[nodiscard]] Ids coming_events(Transaction& txn);
+inline constexpr std::size_t kMostComing = 10'000;  ///< coming_events() returns no more.
 
 }  // namespace waybill::subscribed

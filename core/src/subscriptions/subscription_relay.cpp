@@ -167,7 +167,7 @@ void SubscriptionRelay::Impl::follow(Transaction& txn) {
   std::vector<OutageWatch::Destination> destinations;
   for (const subscribed::Definition& one : catalog_.all()) {
     Worker& worker = workers_.try_emplace(one.id, context_).first->second;
-    worker.follow(one.subscription, txn.now);
+    worker.follow(one, txn.now);
     destinations.push_back(worker.destination());
     known.insert(one.id);
   }

@@ -19,6 +19,16 @@ const Definition& existing(IEventRepository& store, Catalog& catalog, std::strin
   return catalog.get(name);
 }
 
+/// Queues the rest of the existing events that a new subscription starts with.
+void catch_up_all(IEventRepository& store, Catalog& catalog, std::string_view name) {
+  bool more = true;
+  const auto step = [&](Transaction& txn) {
+    const Definition* definition = catalog.find(name);
+    more = definition != nullptr && catch_up(txn, *definition);
+  };
+  while (more && write_txn(store, catalog, step)) continue;
+}
+
 /// `change` gets the ids of deliveries that have one of the statuses and fit the filter, and returns how many
 /// it has changed. Returns the sum.
 std::size_t change_deliveries(IEventRepository& store, std::string_view name, EventFilter filter, StatusSet from,
@@ -26,6 +36,7 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
   Catalog catalog;
   (void)existing(store, catalog, name);
   fan_out_all(store, catalog);  // so that deliveries which no relay has queued yet are among them
+  catch_up_all(store, catalog, name);
   std::optional<Ids> coming = Ids{};
   if (filter.statuses.empty()) filter.statuses.assign(kAllStatuses.begin(), kAllStatuses.end());
   std::erase_if(filter.statuses, [&](Status status) { return !from.contains(status); });
@@ -143,12 +154,7 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
   };
   write_txn(store_, catalog, insert, true);
   // If this is interrupted, relays finish the catching up.
-  bool more = added;
-  const auto step = [&](Transaction& txn) {
-    const Definition* definition = catalog.find(subscription.name);
-    more = definition != nullptr && catch_up(txn, *definition);
-  };
-  while (more && write_txn(store_, catalog, step)) continue;
+  if (added) catch_up_all(store_, catalog, subscription.name);
   return added;
 }
 
@@ -171,9 +177,7 @@ bool Subscriptions::change(std::string_view name, const std::function<void(Subsc
     after.subscription.name = name;
     if (after.subscription == before->subscription) return;
     require_valid(after.subscription);
-    txn.tables.define(after.id, after.text());
-    ++txn.head.revision;
-    txn.changed = true;
+    txn.redefine(after);
   });
   return found;
 }

@@ -58,6 +58,12 @@ const Progress* Transaction::progress(Id subscription) {
   return known ? &*known : nullptr;
 }
 
+void Transaction::redefine(const Definition& definition) {
+  tables.define(definition.id, definition.text());
+  ++head.revision;
+  changed = true;
+}
+
 Progress& Transaction::change_progress(Id subscription) {
   (void)progress(subscription);
   std::optional<Progress>& known = progresses[subscription];

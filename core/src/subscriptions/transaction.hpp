@@ -53,6 +53,8 @@ struct Transaction {
   /// A state is read once, and saved at the end if it has changed. Returns nullptr if the subscription is gone.
   [[nodiscard]] const Progress* progress(Id subscription);
   [[nodiscard]] Progress& change_progress(Id subscription);
+  /// Saves a changed definition, so that relays follow it.
+  void redefine(const Definition& definition);
 
   std::map<Id, std::optional<Progress>> progresses{};
   std::set<Id> progressed{};

@@ -66,7 +66,9 @@ Worker::~Worker() {
   if (gate_ != nullptr) gate_->set_paused(true);
 }
 
-void Worker::follow(const Subscription& stored, Timestamp now) {
+void Worker::follow(const Definition& definition, Timestamp now) {
+  const Subscription& stored = definition.subscription;
+  const bool is_tried = std::exchange(tries_, definition.tries) != definition.tries;
   const auto& configured = context_.options.configured;
   const auto own = std::find_if(configured.begin(), configured.end(),
                                 [&](const auto& one) { return one.first.name == stored.name; });
@@ -81,7 +83,7 @@ void Worker::follow(const Subscription& stored, Timestamp now) {
     dispatcher_.reset();
     subscription_ = std::move(next);
     work_at = Timestamp{};
-  } else if (served_ && !was_served) {
+  } else if (served_ && (is_tried || !was_served)) {
     gate_->try_now(now);
     work_at = Timestamp{};
   }

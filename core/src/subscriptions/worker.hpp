@@ -25,7 +25,7 @@ class Worker {
   Worker& operator=(const Worker&) = delete;
 
   /// Adopts the stored definition. The dispatcher is replaced if more than the pause has changed.
-  void follow(const Subscription& stored, Timestamp now);
+  void follow(const Definition& definition, Timestamp now);
   /// Opens the destination now and not at the first delivery. Throws as SubscriptionOptions::open does.
   void open(Timestamp now);
   /// Closes the destination if it was not used since the last call, unless it is from the configuration.
@@ -50,6 +50,7 @@ class Worker {
   Subscription subscription_;  ///< Its `paused` is always empty.
   bool served_{false};
   bool used_{false};
+  std::uint64_t tries_{0};  ///< It is Definition::tries as last seen.
   std::size_t secrets_{0};  ///< The dispatcher signs with so many secrets.
   std::shared_ptr<Gate> gate_;
   std::shared_ptr<Dispatcher> dispatcher_;

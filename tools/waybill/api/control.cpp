@@ -1,4 +1,4 @@
-// Relays and their routes: who is at work, what has happened over time, and pause, resume and try now.
+// Lists the relays and the history of their routes, and pauses, resumes and probes destinations.
 
 #include <algorithm>
 #include <array>
@@ -7,50 +7,35 @@
 #include "api.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
-#include "waybill/detail/relay_list.hpp"
-#include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/route_history.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::cli::api {
 namespace {
 
-std::string control_text(const nlohmann::ordered_json& object) {
-  return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
-HttpResponse order_route(const Context& context, const Call& call, RouteCommand::Kind kind,
-                         std::initializer_list<std::string_view> known) {
-  const Fields body = read_body(call.request.body, known);
-  RouteCommand order{kind, {}, read_flag(body, "all"), call.caller.name, read_text(body, "reason").value_or("")};
-  if (const auto route = read_text(body, "route")) order.routes = {*route};
-  const std::vector<CommandedRoute> routes = context.stores.use([&](IEventRepository& store) {
-    return apply_command(store, saved_routes(store).value_or(std::vector<RouteState>{}), order);
-  });
-  nlohmann::ordered_json told;  // not as the request had it: a URL may hold a secret
-  for (const CommandedRoute& one : routes) told["routes"].push_back(one.route.name);
-  if (!order.reason.empty()) told["reason"] = order.reason;
-  const nlohmann::ordered_json answer = commanded_json(routes);
-  context.audit.tell({call.caller.name, verb_of(kind), control_text(told), answer["changed"].get<std::size_t>()});
-  return json_response(control_text(answer));
-}
-
-HttpResponse pause_route(const Context& context, const Call& call) {
-  return order_route(context, call, RouteCommand::Kind::pause, {"route", "all", "reason"});
-}
-
-HttpResponse resume_route(const Context& context, const Call& call) {
-  return order_route(context, call, RouteCommand::Kind::resume, {"route", "all"});
-}
-
-HttpResponse try_route(const Context& context, const Call& call) {
-  return order_route(context, call, RouteCommand::Kind::try_now, {"route", "all"});
+template <DestinationCommand::Kind kKind>
+HttpResponse command_destination(const Context& context, const Call& call) {
+  constexpr auto kVerbs = std::to_array<std::string_view>({"pause", "resume", "try"});
+  const Fields body = kKind == DestinationCommand::Kind::pause
+                          ? read_body(call.request.body, {"route", "all", "reason"})
+                          : read_body(call.request.body, {"route", "all"});
+  DestinationCommand command{
+      kKind, {}, read_flag(body, "all"), call.caller.name, read_text(body, "reason").value_or("")};
+  if (const auto name = read_text(body, "route")) command.names = {*name};
+  const auto result = context.stores.use([&](IEventRepository& store) { return apply_command(store, command); });
+  nlohmann::ordered_json audited;  // The request's own words are left out, because a URL may hold a secret.
+  for (const CommandedDestination& one : result.destinations)
+    audited[one.pattern.empty() ? "subscriptions" : "routes"].push_back(one.name);
+  if (!command.reason.empty()) audited["reason"] = command.reason;
+  const nlohmann::ordered_json answer = commanded_json(result);
+  context.audit.tell({call.caller.name, kVerbs[static_cast<std::size_t>(kKind)], json_text(audited),
+                      answer["changed"].get<std::size_t>()});
+  return object_response(answer);
 }
 
 HttpResponse list_relays(const Context& context, const Call& call) {
   check_names(call.request.query, {});
-  return json_response(
-      control_text(relays_json(context.stores.use([&](IEventRepository& store) { return read_relay_list(store); }))));
+  return object_response(relays_json(context.stores.use(read_relay_list)));
 }
 
 nlohmann::ordered_json series_of_route(const RouteState& route, std::vector<RouteSamples>& steps) {
@@ -90,18 +75,18 @@ HttpResponse route_history(const Context& context, const Call& call) {
   check_names(query, {"step", "count"});
   const std::string step = read_text(query, "step").value_or("minute");
   const HistoryScale& scale = step == kByHour.name ? kByHour : kByMinute;
-  if (step != scale.name) throw ConfigError("parameter step: say minute or hour");
+  if (step != scale.name) throw ConfigError("parameter step: must be minute or hour");
   const std::size_t count = read_number(query, "count", {1, scale.steps, std::min<std::size_t>(60, scale.steps)});
-  return json_response(
-      control_text(context.stores.use([&](IEventRepository& store) { return history_json(store, scale, count); })));
+  return object_response(
+      context.stores.use([&](IEventRepository& store) { return history_json(store, scale, count); }));
 }
 
 constexpr auto kControlEndpoints = std::to_array<Endpoint>({
     {"GET", "/api/v1/relays", Role::read, list_relays},
     {"GET", "/api/v1/routes/history", Role::read, route_history},
-    {"POST", "/api/v1/routes/pause", Role::operate, pause_route},
-    {"POST", "/api/v1/routes/resume", Role::operate, resume_route},
-    {"POST", "/api/v1/routes/try", Role::operate, try_route},
+    {"POST", "/api/v1/routes/pause", Role::operate, command_destination<DestinationCommand::Kind::pause>},
+    {"POST", "/api/v1/routes/resume", Role::operate, command_destination<DestinationCommand::Kind::resume>},
+    {"POST", "/api/v1/routes/try", Role::operate, command_destination<DestinationCommand::Kind::try_now>},
 });
 
 }  // namespace

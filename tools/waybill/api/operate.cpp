@@ -3,110 +3,72 @@
 #include <nlohmann/json.hpp>
 
 #include "api.hpp"
-#include "choice.hpp"
 #include "config/arguments.hpp"
-#include "config/filter.hpp"
-#include "manual_change.hpp"
+#include "output/route_json.hpp"
 #include "parameters.hpp"
+#include "session.hpp"
 #include "subscriptions/report.hpp"
-#include "waybill/error.hpp"
 
 namespace waybill::cli::api {
 namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr std::size_t kMostChanges = 10000;  // changed by one call
+constexpr std::size_t kMostChanges = 10000;  // One call changes no more events.
 constexpr std::size_t kArchiveBatch = 1000;
 
-struct Outcome {
-  std::size_t changed{0};
-  bool more{false};
-  Json refused = Json::array();          ///< of numbers: which were not changed, and why
-  std::optional<std::size_t> expired{};  ///< deliveries, where there are subscriptions
-};
-
-/// Tells of it also when the store fails half-way.
+/// Runs `work`, which keeps Operation::count up to date, so that the audit log is right if the store fails half-way.
 template <class Work>
-HttpResponse carry_out(const Context& context, Operation operation, bool dry_run, Work work) {
-  Outcome outcome;
-  const auto tell = [&] {
-    operation.count = outcome.changed;
-    if (!dry_run) context.audit.tell(operation);
-  };
+Json carry_out(const Context& context, Operation& operation, bool dry_run, Work work) {
   try {
-    context.stores.use([&](IEventRepository& store) { return work(store, outcome), true; });
+    context.stores.use([&](IEventRepository& store) { return work(store), true; });
   } catch (...) {
-    tell();
+    if (!dry_run) context.audit.tell(operation);
     throw;
   }
-  tell();
-  Json answer{{"changed", outcome.changed},
-              {"dry_run", dry_run},
-              {"more", outcome.more},
-              {"refused", std::move(outcome.refused)}};
-  if (outcome.expired) answer["expired"] = *outcome.expired;
-  return json_response(answer.dump(-1, ' ', false, Json::error_handler_t::replace));
+  if (!dry_run) context.audit.tell(operation);
+  return {{"changed", operation.count},
+          {"dry_run", dry_run},
+          {"more", operation.count == kMostChanges},
+          {"refused", Json::array()}};
 }
 
-void change(ManualChange manual, const Choice& choice, Outcome& outcome) {
-  for (const std::string& number : choice.numbers) {
-    const std::string why = manual.one(number, choice.search.subscription);
-    if (why.empty())
-      ++outcome.changed;
-    else
-      outcome.refused.push_back({{"event_no", number}, {"reason", why}});
-  }
-  if (choice.numbers.empty()) {
-    outcome.changed =
-        manual.matching(choice.search, kMostChanges, [&outcome](std::size_t changed) { outcome.changed = changed; });
-    outcome.more = outcome.changed == kMostChanges;
-  }
-  manual.finish();
-}
-
-HttpResponse change_by_hand(const Context& context, const Call& call, Command command,
-                            std::initializer_list<std::string_view> known) {
-  const bool cancels = command == Command::cancel;
-  Json body = read_object(call.request.body, known);
-  Choice choice = read_choice(context, body);
-  const Fields rest = flat_fields(body);
-  check_names(rest, known);
-  const std::string reason = read_text(rest, "reason").value_or(kReasonByHand);
-  const bool dry_run = read_flag(rest, "dry_run");
-  if (const auto name = read_text(rest, "subscription")) {
-    context.stores.use([&](IEventRepository& store) { return apply_subscription(*name, store, choice.search), true; });
-    Json told = Json::parse(choice.text);
-    told["subscription"] = *name;
-    choice.text = told.dump();
-  }
-  return carry_out(context, {call.caller.name, cancels ? "cancel" : "retry", choice.text}, dry_run,
-                   [&](IEventRepository& store, Outcome& outcome) {
-                     change({store, {command, reason, dry_run}}, choice, outcome);
-                   });
+HttpResponse change_by_hand(const Context& context, const Call& call, bool cancels, Names known) {
+  Json audited;
+  ChangeRequest request = read_change(context, call.request.body, known, audited);
+  Operation operation{call.caller.name, cancels ? "cancel" : "retry", json_text(audited)};
+  request.limit = kMostChanges;
+  request.progress = [&](std::size_t changed) { operation.count = changed; };
+  ChangeResult result;
+  Json answer = carry_out(context, operation, request.dry_run, [&](IEventRepository& store) {
+    result = cancels ? cancel_events(store, request) : retry_events(store, request);
+    operation.count = result.changed;
+  });
+  for (const auto& [number, why] : result.refused) answer["refused"].push_back({{"event_no", number}, {"reason", why}});
+  return object_response(answer);
 }
 
 HttpResponse retry(const Context& context, const Call& call) {
-  return change_by_hand(context, call, Command::requeue, {"event_no", "filter", "all", "subscription", "dry_run"});
+  return change_by_hand(context, call, false, {"event_no", "filter", "all", "subscription", "dry_run"});
 }
 
 HttpResponse cancel(const Context& context, const Call& call) {
-  return change_by_hand(context, call, Command::cancel,
-                        {"event_no", "filter", "all", "subscription", "dry_run", "reason"});
+  return change_by_hand(context, call, true, {"event_no", "filter", "all", "subscription", "dry_run", "reason"});
 }
 
 HttpResponse archive(const Context& context, const Call& call) {
-  const Fields parameters = read_body(call.request.body, {"older_than"});
-  const std::string age = read_text(parameters, "older_than").value_or("");
-  if (!parse_duration(age)) throw ConfigError("parameter older_than: say a duration, such as 12h or 7d");
-  return carry_out(context, {call.caller.name, "archive", Json{{"older_than", age}}.dump()}, false,
-                   [&age](IEventRepository& store, Outcome& outcome) {
-                     if constexpr (kWithSubscriptions) outcome.expired = expire_deliveries(store);
-                     const Timestamp before = resolve_time(age, store.now());
-                     for (std::size_t count = 1; count > 0 && outcome.changed < kMostChanges;)
-                       outcome.changed += count = store.archive(before, kArchiveBatch);
-                     outcome.more = outcome.changed == kMostChanges;
-                   });
+  const std::string age = read_text(read_body(call.request.body, {"older_than"}), "older_than").value_or("");
+  if (!parse_duration(age)) throw ConfigError("parameter older_than: must be a duration, such as 12h or 7d");
+  Operation operation{call.caller.name, "archive", Json{{"older_than", age}}.dump()};
+  std::optional<std::size_t> expired;
+  Json answer = carry_out(context, operation, false, [&](IEventRepository& store) {
+    if constexpr (kWithSubscriptions) expired = expire_deliveries(store);
+    const Timestamp before = resolve_time(age, store.now());
+    for (std::size_t count = 1; count > 0 && operation.count < kMostChanges;)
+      operation.count += count = store.archive(before, kArchiveBatch);
+  });
+  if (expired) answer["expired"] = *expired;
+  return object_response(answer);
 }
 
 constexpr auto kOperateEndpoints = std::to_array<Endpoint>({

@@ -1,143 +1,133 @@
 #include "parameters.hpp"
 
 #include <algorithm>
-#include <array>
-#include <limits>
-#include <vector>
+#include <nlohmann/json.hpp>
 
 #include "config/arguments.hpp"
 #include "config/filter.hpp"
-#include "waybill/error.hpp"
+#include "output/route_json.hpp"
 
 namespace waybill::cli::api {
 namespace {
 
-/// A condition that has one value.
-struct Condition {
-  std::string_view name;
-  /// Says what is wrong with the text; empty: nothing.
-  std::string (*set)(EventFilter& filter, const std::string& text, Timestamp now);
-};
+using Json = nlohmann::ordered_json;
 
-template <auto kField>
-std::string set_text(EventFilter& filter, const std::string& text, Timestamp) {
-  filter.*kField = text;
-  return {};
-}
-
-template <auto kField>
-std::string set_time(EventFilter& filter, const std::string& text, Timestamp now) {
-  std::string problem = check_time(text);
-  if (problem.empty()) filter.*kField = resolve_time(text, now);
-  return problem;
-}
-
-std::string set_retries(EventFilter& filter, const std::string& text, Timestamp) {
-  std::size_t count = 0;
-  std::string problem = read_count(text, {0, std::numeric_limits<std::int32_t>::max()}, count);
-  if (problem.empty()) filter.min_retry_count = static_cast<std::int32_t>(count);
-  return problem;
-}
-
-constexpr std::string_view kStatus = "status";
-constexpr std::string_view kAggregate = "aggregate";
-constexpr std::string_view kSubscription = "subscription";
-constexpr auto kConditions = std::to_array<Condition>({
-    {"event_no", set_text<&EventFilter::event_no>},
-    {"aggregate_type", set_text<&EventFilter::aggregate_type>},
-    {"aggregate_id", set_text<&EventFilter::aggregate_id>},
-    {"event_type", set_text<&EventFilter::event_type>},
-    {"topic", set_text<&EventFilter::topic>},
-    {"publish_channel", set_text<&EventFilter::publish_channel>},
-    {"trace_id", set_text<&EventFilter::trace_id>},
-    {"created_from", set_time<&EventFilter::created_from>},
-    {"created_until", set_time<&EventFilter::created_until>},
-    {"min_retry_count", set_retries},
-});
+constexpr std::size_t kMostNumbers = 1000;  // Each is a transaction of its own.
+// These are far more than any call has. They matter because objects are searched key by key, and copied by recursion.
+constexpr std::size_t kMostBodyKeys = 100;
+constexpr std::size_t kMostBodyParts = 4 * kMostNumbers;
+constexpr int kDeepestBody = 8;
 
 [[noreturn]] void refuse(std::string_view name, const std::string& problem) {
   throw ConfigError("parameter " + std::string{name} + ": " + problem);
 }
 
-const std::string* find(const Fields& parameters, std::string_view name) {
-  const auto found = std::find_if(parameters.begin(), parameters.end(), [&](const auto& p) { return p.first == name; });
-  return found == parameters.end() ? nullptr : &found->second;
+/// Stops reading at the first key that is not known, and as soon as the body is too large to be a call.
+Json read_object(const std::string& text, Names known) {
+  std::size_t keys = 0;
+  std::size_t parts = 0;
+  const auto check_part = [&](int depth, Json::parse_event_t event, const Json& part) {
+    const bool is_key = event == Json::parse_event_t::key;
+    if (is_key && depth == 1) check_names({{part.get<std::string>(), "any value"}}, known);
+    if (is_key && ++keys > kMostBodyKeys) throw ConfigError("the body has more keys than there are parameters");
+    if (depth > kDeepestBody) throw ConfigError("the body is nested more deeply than any parameter");
+    if (++parts > kMostBodyParts)
+      throw ConfigError("the body has too many values; at most " + std::to_string(kMostNumbers) + " numbers a call");
+    return true;
+  };
+  Json object = Json::parse(text, check_part, false);
+  if (!object.is_object()) throw ConfigError("the body must be a JSON object");
+  return object;
 }
 
-/// Repeated, separated by commas, or both.
-void read_statuses(const Fields& parameters, EventFilter& filter) {
-  std::vector<std::string> texts;
-  for (const auto& [name, text] : parameters)
-    if (name == kStatus) texts.push_back(text);
-  try {
-    apply_statuses(texts, filter);
-  } catch (const ConfigError& error) {
-    refuse(kStatus, error.what());
-  }
+/// Makes one field of each value, and of each element of an array.
+Fields flat_fields(const Json& object) {
+  Fields fields;
+  for (const auto& [name, value] : object.items())
+    for (const Json& one : value.is_array() ? value : Json::array({value})) {
+      if (one.is_structured() || one.is_null())
+        throw ConfigError("parameter " + name + ": must be a text, a number, true or false");
+      fields.emplace_back(name, one.is_string() ? one.get<std::string>() : one.dump());
+    }
+  return fields;
 }
 
 }  // namespace
 
-void check_names(const Fields& parameters, std::initializer_list<std::string_view> own, bool with_filter) {
+void check_names(const Fields& parameters, Names own, bool with_filter) {
   std::vector<std::string> known(own.begin(), own.end());
-  if (with_filter) {
-    known.emplace_back(kStatus);
-    known.emplace_back(kAggregate);
-    known.emplace_back(kSubscription);
-    for (const Condition& condition : kConditions) known.emplace_back(condition.name);
+  if (with_filter)
     for (const SearchTerm& term : search_terms()) known.emplace_back(term.parameter);
-  }
-  for (const auto& parameter : parameters) {
-    const auto& [name, text] = parameter;
-    if (std::find(known.begin(), known.end(), name) == known.end())
-      throw ConfigError("unknown parameter '" + name + "'; " + name_advice(name, known));
-    if (text.empty()) refuse(name, "must not be empty; leave it out");  // or `topic=$UNSET` cancels every topic
-    if (name != kStatus && find(parameters, name) != &text) refuse(name, "stands there twice");
-  }
+  check_parameters(parameters, known);
 }
 
 Search read_search(const Fields& parameters, const Context& context) {
-  const Timestamp now = context.stores.use([](IEventRepository& store) { return store.now(); });
-  EventFilter filter;
-  read_statuses(parameters, filter);
-  for (const Condition& condition : kConditions)
-    if (const std::string* text = find(parameters, condition.name))
-      if (const std::string problem = condition.set(filter, *text, now); !problem.empty())
-        refuse(condition.name, problem);
-  if (const std::string* text = find(parameters, kAggregate))
-    context.stores.use([&](IEventRepository& store) { return apply_aggregate(*text, store, filter), true; });
-  Search search{std::move(filter)};
-  if (const std::string* name = find(parameters, kSubscription))
-    context.stores.use([&](IEventRepository& store) { return apply_subscription(*name, store, search), true; });
-  for (const SearchTerm& term : search_terms()) {
-    const std::string* text = find(parameters, term.parameter);
-    if (text == nullptr) continue;
-    try {
-      context.stores.use([&](IEventRepository& store) { return term.add(*text, store, search), true; });
-    } catch (const ConfigError& error) {
-      refuse(term.parameter, error.what());
-    }
-  }
-  return search;
+  Fields terms;
+  for (const SearchTerm& term : search_terms())
+    for (const auto& one : parameters)
+      if (one.first == term.parameter) terms.push_back(one);
+  return context.stores.use([&](IEventRepository& store) {
+    return make_search(store, terms, {false, read_search_time});
+  });
 }
 
 std::optional<std::string> read_text(const Fields& parameters, std::string_view name) {
-  const std::string* text = find(parameters, name);
-  return text == nullptr ? std::nullopt : std::optional{*text};
+  const auto found = std::find_if(parameters.begin(), parameters.end(), [&](const auto& p) { return p.first == name; });
+  return found == parameters.end() ? std::nullopt : std::optional{found->second};
 }
 
 bool read_flag(const Fields& parameters, std::string_view name) {
-  const std::string* text = find(parameters, name);
-  if (text != nullptr && *text != "true" && *text != "false") refuse(name, "is true or false, not '" + *text + "'");
-  return text != nullptr && *text == "true";
+  const std::string text = read_text(parameters, name).value_or("false");
+  if (text != "true" && text != "false") refuse(name, "must be true or false, not '" + text + "'");
+  return text == "true";
 }
 
 std::size_t read_number(const Fields& parameters, std::string_view name, const Count& count) {
   std::size_t value = count.otherwise;
-  if (const std::string* text = find(parameters, name))
+  if (const auto text = read_text(parameters, name))
     if (const std::string problem = read_count(*text, {count.least, count.most}, value); !problem.empty())
       refuse(name, problem);
   return value;
 }
+
+Fields read_body(const std::string& body, Names known) {
+  Fields parameters = flat_fields(read_object(body, known));
+  check_names(parameters, known);
+  return parameters;
+}
+
+ChangeRequest read_change(const Context& context, const std::string& body, Names known, Json& audited) {
+  Json object = read_object(body, known);
+  Json said = Json::object();
+  for (const char* name : {"event_no", "filter", "all"}) {
+    if (Json value = object.value(name, Json{}); !value.is_null()) said[name] = std::move(value);
+    object.erase(name);
+  }
+  ChangeRequest request;
+  Fields conditions;
+  if (said.contains("event_no"))
+    for (auto& [name, text] : flat_fields(said)) request.numbers.push_back(std::move(text));
+  else if (said.contains("filter") && said["filter"].is_object())
+    conditions = flat_fields(said["filter"]);
+  const bool all = said.contains("all") && said["all"] == true;
+  if (said.size() != 1 || (request.numbers.empty() && conditions.empty() && !all))
+    throw ConfigError(R"(which events? Give one of "event_no":["…"], "filter":{"status":"dead"} and "all":true)");
+  if (request.numbers.size() > kMostNumbers)
+    refuse("event_no", "at most " + std::to_string(kMostNumbers) + " numbers a call");
+  audited = conditions.empty() ? said : said["filter"];
+  const Fields rest = flat_fields(object);
+  check_names(rest, known);
+  if (const auto name = read_text(rest, "subscription")) {
+    conditions.emplace_back("subscription", *name);
+    audited["subscription"] = *name;
+  }
+  check_names(conditions, {}, true);
+  request.search = read_search(conditions, context);
+  request.reason = read_text(rest, "reason").value_or(request.reason);
+  request.dry_run = read_flag(rest, "dry_run");
+  return request;
+}
+
+HttpResponse object_response(const Json& object) { return json_response(json_text(object)); }
 
 }  // namespace waybill::cli::api

@@ -59,6 +59,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
     add_deliveries(deliveries, figures != nullptr ? figures->subscriptions : none, body);
   }
   body.back() = ',';  // was the closing brace; the payload stays as it was written
+  body += context.stores.use(is_relay_listed) ? R"("relay_listed":true,)" : R"("relay_listed":false,)";
   return json_response(body + R"("attempts":)" + attempts_json(attempts) + '}');
 }
 

@@ -1,16 +1,14 @@
-// Subscriptions: who may read sees them, without secrets; who may manage changes them, and the audit log is told.
+// The role `read` sees subscriptions without their secrets. The role `manage` changes them, which is audited.
 
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
 
 #include "api.hpp"
-#include "choice.hpp"
-#include "config/arguments.hpp"
+#include "output/route_json.hpp"
 #include "parameters.hpp"
 #include "subscriptions/fields.hpp"
 #include "subscriptions/manager.hpp"
-#include "subscriptions/replay.hpp"
 #include "subscriptions/report.hpp"
 #include "subscriptions/sample.hpp"
 
@@ -19,13 +17,9 @@ namespace {
 
 using Saved = SubscriptionManager::Saved;
 
-std::string subscriptions_text(const nlohmann::ordered_json& object) {
-  return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
-/// No body is an empty object.
+/// A missing body counts as an empty object.
 nlohmann::json subscription_body(const Call& call) {
-  constexpr int kDeepest = 32;  // values are copied by recursion
+  constexpr int kDeepest = 32;  // Values are copied by recursion.
   const std::string& text = call.request.body;
   if (text.size() > server::HttpServerOptions::kShortBody) throw ConfigError("the body has more than 64 KiB");
   const auto check_depth = [](int depth, nlohmann::json::parse_event_t /*event*/, const nlohmann::json& /*part*/) {
@@ -37,17 +31,17 @@ nlohmann::json subscription_body(const Call& call) {
   return body;
 }
 
-Fields subscription_parameters(const Call& call, std::initializer_list<std::string_view> known) {
+Fields subscription_parameters(const Call& call, Names known) {
   return read_body(call.request.body.empty() ? "{}" : call.request.body, known);
 }
 
-/// Out of the body.
+/// Removes the secret from the body, and returns it.
 SubscriptionManager::Secret take_secret(nlohmann::json& body) {
   const nlohmann::json secret = body.value("secret", nlohmann::json{});
   body.erase("secret");
   if (secret.is_null()) return std::nullopt;
   if (secret == false) return "";
-  if (!secret.is_string() || secret == "") throw ConfigError("secret: is a text of your own, or false for none");
+  if (!secret.is_string() || secret == "") throw ConfigError("secret: must be a text of your own, or false for none");
   return secret.get<std::string>();
 }
 
@@ -90,7 +84,7 @@ HttpResponse list_subscriptions(const Context& context, const Call& call) {
     list.push_back(listed_subscription(one, figures.get(), call.caller));
   nlohmann::ordered_json answer{{"subscriptions", std::move(list)}};
   if (call.caller.may(Role::manage)) answer["allow_destination"] = context.destinations.globs();
-  return json_response(subscriptions_text(answer));
+  return object_response(answer);
 }
 
 Subscription subscription_of_call(const Context& context, const Call& call) {
@@ -98,23 +92,23 @@ Subscription subscription_of_call(const Context& context, const Call& call) {
 }
 
 HttpResponse show_subscription(const Context& context, const Call& call) {
-  return json_response(subscriptions_text(
-      listed_subscription(subscription_of_call(context, call), context.figures.latest().get(), call.caller)));
+  return object_response(
+      listed_subscription(subscription_of_call(context, call), context.figures.latest().get(), call.caller));
 }
 
-/// `told`: what the audit log gets beside the name.
+/// The audit log gets `told` and the name.
 HttpResponse answer_saved(const Context& context, const Call& call, std::string_view operation, const Saved& saved,
                           const nlohmann::ordered_json& told = nlohmann::ordered_json::object()) {
   nlohmann::ordered_json line{{"subscription", saved.subscription.name}};
   line.update(told);
-  context.audit.tell({call.caller.name, operation, subscriptions_text(line), saved.changed ? 1U : 0U});
+  context.audit.tell({call.caller.name, operation, json_text(line), saved.changed ? 1U : 0U});
   nlohmann::ordered_json answer = subscription_json(saved.subscription, nullptr, SystemClock{}.now(), true);
   answer["changed"] = saved.changed;
   if (!saved.secret.empty()) answer["secret"] = saved.secret;
-  return json_response(subscriptions_text(answer));
+  return object_response(answer);
 }
 
-/// Not as the request had them: a URL and a template may hold a secret.
+/// The request's own words are left out, because a URL and a template may hold a secret.
 nlohmann::ordered_json audited_fields(const nlohmann::json& body, const SubscriptionManager::Secret& secret,
                                       const Subscription& subscription) {
   auto told = nlohmann::ordered_json::object();
@@ -153,27 +147,26 @@ HttpResponse remove_subscription(const Context& context, const Call& call) {
 HttpResponse pause_subscription(const Context& context, const Call& call) {
   const std::string reason = read_text(subscription_parameters(call, {"reason"}), "reason").value_or("");
   const Saved saved = with_manager(context, [&](SubscriptionManager& manager) {
-    return manager.pause(call.arguments.front(), call.caller.name, reason);
+    return manager.apply(call.arguments.front(), {.by = call.caller.name, .reason = reason});
   });
   return answer_saved(context, call, "subscriptions pause", saved, {{"reason", reason}});
 }
 
 HttpResponse resume_subscription(const Context& context, const Call& call) {
   (void)subscription_parameters(call, {});
-  return answer_saved(context, call, "subscriptions resume", with_manager(context, [&](SubscriptionManager& manager) {
-                        return manager.resume(call.arguments.front(), call.caller.name);
-                      }));
+  const Saved saved = with_manager(context, [&](SubscriptionManager& manager) {
+    return manager.apply(call.arguments.front(), {.kind = DestinationCommand::Kind::resume, .by = call.caller.name});
+  });
+  return answer_saved(context, call, "subscriptions resume", saved);
 }
 
 HttpResponse rotate_subscription(const Context& context, const Call& call) {
   const Fields body = subscription_parameters(call, {"overlap", "secret"});
-  const auto text = read_text(body, "overlap");
-  const std::optional<Duration> overlap = text ? parse_duration(*text) : kSecretOverlap;
-  if (!overlap || *overlap > DurationRange{}.max) throw ConfigError("overlap: say a duration, such as 0s, 12h or 7d");
+  const Duration overlap = read_overlap(read_text(body, "overlap"));
   const Saved saved = with_manager(context, [&](SubscriptionManager& manager) {
-    return manager.rotate(call.arguments.front(), *overlap, read_text(body, "secret"));
+    return manager.rotate(call.arguments.front(), overlap, read_text(body, "secret"));
   });
-  return answer_saved(context, call, "subscriptions rotate", saved, {{"overlap", format_duration(*overlap)}});
+  return answer_saved(context, call, "subscriptions rotate", saved, {{"overlap", format_duration(overlap)}});
 }
 
 HttpResponse test_subscription(const Context& context, const Call& call) {
@@ -185,41 +178,28 @@ HttpResponse test_subscription(const Context& context, const Call& call) {
       sample_json(send_sample(subscription, payload, context.transports, context.destinations));
   const nlohmann::ordered_json told{
       {"subscription", subscription.name}, {"to", shown_destination(subscription)}, {"outcome", result["outcome"]}};
-  context.audit.tell({call.caller.name, "subscriptions test", subscriptions_text(told), 0});
-  return json_response(subscriptions_text(result));
+  context.audit.tell({call.caller.name, "subscriptions test", json_text(told), 0});
+  return object_response(result);
 }
 
 HttpResponse replay_to_subscription(const Context& context, const Call& call) {
-  const std::initializer_list<std::string_view> known{"event_no", "filter", "all", "dry_run"};
-  nlohmann::ordered_json body = read_object(call.request.body, known);
-  const Choice choice = read_choice(context, body);
-  const bool dry_run = read_flag(flat_fields(body), "dry_run");
+  nlohmann::ordered_json events;
+  ChangeRequest request = read_change(context, call.request.body, {"event_no", "filter", "all", "dry_run"}, events);
   const Subscription subscription = subscription_of_call(context, call);
-  std::size_t queued = 0;
-  const auto tell = [&] {
-    const nlohmann::ordered_json told{{"subscription", subscription.name},
-                                      {"events", nlohmann::ordered_json::parse(choice.text)}};
-    if (!dry_run) context.audit.tell({call.caller.name, "replay", subscriptions_text(told), queued});
-  };
+  Operation operation{call.caller.name, "replay", json_text({{"subscription", subscription.name}, {"events", events}})};
+  request.progress = [&](std::size_t queued) { operation.count = queued; };
   try {
-    context.stores.use([&](IEventRepository& store) {
-      Search search = choice.search;
-      if (choice.numbers.empty()) queued = replay_events(store, subscription, search, dry_run);
-      for (const std::string& number : choice.numbers) {
-        search.filter.event_no = number;
-        queued += replay_events(store, subscription, search, dry_run);
-      }
-      return true;
-    });
+    operation.count =
+        context.stores.use([&](IEventRepository& store) { return replay_events(store, subscription, request); });
   } catch (const StorageError&) {
-    tell();  // some may have been queued
+    if (!request.dry_run) context.audit.tell(operation);  // Some may have been queued.
     throw;
   }
-  tell();
-  return json_response(subscriptions_text({{"queued", queued}, {"dry_run", dry_run}}));
+  if (!request.dry_run) context.audit.tell(operation);
+  return object_response({{"queued", operation.count}, {"dry_run", request.dry_run}});
 }
 
-/// A destination that hangs, or a long replay, holds up only its like.
+/// A destination that hangs, or a long replay, holds up only requests of its own kind.
 server::Load load_of_sample(const HttpRequest& /*request*/) { return {"samples", std::size_t{1} << 20U}; }
 server::Load load_of_replay(const HttpRequest& /*request*/) { return {"replays", std::size_t{4} << 20U}; }
 

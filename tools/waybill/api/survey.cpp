@@ -6,8 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "api.hpp"
-#include "cause.hpp"
-#include "failure_groups.hpp"
+#include "output/route_json.hpp"
 #include "parameters.hpp"
 
 namespace waybill::cli::api {
@@ -16,10 +15,6 @@ namespace {
 constexpr std::size_t kSuggestedFrom = 10'000;  // the newest events
 constexpr std::size_t kMostTallied = 1000;      // values of a field
 constexpr std::size_t kMostSuggested = 200;
-
-HttpResponse survey_response(const nlohmann::ordered_json& body) {
-  return json_response(body.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
-}
 
 HttpResponse answer_groups(const Context& context, const Call& call) {
   const Fields& query = call.request.query;
@@ -31,7 +26,8 @@ HttpResponse answer_groups(const Context& context, const Call& call) {
       context.stores.use([&](IEventRepository& store) { return group_failures(store, search, by, limit); });
   auto groups = nlohmann::ordered_json::array();
   for (const FailureGroup& group : found.groups) groups.push_back(group_json(group));
-  return survey_response({{"groups", std::move(groups)}, {"others", found.others}});
+  return object_response(
+      {{"groups", std::move(groups)}, {"others", found.others}, {"relay_listed", context.stores.use(is_relay_listed)}});
 }
 
 class ValueTally {
@@ -77,7 +73,7 @@ HttpResponse answer_suggestions(const Context& context, const Call& call) {
   context.stores.use([&](IEventRepository& store) {
     return scan_search(store, search, {kSuggestedFrom, true, {}, false}, count), true;
   });
-  return survey_response({{"event_type", types.commonest()},
+  return object_response({{"event_type", types.commonest()},
                           {"topic", topics.commonest()},
                           {"publish_channel", channels.commonest()},
                           {"aggregate", aggregates.commonest()},

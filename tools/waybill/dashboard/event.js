@@ -14,9 +14,27 @@ import { badge, canCancel, canRetry, kStatuses, stateOf } from "./status.js";
 import { section } from "./table.js";
 import { t } from "./texts.js";
 
-/** What happens next, in a sentence. */
+const kWaits = ["pending", "failed", "waiting", "behind", "retrying"];
+const kWorstFirst = ["dead", "retrying", "waiting", "behind", "expired", "cancelled"];
+
+/** Once its route is done with an event, its state is that of its worst delivery. */
+function wholeState(event) {
+  const has = (state) => event.deliveries?.some((one) => one.state === state);
+  return (stateOf(event) === "succeeded" && kWorstFirst.find(has)) || stateOf(event);
+}
+
+/** Says what happens next, and that nothing may happen without a relay. */
 function outlook(event) {
+  const states = [stateOf(event), ...(event.deliveries ?? []).map(({ state }) => state)];
+  const isStuck = !event.relay_listed && states.some((state) => kWaits.includes(state));
+  return nextStep(event) + (isStuck ? ` ${t("no_relay_listed")}` : "");
+}
+
+function nextStep(event) {
   const state = stateOf(event);
+  const missing = (event.deliveries ?? []).filter((one) => one.state !== "delivered");
+  if (state === "succeeded" && missing.length > 0)
+    return t("next_undelivered", { names: missing.map((one) => `${one.subscription} (${t(one.state)})`).join(", ") });
   const past = (time) => time === null || Date.parse(time) <= serverTime();
   const n = event.retry_count;
   if (state === "in_progress")
@@ -36,7 +54,7 @@ function steps(event) {
   const add = (name, time, applies = true) => time && applies && known.push({ name: t(name), time });
   // The last attempt may be among those above: they have the time of their end.
   add("was_tried", event.last_publish_time, !event.attempts.some((one) => one.time >= event.last_publish_time));
-  add("was_delivered", event.published_time);
+  add(event.deliveries ? "route_done" : "was_delivered", event.published_time);
   add("was_cancelled", event.update_time, state === "cancelled");
   add("lease_ends", event.lock_until, state === "in_progress");
   add("next_try", event.next_retry_time, state === "failed" || state === "pending");
@@ -138,7 +156,7 @@ function content(event, done) {
     event.event_headers && section("headers", jsonTree(event.event_headers)),
   ];
   return [
-    h("p", { class: "outlook" }, badge(stateOf(event)), h("span", {}, outlook(event))),
+    h("p", { class: "outlook" }, badge(wholeState(event)), h("span", {}, outlook(event))),
     tools(event, done),
     event.deliveries ? deliveriesSection(event, done) : "",
     h("div", { class: "columns" }, h("div", {}, story), section("facts", facts(event))),

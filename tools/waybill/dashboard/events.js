@@ -174,12 +174,15 @@ export function eventsView(page, values, done) {
       if (rows.chosen.size > 0) return tick(rows.element);
       const { events, more } = await pages.read(filter, signal);
       any = events.length > 0;
-      setText(nothing, t(more ? "none_so_far" : none));
+      const explain = () =>
+        setText(nothing, t(more ? "none_so_far" : groups?.hasDeliveries() ? "only_deliveries" : none));
+      explain();
       nothing.hidden = any;
       rows.element.hidden = !any;
       rows.set(events);
       bar?.set(any);
       await groups?.refresh(signal);
+      explain();
     },
   };
 }

@@ -13,7 +13,7 @@ import { count, t } from "./texts.js";
  * @typedef {import("./filter.js").Values} Values
  * @typedef {{values: string[], more: boolean}} Some
  * @typedef {{group: string, dead: boolean, count: number, first: string, last: string, example: string,
- *   reason: Some, type: Some, destination: Some}} Group
+ *   reason: Some, type: Some, destination: Some, subscription: ?string}} Group
  * @typedef {{page: string, values: Values, filter: Values, done: (text: string) => void}} List
  */
 
@@ -27,14 +27,15 @@ const titled = (/** @type {Some} */ some) => h("span", { title: named(some) }, n
 
 /** @param {List} list */
 function groupTable({ page, values, filter, done }) {
+  const chosen = (/** @type {Group} */ { group, subscription }) => without({ group, subscription: subscription ?? "" });
   const reason = (/** @type {Group} */ one) => {
-    const href = toAddress(page, { ...values, group: one.group });
+    const href = toAddress(page, { ...values, ...chosen(one) });
     const text = (one.count === 1 && one.example) || named(one.reason);
     return h("a", { href, title: one.example, "data-key": one.group }, text);
   };
   const retry = (/** @type {Group} */ one) => {
     const about = { name: named(one.reason), count: one.count };
-    const onclick = () => confirmChange("retry", { filter: { ...filter, group: one.group } }, done, about);
+    const onclick = () => confirmChange("retry", { filter: { ...filter, ...chosen(one) } }, done, about);
     return h(
       "button",
       { type: "button", onclick, "data-key": `retry ${one.group}` },
@@ -75,8 +76,9 @@ export function groupsOf(list) {
   const by = list.values.by ?? kUsually;
   const table = groupTable(list);
   const title = h("h2", {}, t("counting"));
-  /** @type {{groups: Group[], others: number}} */
+  /** @type {{groups: Group[], others: number, relay_listed?: boolean}} */
   let found = { groups: [], others: 0 };
+  const noRelay = h("p", { class: "faint", hidden: true }, t("no_relay_listed"));
   let isWhole = false;
   const draw = () => {
     const { groups, others } = found;
@@ -84,6 +86,7 @@ export function groupsOf(list) {
     setText(title, t("in_groups", { events, n: groups.length }) + (others > 0 ? t("in_others", { n: others }) : ""));
     table.set(isWhole ? groups : groups.slice(0, kFirstRows));
     element.hidden = groups.length + others === 0;
+    noRelay.hidden = found.relay_listed || groups.every((one) => one.dead);
     more.hidden = groups.length <= kFirstRows;
     setText(more, isWhole ? t("fewer_groups") : t("all_groups", { n: groups.length }));
   };
@@ -93,10 +96,11 @@ export function groupsOf(list) {
   };
   const more = h("button", { type: "button", class: "quiet", hidden: true, onclick: fold });
   const heading = h("div", { class: "heading" }, title, more, groupChoice(list, by.split(",")));
-  const element = h("section", { class: "causes", "aria-label": t("groups") }, heading, table.element);
+  const element = h("section", { class: "causes", "aria-label": t("groups") }, heading, table.element, noRelay);
   let due = 0;
   return {
     element,
+    hasDeliveries: () => found.groups.some((one) => one.subscription),
     forget: () => (due = 0),
     async refresh(/** @type {AbortSignal} */ signal) {
       const begun = performance.now();

@@ -54,15 +54,36 @@ ordered_json relays_json(const RelayList& list) {
           {"more_leases", list.more_leases}};
 }
 
-ordered_json commanded_json(const std::vector<CommandedRoute>& routes) {
-  ordered_json list = ordered_json::array();
-  for (const CommandedRoute& one : routes)
-    list.push_back({{"route", one.route.name},
-                    {"pattern", one.route.pattern.to_string()},
-                    {"changed", one.changed},
-                    {"paused", pause_json(one.route.paused)}});
-  const auto is_changed = [](const CommandedRoute& one) { return one.changed; };
-  return {{"changed", std::count_if(routes.begin(), routes.end(), is_changed)}, {"routes", std::move(list)}};
+ordered_json commanded_json(const CommandResult& result) {
+  ordered_json object{{"changed", 0}, {"routes", ordered_json::array()}};
+  for (const CommandedDestination& one : result.destinations) {
+    ordered_json entry = one.pattern.empty() ? ordered_json{{"name", one.name}}
+                                             : ordered_json{{"route", one.name}, {"pattern", one.pattern}};
+    entry["changed"] = one.changed;
+    entry["paused"] = pause_json(one.paused);
+    object[one.pattern.empty() ? "subscriptions" : "routes"].push_back(std::move(entry));
+    if (one.changed) object["changed"] = object["changed"].get<std::size_t>() + 1;
+  }
+  if (!result.left_out.empty()) object["left_out"] = result.left_out;
+  return object;
+}
+
+ordered_json group_json(const FailureGroup& group) {
+  const auto values = [](const GroupValues& of) { return ordered_json{{"values", of.some}, {"more", of.more}}; };
+  return {{"group", group.id},
+          {"dead", group.dead},
+          {"count", group.count},
+          {"first", format_time(group.first)},
+          {"last", format_time(group.last)},
+          {"reason", values(group.reasons)},
+          {"type", values(group.types)},
+          {"destination", values(group.destinations)},
+          {"example", group.example},
+          {"subscription", group.subscription.empty() ? ordered_json() : ordered_json(group.subscription)}};
+}
+
+std::string json_text(const ordered_json& object) {
+  return object.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
 }
 
 ordered_json pause_json(const std::optional<RoutePause>& pause) {

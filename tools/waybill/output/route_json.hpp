@@ -11,7 +11,10 @@
 namespace waybill::cli {
 
 [[nodiscard]] nlohmann::ordered_json relays_json(const RelayList& list);
-[[nodiscard]] nlohmann::ordered_json commanded_json(const std::vector<CommandedRoute>& routes);
+[[nodiscard]] nlohmann::ordered_json commanded_json(const CommandResult& result);
+[[nodiscard]] nlohmann::ordered_json group_json(const FailureGroup& group);
+/// Returns the object as one line. Invalid UTF-8, which stored texts may hold, is replaced.
+[[nodiscard]] std::string json_text(const nlohmann::ordered_json& object);
 [[nodiscard]] nlohmann::ordered_json pause_json(const std::optional<RoutePause>& pause);
 /// Returns the paused endpoints that the state names.
 [[nodiscard]] nlohmann::ordered_json endpoints_json(const DestinationState& state);

@@ -7,10 +7,10 @@
 #include <nlohmann/json.hpp>
 #include <system_error>
 
-#include "config/filter.hpp"
+#include "config/arguments.hpp"
 #include "output/text.hpp"
 #include "subscriptions/fields.hpp"
-#include "waybill/quoting.hpp"
+#include "waybill/detail/route_commands.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -19,22 +19,22 @@ constexpr std::string_view kSecretPrefix = "whsec_";
 constexpr std::string_view kSecretDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 std::string fresh_secret() {
-  std::array<unsigned char, 44> chance{};  // six bits of each: 33 bytes, in base64 without padding
-  if (::getentropy(chance.data(), chance.size()) != 0)
+  std::array<unsigned char, 44> random{};  // Six bits of each give 33 bytes, in base64 without padding.
+  if (::getentropy(random.data(), random.size()) != 0)
     throw std::system_error(errno, std::generic_category(), "can't make a secret");
   std::string secret{kSecretPrefix};
-  for (const unsigned char byte : chance) secret += kSecretDigits[byte % kSecretDigits.size()];
+  for (const unsigned char byte : random) secret += kSecretDigits[byte % kSecretDigits.size()];
   return secret;
 }
 
-/// A relay could not open the destination with any other.
+/// A relay could not open the destination with any other secret.
 void require_signing_secret(std::string_view secret) {
   const std::string_view coded = secret.substr(std::min(secret.size(), kSecretPrefix.size()));
   const std::string_view digits = coded.substr(0, coded.find_last_not_of('=') + 1);
   const std::size_t bytes = digits.size() * 6 / 8;
   if (!secret.starts_with(kSecretPrefix) || coded.size() % 4 != 0 || coded.size() - digits.size() > 2 ||
       digits.find_first_not_of(kSecretDigits) != std::string_view::npos || bytes < 24 || bytes > 64)
-    throw ConfigError("secret: is whsec_ and 24 to 64 bytes in base64");
+    throw ConfigError("secret: must be whsec_ and 24 to 64 bytes in base64");
 }
 
 void end_overlap(Subscription& subscription) {
@@ -67,37 +67,41 @@ Url place_of_destination(const std::string& to) {
   place.has_authority = url.has_authority;
   place.host = url.host;
   place.port = url.port;
-  if (url.host.empty()) place.path = url.path;  // a program; the path of a host may be secret
+  if (url.host.empty()) place.path = url.path;  // It names a program, whereas a host's path may be secret.
   return place;
-}
-
-SubscriptionRefusal unknown_subscription(IEventRepository& store, const std::string& name) {
-  std::vector<std::string> known;
-  for (const Subscription& one : Subscriptions{store}.all()) known.push_back(one.name);
-  return {SubscriptionRefusal::Why::unknown,
-          "there is no subscription '" + redact_url(name) + "'; " + name_advice(name, known)};
 }
 
 }  // namespace
 
+Duration read_overlap(const std::optional<std::string>& text) {
+  const std::optional<Duration> overlap = parse_duration(text.value_or("24h"));
+  if (!overlap || *overlap > DurationRange{}.max)
+    throw ConfigError("overlap: must be a duration, such as 0s, 12h or 7d");
+  return *overlap;
+}
+
 Subscription subscription_named(IEventRepository& store, const std::string& name) {
-  if (std::optional<Subscription> found = Subscriptions{store}.find(name)) return *std::move(found);
-  throw unknown_subscription(store, name);
+  try {
+    return require_subscription(store, name);
+  } catch (const ConfigError& error) {
+    throw SubscriptionRefusal(SubscriptionRefusal::Why::unknown, error.what());
+  }
 }
 
 void require_kept_in_store(const Subscription& subscription) {
   if (subscription.configured)
     throw SubscriptionRefusal(SubscriptionRefusal::Why::configured,
-                              subscription.name + " stands in the configuration of its relays, and only they know " +
+                              subscription.name +
+                                  " is defined in the configuration of its relays, and only they know " +
                                   "its destination; from here it can be paused, replayed and removed");
 }
 
 std::string glob_for_destination(const std::string& to) { return place_of_destination(to).redacted(); }
 
-void SubscriptionManager::require_sound_destination(const std::string& to) const {
+void SubscriptionManager::require_allowed_destination(const std::string& to) const {
   check_confined(transports_, to, allowed_);
   if (allowed_ != nullptr) return;
-  // What not even its own glob allows, no relay would ever deliver to.
+  // No relay would ever deliver to a destination that not even its own glob allows.
   try {
     const AllowedDestinations own{{place_of_destination(to).to_string()}};
     check_confined(transports_, to, &own);
@@ -109,7 +113,7 @@ void SubscriptionManager::require_sound_destination(const std::string& to) const
 SubscriptionManager::Saved SubscriptionManager::add(const nlohmann::json& fields, const Secret& secret) {
   Saved saved{read_subscription(fields)};
   Subscription& subscription = saved.subscription;
-  require_sound_destination(subscription.to);
+  require_allowed_destination(subscription.to);
   if (!secret && subscription.is_webhook()) saved.secret = fresh_secret();
   sign_with(subscription, secret.value_or(saved.secret));
   if (!Subscriptions{store_}.add(subscription, read_subscription_start(fields, store_.now())))
@@ -126,8 +130,7 @@ SubscriptionManager::Saved SubscriptionManager::edit(const std::string& name,
     work(subscription);
     saved = {subscription, subscription != before};
   });
-  if (!found) throw unknown_subscription(store_, name);
-  return saved;
+  return found ? saved : Saved{subscription_named(store_, name), false};
 }
 
 SubscriptionManager::Saved SubscriptionManager::change(const std::string& name, const nlohmann::json& fields,
@@ -140,7 +143,7 @@ SubscriptionManager::Saved SubscriptionManager::change(const std::string& name, 
     const bool was_webhook = subscription.is_webhook();
     apply_subscription_fields(fields, subscription);
     require_valid(subscription);
-    require_sound_destination(subscription.to);
+    require_allowed_destination(subscription.to);
     made = !secret && !was_webhook && subscription.is_webhook() ? fresh_secret() : "";
     if (secret || was_webhook != subscription.is_webhook()) sign_with(subscription, secret.value_or(made));
   });
@@ -156,7 +159,7 @@ SubscriptionManager::Saved SubscriptionManager::rotate(const std::string& name, 
   Saved saved = edit(name, [&](Subscription& subscription) {
     require_kept_in_store(subscription);
     const std::string old = subscription.secret;
-    if (old == next) return;  // a request that is repeated must not end the overlap
+    if (old == next) return;  // A repeated request must not end the overlap.
     if (overlap > Duration{0}) require_no_overlap(subscription, now);
     sign_with(subscription, next);
     end_overlap(subscription);
@@ -168,20 +171,11 @@ SubscriptionManager::Saved SubscriptionManager::rotate(const std::string& name, 
   return saved;
 }
 
-SubscriptionManager::Saved SubscriptionManager::pause(const std::string& name, const std::string& by,
-                                                      const std::string& reason) {
-  constexpr std::size_t kLongestReason = 1000;  // bytes; every relay reads it with each change
-  if (reason.size() > kLongestReason) throw ConfigError("reason: has more than 1000 bytes");
-  const Subscription::Pause pause{store_.now(), printable_line(by), printable_line(reason)};
-  return edit(name, [&](Subscription& subscription) {
-    if (!subscription.paused) subscription.paused = pause;
-  });
-}
-
-SubscriptionManager::Saved SubscriptionManager::resume(const std::string& name, const std::string& by) {
+SubscriptionManager::Saved SubscriptionManager::apply(const std::string& name, const DestinationCommand& command) {
   Saved saved{subscription_named(store_, name)};
-  saved.subscription.paused.reset();
-  saved.changed = Subscriptions{store_}.resume(name, by);
+  const CommandedDestination result = command_subscription(store_, name, command);
+  saved.subscription.paused = result.paused;
+  saved.changed = result.changed;
   return saved;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// What people may do to a store's subscriptions: the rules that the command and the API share.
+// The rules for adding and changing subscriptions, which the command and the API share.
 
 #include <functional>
 #include <nlohmann/json_fwd.hpp>
@@ -7,15 +7,16 @@
 #include <stdexcept>
 #include <string>
 
+#include "waybill/admin.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/transports/confined.hpp"
 
 namespace waybill::cli {
 
-/// How long the secret before a rotation signs beside the new one, unless somebody says.
-inline constexpr Duration kSecretOverlap = std::chrono::hours{24};
+/// Reads how long the secret before a rotation signs beside the new one. The default is 24 hours. Throws ConfigError.
+[[nodiscard]] Duration read_overlap(const std::optional<std::string>& text);
 
-/// The request is sound, but the store's subscriptions are not as it needs them.
+/// It is thrown for a valid request that does not fit the store's subscriptions.
 class SubscriptionRefusal : public std::runtime_error {
  public:
   enum class Why { unknown, taken, configured };
@@ -29,36 +30,35 @@ class SubscriptionRefusal : public std::runtime_error {
 /// Throws SubscriptionRefusal, which names the nearest one.
 [[nodiscard]] Subscription subscription_named(IEventRepository& store, const std::string& name);
 
-/// The narrowest --allow-destination that covers a URL, whatever its path and options become.
+/// Returns the narrowest --allow-destination that covers a URL, whatever its path and options become.
 [[nodiscard]] std::string glob_for_destination(const std::string& to);
 
 /// Thread-confined, as its store is. Throws ConfigError for what can't be saved, and SubscriptionRefusal.
 class SubscriptionManager {
  public:
-  /// nullopt: a new one where one is due. "": none. Else one of the caller's own.
+  /// If it is unset, a secret is made where one is needed. An empty one means that nothing is signed.
   using Secret = std::optional<std::string>;
   struct Saved {
     Subscription subscription{};
     bool changed{true};
-    std::string secret{};  ///< if one was made: this is the one time that it is shown
+    std::string secret{};  ///< It is set if one was made, and is never shown again.
   };
 
   /// `allowed` is nullptr where the destinations that relays allow are not known. All must outlive it.
   SubscriptionManager(IEventRepository& store, const TransportRegistry& transports, const AllowedDestinations* allowed)
       : store_(store), transports_(transports), allowed_(allowed) {}
 
-  /// `fields`: as fields.hpp reads them.
+  /// See fields.hpp for the fields.
   Saved add(const nlohmann::json& fields, const Secret& secret);
   Saved change(const std::string& name, const nlohmann::json& fields, const Secret& secret);
   /// Refuses while the last rotation's overlap lasts, unless `overlap` is 0.
   Saved rotate(const std::string& name, Duration overlap, const Secret& secret);
-  /// One that is paused keeps its pause.
-  Saved pause(const std::string& name, const std::string& by, const std::string& reason);
-  Saved resume(const std::string& name, const std::string& by);
+  /// Pauses or resumes it.
+  Saved apply(const std::string& name, const DestinationCommand& command);
   Saved remove(const std::string& name);
 
  private:
-  void require_sound_destination(const std::string& to) const;
+  void require_allowed_destination(const std::string& to) const;
   Saved edit(const std::string& name, const std::function<void(Subscription&)>& work);
 
   IEventRepository& store_;

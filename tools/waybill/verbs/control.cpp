@@ -18,8 +18,8 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kPauseExamples =
-    R"(Deliveries under way end; all other events of the route wait, and no attempt is counted. The pause is kept in the
-store by the route's pattern: it holds for all relays, after a restart, and when the route gets another URL.
+    R"(Deliveries under way end; all other events of the route or subscription wait, and no attempt is counted. The
+pause is kept in the store: it holds for all relays, after a restart, and when the destination gets another URL.
 
 Examples:
   waybill pause --store sqlite:events.db 'order.*' --reason 'billing is being moved'
@@ -27,7 +27,7 @@ Examples:
 
 constexpr const char* kResumeExamples =
     R"(Running relays deliver again within seconds, and try a destination that was down at once. It also lifts
-the pause of a route that has been down for its pause_after.
+the pause of a destination that has been down for its pause_after.
 
 Examples:
   waybill resume --store sqlite:events.db 'order.*'
@@ -37,7 +37,7 @@ constexpr const char* kTryExamples =
     R"(Running relays send the next waiting event without waiting for their breaker or a Retry-After; `waybill stats`
 shows what came of it. Events that have failed keep their retry time: `waybill retry` is for those.
 
-Exit status: 1 when an operator has paused a route that was named.
+Exit status: 1 when an operator has paused a destination that was named.
 
 Examples:
   waybill try --store sqlite:events.db 'order.*')";
@@ -50,47 +50,51 @@ Examples:
   waybill who --store sqlite:events.db
   waybill who --store sqlite:events.db --json | jq '.relays[].version')";
 
-struct OrderOptions {
-  RouteCommand order;
+struct CommandOptions {
+  DestinationCommand command;
   std::vector<std::string> to;
 };
 
-std::string order_result(RouteCommand::Kind kind, const CommandedRoute& one) {
-  if (one.route.paused) return one.changed ? "is paused" : "stays " + pause_text(*one.route.paused);
-  if (kind == RouteCommand::Kind::resume) return one.changed ? "is resumed" : "was not paused";
-  const DestinationState& state = one.route.destination;
-  return state.down_since || state.next_try || state.endpoints_paused > 0 ? "is tried now by the relays that run"
-                                                                          : "is not known to be down";
+std::string command_outcome(DestinationCommand::Kind kind, const CommandedDestination& one) {
+  if (one.paused) return one.changed ? "is paused" : "stays " + pause_text(*one.paused);
+  if (kind == DestinationCommand::Kind::resume) return one.changed ? "is resumed" : "was not paused";
+  return one.down ? "is tried now by the relays that run" : "is not known to be down";
 }
 
-int run_order(OrderOptions options, const Session& session) {
+int run_command(CommandOptions options, const Session& session) {
   const auto store = session.open(OpenMode::read_write);
-  std::vector<RouteState> known = saved_routes(*store).value_or(std::vector<RouteState>{});
-  for (RouteState& route : states_of(chosen_routes(options.to, session))) add_route(std::move(route), known);
-  RouteCommand& order = options.order;
-  order.by = operator_name();
-  const std::vector<CommandedRoute> routes = apply_command(*store, std::move(known), order);
-  if (session.common.json)
-    print_json_line(commanded_json(routes).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  DestinationCommand& command = options.command;
+  command.by = operator_name();
+  command.new_routes = chosen_routes(options.to, session);
+  const CommandResult result = apply_command(*store, command);
   int status = kDone;
-  for (const CommandedRoute& one : routes) {
-    if (!session.common.json) print_line(safe_text(one.route.name + " " + order_result(order.kind, one)));
-    if (order.kind == RouteCommand::Kind::try_now && !order.all && !one.changed) status = kFailed;
+  std::string text;
+  for (const CommandedDestination& one : result.destinations) {
+    text +=
+        safe_text((one.pattern.empty() ? "subscription " : "") + one.name + " " + command_outcome(command.kind, one)) +
+        "\n";
+    if (command.kind == DestinationCommand::Kind::try_now && !command.all_routes && !one.changed) status = kFailed;
   }
+  if (!result.left_out.empty()) {
+    text += "subscriptions are left out unless they are named, as in:";
+    for (const std::string& name : result.left_out) text += " subscription:" + name;
+    text += '\n';
+  }
+  session.common.json ? print_json_line(json_text(commanded_json(result))) : print(text);
   return status;
 }
 
-Action define_order(CLI::App& app, Session& session, RouteCommand::Kind kind, const char* examples) {
-  const auto options = std::make_shared<OrderOptions>();
-  options->order.kind = kind;
-  add_operands(app, "ROUTE", options->order.routes, "a route as `stats` shows it, or its pattern, or its URL");
-  app.add_flag("--all", options->order.all, "every route");
-  if (kind == RouteCommand::Kind::pause)
-    app.add_option("--reason", options->order.reason, "shown with the pause")->type_name("TEXT");
+Action define_command(CLI::App& app, Session& session, DestinationCommand::Kind kind, const char* examples) {
+  const auto options = std::make_shared<CommandOptions>(CommandOptions{{kind}, {}});
+  add_operands(app, "ROUTE", options->command.names,
+               "a route as `stats` shows it, or its pattern or URL; or the name of a subscription");
+  app.add_flag("--all", options->command.all_routes, "every route; subscriptions have to be named");
+  if (kind == DestinationCommand::Kind::pause)
+    app.add_option("--reason", options->command.reason, "shown with the pause")->type_name("TEXT");
   add_list(app, "--to", options->to, "routes as `relay` takes them, where none has run yet")
       ->type_name("[PATTERN=]URL");
   app.footer(examples);
-  return [options, &session] { return run_order(*options, session); };
+  return [options, &session] { return run_command(*options, session); };
 }
 
 std::string source_state(const ListedSource& source) {
@@ -140,15 +144,15 @@ std::string operator_name() {
 }
 
 Action define_pause(CLI::App& app, Session& session) {
-  return define_order(app, session, RouteCommand::Kind::pause, kPauseExamples);
+  return define_command(app, session, DestinationCommand::Kind::pause, kPauseExamples);
 }
 
 Action define_resume(CLI::App& app, Session& session) {
-  return define_order(app, session, RouteCommand::Kind::resume, kResumeExamples);
+  return define_command(app, session, DestinationCommand::Kind::resume, kResumeExamples);
 }
 
 Action define_try(CLI::App& app, Session& session) {
-  return define_order(app, session, RouteCommand::Kind::try_now, kTryExamples);
+  return define_command(app, session, DestinationCommand::Kind::try_now, kTryExamples);
 }
 
 Action define_who(CLI::App& app, Session& session) {
@@ -156,7 +160,7 @@ Action define_who(CLI::App& app, Session& session) {
   return [&session] {
     const RelayList relay_list = read_relay_list(*session.open(OpenMode::read_only));
     if (session.common.json) {
-      print_json_line(relays_json(relay_list).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+      print_json_line(json_text(relays_json(relay_list)));
     } else {
       print_relays(relay_list);
       print_leases(relay_list);

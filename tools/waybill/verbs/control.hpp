@@ -5,7 +5,11 @@
 
 namespace waybill::cli {
 
-/// Who runs this command, as a pause names them.
+/// It allows for relays that deliver without being listed; see is_relay_listed().
+constexpr const char* kNoRelayListed =
+    "`waybill who` lists no running relay: start one, unless an unlisted one runs (on a device, or embedded)";
+
+/// Returns who runs this command, as a pause names them.
 [[nodiscard]] std::string operator_name();
 
 Action define_pause(CLI::App& app, Session& session);

@@ -1,7 +1,5 @@
 // `waybill replay`: past events go to one subscription again.
 
-#include "subscriptions/replay.hpp"
-
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
@@ -35,18 +33,18 @@ struct ReplayOptions {
 
 int run_replay(const ReplayOptions& options, const Session& session) {
   if (!options.filter.any() && !options.all)
-    throw ConfigError("which events? Say --since TIME or another filter; --all for every one that is kept");
+    throw ConfigError("which events? Give --since TIME or another filter, or --all for every one that is kept");
   const auto store = session.open(options.dry_run ? OpenMode::read_only : OpenMode::read_write);
   const Subscription subscription = subscription_named(*store, options.name);
-  const std::size_t count = replay_events(*store, subscription, options.filter.search(*store), options.dry_run);
+  const std::size_t count =
+      replay_events(*store, subscription, {.search = options.filter.search(*store), .dry_run = options.dry_run});
   if (session.common.json) {
     print_line(nlohmann::ordered_json{{"queued", count}, {"dry_run", options.dry_run}}.dump());
     return kDone;
   }
   print_line(counted(count, "event") + (options.dry_run ? " would be" : "") + " queued for " + subscription.name +
              (subscription.paused ? ", which is paused" : ""));
-  if (const std::string advice = options.filter.advice(); count == 0 && !advice.empty())
-    session.tell("replay: " + advice);
+  if (count == 0) options.filter.advise(session, "replay");
   return kDone;
 }
 

@@ -8,11 +8,10 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/report.hpp"
-#include "verb.hpp"
+#include "verbs/control.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/route_commands.hpp"
-#include "waybill/detail/route_state.hpp"
 #include "waybill/json.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/quoting.hpp"
@@ -67,7 +66,7 @@ std::string ahead_sentence(const Event& event, Duration length) {
          ": its wait began in the future, so the clock was set back; it is due " + after;
 }
 
-/// Where the event is and what happens next.
+/// Says where the event is for its route, and what happens next.
 std::string whereabouts(const Event& event, Timestamp now, const Session& session) {
   if (const auto length = length_if_ahead(event, now)) return ahead_sentence(event, *length);
   const std::string archived = event.archived ? "; moved to the archive" : "";
@@ -89,27 +88,40 @@ std::string whereabouts(const Event& event, Timestamp now, const Session& sessio
   return "cancelled: never delivered from here on" + archived;
 }
 
-/// Where such events go, and what "delivered" means there; empty when no relay has run.
-std::string destination(const Event& event, IEventQueries& store, const TransportRegistry& transports) {
+/// Says where a delivered event went, or why the route of one that waits takes nothing now.
+std::string route_remark(const Event& event, bool waits, IEventQueries& store, const TransportRegistry& transports) {
+  if (!waits && event.publish_status != Status::succeeded) return {};
   const auto routes = saved_routes(store).value_or(std::vector<RouteState>{});
   const std::size_t place = first_match(routes, event.publish_channel, event.topic);
   if (place == routes.size()) return {};
   const RouteState& route = routes[place];
+  if (waits && route.paused) return "; but the route is " + pause_text(*route.paused);
+  if (waits)
+    return route.destination.down_since ? "; but " + route.name + " is down: " + route.destination.last_error : "";
   const std::string url = route.name.substr(route.pattern.to_string().size() + 1);
   const auto transport = transports.entries().find(url.substr(0, url.find(':')));
   return "; such events go to " + url +
          (transport == transports.entries().end() ? "" : " (" + transport->second.help + ")");
 }
 
-/// Empty unless the route of an event that waits takes nothing now.
-std::string hindrance(const Event& event, IEventQueries& store) {
-  if (event.publish_status != Status::pending && (event.publish_status != Status::failed || is_dead(event))) return {};
-  const auto routes = saved_routes(store).value_or(std::vector<RouteState>{});
-  const std::size_t place = first_match(routes, event.publish_channel, event.topic);
-  if (place == routes.size()) return {};
-  const RouteState& route = routes[place];
-  if (route.paused) return "; but the route is " + pause_text(*route.paused);
-  return route.destination.down_since ? "; but " + route.name + " is down: " + route.destination.last_error : "";
+/// Says what is true of the event as a whole, which its route alone does not tell.
+std::string outlook(const Event& event, IEventRepository& store, const Session& session) {
+  bool waits = event.publish_status == Status::pending || (event.publish_status == Status::failed && !is_dead(event));
+  const std::string route =
+      whereabouts(event, store.now(), session) + route_remark(event, waits, store, session.transports);
+  std::string missing;
+  if constexpr (kWithSubscriptions) {
+    using State = Delivery::State;
+    for (const Delivery& one : deliveries_of_event(store, event).deliveries) {
+      if (one.state == State::delivered) continue;
+      missing += (missing.empty() ? "" : ", ") + one.subscription + " (" + std::string{to_string(one.state)} + ")";
+      waits = waits || one.state == State::waiting || one.state == State::behind || one.state == State::retrying;
+    }
+  }
+  std::string text = printable_line(route);
+  if (!missing.empty() && event.publish_status == Status::succeeded)
+    text = "not delivered to " + missing + "\nfor its route, it has " + text;
+  return waits && !is_relay_listed(store) ? text + "\nit waits, and " + kNoRelayListed : text;
 }
 
 std::string attempt_line(const Attempt& attempt) {
@@ -169,9 +181,7 @@ int run(const ShowOptions& options, const Session& session) {
   const std::vector<Attempt> attempts = repository->attempts(event->id);
   if (!attempts.empty()) print_line("\nfailed deliveries");
   for (const Attempt& attempt : attempts) print_line("  " + printable_line(attempt_line(attempt)));
-  std::string sentence = whereabouts(*event, repository->now(), session) + hindrance(*event, *repository);
-  if (event->publish_status == Status::succeeded) sentence += destination(*event, *repository, session.transports);
-  print_line("\n" + printable_line(sentence));
+  print_line("\n" + outlook(*event, *repository, session));
   if constexpr (kWithSubscriptions) print_deliveries(*repository, *event, session);
   return kDone;
 }

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "config/arguments.hpp"
+#include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/fields.hpp"
@@ -34,7 +35,7 @@ where running relays find them; a relay delivers only to what its --allow-destin
   rotate NAME   makes a new secret; the old one signs beside it for --overlap, and no other rotation may end that
   remove NAME   with all that it has not delivered
 
-One that stands in a relay's configuration can be paused, replayed and removed. Fields are taken from the command line
+One from a relay's configuration can be paused, replayed and removed. Fields are taken from the command line
 only: the `to` and `retry` of a configuration file or the environment are the relay's.
 
 Exit status: 1 when the name is unknown or taken, or the sample was not delivered.
@@ -47,7 +48,7 @@ Examples:
 
 struct SubscriptionFlag {
   const char* name;
-  const char* type;  ///< nullptr: it takes no value
+  const char* type;  ///< It is nullptr for a flag without a value.
   std::string_view actions;
   const char* help;
   bool repeats{false};
@@ -55,7 +56,7 @@ struct SubscriptionFlag {
 
 constexpr std::string_view kSaving = "add change";
 
-/// Those that are named as a key of fields.hpp set that field.
+/// A flag that is named like a key of fields.hpp sets that field.
 constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
     {"to", "URL", kSaving, "where its events go"},
     {"topic", "GLOB", kSaving, "it wants these topics; repeat for more; default: all", true},
@@ -92,7 +93,7 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
 struct SubscriptionsOptions {
   std::string action;
   std::string name;
-  std::map<std::string, std::vector<std::string>> given;  ///< the flags of the command line
+  std::map<std::string, std::vector<std::string>> given;  ///< It has the flags of the command line.
   std::vector<std::string> allowed;
 };
 
@@ -142,7 +143,7 @@ nlohmann::json SubscriptionsJob::fields() const {
     if (const std::string key = with_all(name, '-', '_'); std::find(keys.begin(), keys.end(), key) != keys.end())
       fields[key] = values.size() == 1 ? nlohmann::json(values.front()) : nlohmann::json(values);
   if (const std::string* file = flag("template-file")) {
-    if (fields.contains("template")) throw ConfigError("say either --template or --template-file");
+    if (fields.contains("template")) throw ConfigError("give either --template or --template-file, not both");
     std::string text = read_text_file(*file, "--template-file");
     text.erase(text.find_last_not_of('\n') + 1);
     if (text.empty()) throw ConfigError("--template-file: the file is empty");
@@ -156,7 +157,7 @@ nlohmann::json SubscriptionsJob::fields() const {
   }
   if (const std::string* file = flag("token-file"))
     if (!fields.emplace("bearer_token", read_setting_lines(*file, "--token-file").front()).second)
-      throw ConfigError("say either --bearer-token or --token-file");
+      throw ConfigError("give either --bearer-token or --token-file, not both");
   if (flag("unset") == nullptr) return fields;
   for (const std::string& name : options_.given.at("unset"))
     if (!fields.emplace(with_all(name, '-', '_'), nullptr).second)
@@ -166,16 +167,13 @@ nlohmann::json SubscriptionsJob::fields() const {
 
 SubscriptionManager::Secret SubscriptionsJob::secret() const {
   const std::string* file = flag("secret-file");
-  if (file != nullptr && flag("no-secret") != nullptr) throw ConfigError("say either --secret-file or --no-secret");
+  if (file != nullptr && flag("no-secret") != nullptr)
+    throw ConfigError("give either --secret-file or --no-secret, not both");
   if (file == nullptr) return flag("no-secret") != nullptr ? SubscriptionManager::Secret{""} : std::nullopt;
   std::string text = read_text_file(*file, "--secret-file");
   text.erase(text.find_last_not_of(" \t\n") + 1);
   if (text.empty()) throw ConfigError("--secret-file: the file is empty");
   return text;
-}
-
-void print_subscription_json(const nlohmann::ordered_json& object) {
-  print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 int SubscriptionsJob::list() {
@@ -185,7 +183,7 @@ int SubscriptionsJob::list() {
   const Timestamp now = store_->now();
   if (session_.common.json)
     for (const SubscriptionStats& one : all)
-      print_subscription_json(subscription_json(one.subscription, &one, now, true));
+      print_json_line(json_text(subscription_json(one.subscription, &one, now, true)));
   else if (all.empty())
     session_.tell("subscriptions: there are none; `waybill subscriptions add NAME --to URL` makes one");
   else if (options_.name.empty())
@@ -201,7 +199,7 @@ int SubscriptionsJob::test() {
       send_sample(subscription_named(*store_, options_.name), payload != nullptr ? *payload : kSamplePayload,
                   session_.transports, allowed_);
   if (session_.common.json) {
-    print_subscription_json(sample_json(result));
+    print_json_line(json_text(sample_json(result)));
   } else {
     for (const std::string& line : result.exchange) print_line(safe_text(line));
     print_line(safe_text(result.event_no + ": " + sample_verdict(result)));
@@ -218,14 +216,13 @@ int SubscriptionsJob::change() {
     if (!given.contains(key) && !before[key].empty() && after[key].empty())
       session_.log()(LogLevel::warning, options_.name + " has another server now, so its --" + with_all(key, '_', '-') +
                                             " is removed; give it again if that server is to have it");
-  return report(saved, saved.changed ? "is changed" : "was so already");
+  return report(saved, saved.changed ? "is changed" : "is unchanged");
 }
 
 int SubscriptionsJob::rotate() {
   const std::string* text = flag("overlap");
-  const std::optional<Duration> overlap = text != nullptr ? parse_duration(*text) : kSecretOverlap;
-  if (!overlap || *overlap > DurationRange{}.max) throw ConfigError("--overlap: say a duration, such as 0s, 12h or 7d");
-  const Saved saved = manager_.rotate(options_.name, *overlap, secret());
+  const Saved saved =
+      manager_.rotate(options_.name, read_overlap(text != nullptr ? std::optional{*text} : std::nullopt), secret());
   const Subscription& rotated = saved.subscription;
   if (rotated.old_secret.empty()) return report(saved, "has a new secret, and no other signs");
   return report(saved,
@@ -239,7 +236,7 @@ int SubscriptionsJob::report(const Saved& saved, const std::string& sentence) {
     object["changed"] = saved.changed;
     if (!saved.secret.empty()) object["secret"] = saved.secret;
     if (!glob.empty()) object["allow_destination"] = glob;
-    print_subscription_json(object);
+    print_json_line(json_text(object));
     return kDone;
   }
   print_line(options_.name + " " + sentence);
@@ -257,11 +254,12 @@ int SubscriptionsJob::run() {
   if (action == "add") return report(manager_.add(fields(), secret()), "is added");
   if (action == "change") return change();
   if (action == "pause") {
-    const Saved saved = manager_.pause(name, operator_name(), flag("reason") != nullptr ? *flag("reason") : "");
+    const Saved saved =
+        manager_.apply(name, {.by = operator_name(), .reason = flag("reason") != nullptr ? *flag("reason") : ""});
     return report(saved, saved.changed ? "is paused" : "was paused already");
   }
   if (action == "resume") {
-    const Saved saved = manager_.resume(name, operator_name());
+    const Saved saved = manager_.apply(name, {.kind = DestinationCommand::Kind::resume, .by = operator_name()});
     return report(saved, saved.changed ? "is resumed" : "was not paused");
   }
   const Saved saved = manager_.remove(name);
@@ -272,9 +270,10 @@ int SubscriptionsJob::run() {
 
 void require_fitting_flags(const SubscriptionsOptions& options) {
   const std::string& action = options.action;
-  if (options.name.empty() && action != "list") throw ConfigError("which one? Say: subscriptions " + action + " NAME");
-  if (action == "add" && !options.given.contains("to")) throw ConfigError("where do its events go? Say --to URL");
-  if (action == "change" && options.given.empty()) throw ConfigError("what is to change? Say a flag such as --topic");
+  if (options.name.empty() && action != "list")
+    throw ConfigError("the name is missing: subscriptions " + action + " NAME");
+  if (action == "add" && !options.given.contains("to")) throw ConfigError("add needs a destination: --to URL");
+  if (action == "change" && options.given.empty()) throw ConfigError("change needs a flag, such as --topic");
   for (const SubscriptionFlag& flag : kSubscriptionFlags) {
     const auto given = options.given.find(flag.name);
     if (given == options.given.end()) continue;
@@ -282,7 +281,7 @@ void require_fitting_flags(const SubscriptionsOptions& options) {
     if (flag.actions.find(action) == std::string_view::npos)
       throw ConfigError(name + " is not for " + action + ", but for: " + std::string{flag.actions});
     if (given->second.size() > 1 && !flag.repeats) throw ConfigError(name + " is given twice");
-    // Or `--topic "$UNSET"` would send it every event.
+    // Otherwise `--topic "$UNSET"` would send it every event.
     if (std::find(given->second.begin(), given->second.end(), "") != given->second.end())
       throw ConfigError(name + " must not be empty");
   }
@@ -309,7 +308,7 @@ Action define_subscriptions(CLI::App& app, Session& session) {
       option->description(with_all(std::string{flag.actions}, ' ', '/') + ": " + flag.help);
     option->multi_option_policy(flag.repeats ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);
   }
-  // Before the environment and the file are read: WAYBILL_TO must not turn a `change --topic` into a redirection.
+  // This runs before the environment and the file are read, so that WAYBILL_TO can't redirect a `change --topic`.
   app.callback([options, &app] {
     for (const SubscriptionFlag& flag : kSubscriptionFlags)
       if (const CLI::Option* option = app.get_option(std::string{"--"} + flag.name); option->count() > 0)

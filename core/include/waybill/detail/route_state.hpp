@@ -12,14 +12,12 @@
 
 namespace waybill {
 
-/// A pause by an operator, or one that Waybill has made because of `pause_after`.
-struct RoutePause {
-  Timestamp since{};
-  std::string by;
-  std::string reason;
+/// Describes the pause of a route or a subscription: an operator's, or one that Waybill has made for `pause_after`.
+struct Pause : Subscription::Pause {
   std::optional<Timestamp> down_since{};  ///< It is set when the pause is Waybill's own.
-  bool operator==(const RoutePause&) const = default;
+  bool operator==(const Pause&) const = default;
 };
+using RoutePause = Pause;
 
 /// A route as a relay has written it down.
 struct RouteState {
@@ -27,7 +25,7 @@ struct RouteState {
   std::string name;
   DestinationState destination{};
   Duration longest_pause{0};  ///< The longest wait of its breaker; 0 when the relay has ended.
-  std::optional<RoutePause> paused{};
+  std::optional<Pause> paused{};
   bool operator==(const RouteState&) const = default;
 };
 

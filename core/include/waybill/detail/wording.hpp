@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "waybill/time.hpp"
 
@@ -19,5 +21,10 @@ namespace waybill {
 [[nodiscard]] std::string format_short(Timestamp time);
 /// Returns "1 event" or "3 events".
 [[nodiscard]] std::string counted(std::uint64_t count, std::string_view noun);
+/// Returns "did you mean …" if one of `known` is near, and otherwise lists them all.
+[[nodiscard]] std::string name_advice(std::string_view name, const std::vector<std::string>& known);
+/// Throws ConfigError for a name that is not known, for an empty value, and for any name but `status` given twice.
+void check_parameters(const std::vector<std::pair<std::string, std::string>>& parameters,
+                      const std::vector<std::string>& known);
 
 }  // namespace waybill

@@ -1,15 +1,18 @@
-#include "cause.hpp"
+// Finds what failures have in common that differ only in ids and times.
 
 #include <algorithm>
 #include <array>
 #include <string_view>
 
-namespace waybill::cli {
+#include "ascii.hpp"
+#include "waybill/admin.hpp"
+
+namespace waybill {
 namespace cause {
 namespace {
 
 constexpr std::size_t kLongestCode = 6;
-constexpr std::size_t kShortestToken = 8;  // letters that may be drawn by chance
+constexpr std::size_t kShortestToken = 8;  // A shorter word is never taken for a random token.
 constexpr auto kBeforeCodes = std::to_array<std::string_view>(
     {"http", "http/1.1", "http/2", "status", "code", "signal", "errno", "error", "sqlstate"});
 constexpr auto kCalendar =
@@ -17,12 +20,9 @@ constexpr auto kCalendar =
                                      "January", "February",  "March",     "April",    "May",      "June",     "July",
                                      "August",  "September", "October",   "November", "December", "AM",       "PM"});
 
-bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_upper(char c) { return c >= 'A' && c <= 'Z'; }
-bool is_lower(char c) { return c >= 'a' && c <= 'z'; }
-bool is_alnum(char c) { return is_digit(c) || is_upper(c) || is_lower(c); }
 
-/// Of the word at the beginning: `cus_9s6X`, `10.0.0.7`, `ann@example.com` and a UUID are one word each.
+/// Measures the first word. `cus_9s6X`, `10.0.0.7`, `ann@example.com` and a UUID are one word each.
 std::size_t word_length(std::string_view text) {
   std::size_t length = 0;
   for (std::size_t at = 0; at < text.size(); ++at) {
@@ -35,7 +35,7 @@ std::size_t word_length(std::string_view text) {
   return length;
 }
 
-/// `before` ends in `status `, `"errorCode": "` or the like.
+/// Returns whether `before` ends in `status `, `"errorCode": "` or the like.
 bool announces_code(std::string_view before) {
   before = before.substr(0, before.find_last_not_of(" :=\"'([") + 1);
   const auto same = [](char lower, char c) { return lower == (is_upper(c) ? c - 'A' + 'a' : c); };
@@ -44,14 +44,14 @@ bool announces_code(std::string_view before) {
   });
 }
 
-/// `before` ends in `id=`, `"requestId": "` or the like.
+/// Returns whether `before` ends in `id=`, `"requestId": "` or the like.
 bool announces_id(std::string_view before) {
   const std::string_view key = before.substr(0, before.find_last_not_of(" :=\"'") + 1);
   if (before.find_first_of("=\"'", key.size()) == std::string_view::npos || before.ends_with(' ')) return false;
   return key.ends_with("Id") || (key.ends_with("id") && (key.size() == 2 || !is_alnum(key[key.size() - 3])));
 }
 
-/// A random token that happens to have no digit.
+/// Recognizes a random token that happens to have no digit.
 bool is_token(std::string_view word) {
   word.remove_prefix(word.find_last_of("-_") + 1);
   if (word.size() < kShortestToken) return false;
@@ -67,7 +67,7 @@ bool is_of_date(std::string_view word) {
          });
 }
 
-/// The word of the reason at `at` says which event failed or when, not why.
+/// Returns whether the word at `at` says which event failed or when, and not why.
 bool varies(const Glance& event, std::size_t at, std::string_view word) {
   const std::string_view before = event.fail_reason.substr(0, at);
   if (std::any_of(word.begin(), word.end(), is_digit)) {
@@ -79,7 +79,7 @@ bool varies(const Glance& event, std::size_t at, std::string_view word) {
          word.find('@') != std::string_view::npos || is_token(word) || is_of_date(word) || announces_id(before);
 }
 
-/// One star for all of `Fri, 25 Dec 2026 10:52:59`, and for a list of any length.
+/// One star stands for all of `Fri, 25 Dec 2026 10:52:59`, and for a list of any length.
 void add_star(std::string& text) {
   const std::size_t last = text.find_last_not_of(" ,:/-");
   if (last != std::string::npos && text[last] == '*')
@@ -96,7 +96,7 @@ std::string cause_of(const Glance& event) {
   std::string text;
   text.reserve(reason.size());
   for (std::size_t at = 0; at < reason.size();) {
-    if (!cause::is_alnum(reason[at])) {
+    if (!is_alnum(reason[at])) {
       text += reason[at++];
       continue;
     }
@@ -110,4 +110,4 @@ std::string cause_of(const Glance& event) {
   return text;
 }
 
-}  // namespace waybill::cli
+}  // namespace waybill

@@ -1,0 +1,165 @@
+#pragma once
+// What an operator does, for routes and subscriptions alike. The command and the HTTP API call these functions.
+//
+// Each uses one connection and has its thread rule. All throw StorageError, and ConfigError for a wrong request.
+// listed_relays() and read_relay_list() come with this header, and tell who is at work as `waybill who` does.
+
+#include <functional>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "waybill/detail/relay_list.hpp"
+#include "waybill/detail/route_state.hpp"
+
+namespace waybill {
+
+/// Selects events; by default all of them. Thread-confined.
+struct Search {
+  EventFilter filter{};  ///< The store evaluates it, with its indexes.
+  /// The library evaluates these on what the filter leaves, so patterns mean the same on every store.
+  std::vector<std::function<bool(const Glance&)>> tests{};
+  /// If set, the search is among this subscription's events, each with the state of that delivery as its own.
+  std::string subscription{};
+  bool routes_only{false};  ///< If true, group_failures() leaves out the deliveries of subscriptions.
+
+  /// Returns whether all `tests` accept the event.
+  [[nodiscard]] bool passes(const Glance& event) const;
+  /// Takes statuses with commas between them, or one of `dead`, `due`, `expired` and `waiting`.
+  void set_statuses(std::string_view text);
+  /// Leaves out the events of other statuses.
+  void keep_only(StatusSet statuses);
+  /// Checks the name. Call it after set_statuses(), because `expired` then refers to the subscription's max_age.
+  void set_subscription(IEventRepository& store, const std::string& name);
+};
+
+/// Describes a condition of make_search(), with its names in the HTTP API and on the command line.
+struct SearchTerm {
+  struct Input;
+  const char* parameter;
+  const char* flag;
+  const char* type;
+  const char* help;
+  void (*add)(const Input& input);  ///< Only make_search() calls it.
+};
+[[nodiscard]] std::span<const SearchTerm> search_terms();
+
+struct SearchSyntax {
+  bool flags{false};  ///< If true, errors name a term by its flag.
+  /// Reads a time or throws ConfigError. The default takes RFC 3339, and a duration for so long before `now`.
+  Timestamp (*read_time)(const std::string& text, Timestamp now){nullptr};
+};
+using Parameters = std::vector<std::pair<std::string, std::string>>;
+/// Makes a search from conditions such as `{"status", "dead"}` and `{"topic_like", "order.*"}`, all of which must hold.
+/// Refuses an unknown name, an empty value, and any name but `status` that is given twice.
+[[nodiscard]] Search make_search(IEventRepository& store, const Parameters& conditions, SearchSyntax syntax = {});
+
+struct FoundEvents {
+  std::vector<Event> events{};
+  std::optional<std::int64_t> next{};  ///< It is the `after_id` of the next page, and unset after the last page.
+};
+/// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events have been read.
+[[nodiscard]] FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page = {});
+/// Works like IEventQueries::scan(), also for a subscription. It leaves Search::passes() to the visitor.
+void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit);
+
+/// Returns the event's failure reason with a `*` for each id, number, time and mail address, so that it matches the
+/// reason as a glob. Status and error codes stay: `HTTP 422: order 4711 is unknown` gives `HTTP 422: order * is
+/// unknown`.
+[[nodiscard]] std::string cause_of(const Glance& event);
+
+struct GroupBy {
+  bool reason{false};  ///< Reasons are compared by cause_of().
+  bool type{false};
+  bool destination{false};  ///< It is the route or subscription, or CHANNEL:TOPIC if no known route takes the event.
+
+  /// Parses `reason,type,destination`, or some of them.
+  [[nodiscard]] static GroupBy parse(std::string_view text);
+};
+
+/// Holds the first few values that a group's events have in one field.
+struct GroupValues {
+  std::set<std::string, std::less<>> some{};
+  bool more{false};
+};
+
+/// Dead events never share a group with those that are tried again, and each subscription has groups of its own.
+struct FailureGroup {
+  std::string id{};  ///< The search term `group` takes it. It is derived from what the events share, so it is stable.
+  std::string subscription{};  ///< It is empty for the failures of routes.
+  bool dead{false};
+  std::uint64_t count{0};
+  Timestamp first{};  ///< `first` and `last` are the earliest and the latest of its events' last attempts.
+  Timestamp last{};
+  GroupValues reasons{};
+  GroupValues types{};
+  GroupValues destinations{};
+  std::string example{};  ///< It is one event's reason, unchanged.
+};
+
+struct FailureGroups {
+  std::vector<FailureGroup> groups{};  ///< The largest comes first.
+  std::uint64_t others{0};             ///< So many failures are in none of them.
+};
+/// Returns up to `limit` groups of the failed events and deliveries that the search finds. Counts are exact. Memory is
+/// bounded, so among many thousand groups the small ones are counted as `others`.
+[[nodiscard]] FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by, std::size_t limit = 100);
+
+/// Says which events to retry, cancel or replay. The default is every event.
+struct ChangeRequest {
+  Search search{};
+  std::vector<std::string> numbers{};       ///< If there are any, only Search::subscription applies besides.
+  std::string reason{"cancelled by hand"};  ///< It is kept with what is cancelled.
+  bool dry_run{false};                      ///< If true, nothing is changed, and the result says what would be.
+  std::size_t batch{500};                   ///< One transaction changes at most so many events; from 1.
+  std::optional<std::size_t> limit{};       ///< A retry or cancellation by search stops after so many.
+  std::function<void(std::size_t changed)> progress{};  ///< It gets the total so far after each step.
+};
+
+struct ChangeResult {
+  std::size_t changed{0};
+  std::vector<std::pair<std::string, std::string>> refused{};  ///< It has each number that was not changed, and why.
+};
+/// Makes failed events or deliveries, dead or not, due now with all their attempts.
+ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);
+/// Cancels pending and failed events or deliveries for good.
+ChangeResult cancel_events(IEventRepository& store, const ChangeRequest& request);
+/// Queues the events that the subscription wants, whether it had them or not, and returns how many. Statuses in the
+/// search refer to its deliveries.
+std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request);
+
+/// Pauses or resumes destinations, or makes running relays probe them now. The store keeps it for all relays.
+struct DestinationCommand {
+  enum class Kind { pause, resume, try_now };
+  Kind kind{Kind::pause};
+  /// Each is a route's pattern, name or URL, or else a subscription's name, with or without `subscription:` before it.
+  std::vector<std::string> names{};
+  bool all_routes{false};  ///< Set either this or `names`. It includes no subscription.
+  std::string by{};
+  std::string reason{};                    ///< It is shown with a pause, and has at most 1000 bytes.
+  std::vector<RouteOptions> new_routes{};  ///< These can be named although no relay has run with them yet.
+};
+
+struct CommandedDestination {
+  std::string name{};
+  std::string pattern{};  ///< It is empty for a subscription.
+  bool changed{false};    ///< It is false if it was so already, or is not probed because an operator has paused it.
+  bool down{false};       ///< A relay has reported it, or one of its endpoints, to be down.
+  std::optional<Pause> paused{};  ///< It is the operator's pause after the command.
+};
+
+struct CommandResult {
+  std::vector<CommandedDestination> destinations{};
+  /// These subscriptions may have been meant, but are unchanged: all with `all_routes`, else those named like a route.
+  std::vector<std::string> left_out{};
+};
+/// Changes nothing if a name is unknown. Once a pause has returned, no relay begins another batch for its destinations.
+CommandResult apply_command(IEventRepository& store, const DestinationCommand& command);
+
+/// Returns whether a running relay is listed; a process that only consumes is none. Relays with `profile=device`, short
+/// drains and embedded relays of earlier versions deliver without being listed.
+[[nodiscard]] bool is_relay_listed(IEventRepository& store);
+
+}  // namespace waybill

@@ -1,0 +1,188 @@
+// Counts failed events and deliveries by what they have in common.
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <limits>
+#include <tuple>
+#include <unordered_map>
+
+#include "admin/search.hpp"
+#include "waybill/detail/hash.hpp"
+
+namespace waybill::admin {
+namespace {
+
+constexpr std::size_t kMostGroups = 2000;
+constexpr std::size_t kValuesOfGroup = 3;
+constexpr int kGroupIdBase = 36;
+
+/// Tells which group an event is in.
+class Grouping {
+ public:
+  Grouping(IEventQueries& store, GroupBy by, std::string subscription)
+      : by_(by), subscription_(std::move(subscription)) {
+    if (subscription_.empty()) routes_ = saved_routes(store).value_or(routes_);
+  }
+
+  /// The lowest three bits of a key say what is grouped by, so that the key alone finds the events again.
+  std::uint64_t key_of(const Glance& event) {
+    cause_ = cause_of(event);
+    const std::size_t place = first_match(routes_, event.publish_channel, topic_ = event.topic);
+    if (place < routes_.size())
+      destination_ = routes_[place].name;
+    else if (subscription_.empty())
+      destination_.assign(event.publish_channel).append(":").append(event.topic);
+    else
+      destination_.assign("subscription:").append(subscription_);
+    std::uint64_t hash = detail::fnv1a(subscription_);
+    const auto mix = [&](std::string_view text) { hash = detail::fnv1a(text, hash) * detail::kFnvPrime; };
+    mix(event.dead ? "dead" : "");
+    if (by_.reason) mix(cause_);
+    if (by_.type) mix(event.event_type);
+    // A route's URL is left out, because it is often corrected before the group is retried.
+    const std::size_t length = place < routes_.size() ? destination_.find('=') : destination_.size();
+    if (by_.destination) mix(std::string_view{destination_}.substr(0, length));
+    return hash << 3U | (by_.reason ? 1U : 0U) | (by_.type ? 2U : 0U) | (by_.destination ? 4U : 0U);
+  }
+
+  /// Adds the event that key_of() saw last.
+  void count(const Glance& event, FailureGroup& group) const {
+    if (group.count++ == 0) {
+      group.subscription = subscription_;
+      group.dead = event.dead;
+      group.first = group.last = event.time;
+      group.example = event.fail_reason;
+    }
+    group.first = std::min(group.first, event.time);
+    group.last = std::max(group.last, event.time);
+    add_value(group.reasons, cause_);
+    add_value(group.types, event.event_type);
+    add_value(group.destinations, destination_);
+  }
+
+ private:
+  static void add_value(GroupValues& values, std::string_view value) {
+    if (values.more || values.some.contains(value)) return;
+    values.more = values.some.size() == kValuesOfGroup;
+    if (!values.more) values.some.emplace(value);
+  }
+
+  GroupBy by_;
+  std::string subscription_;
+  std::vector<RouteState> routes_;
+  std::optional<std::string> topic_;
+  std::string cause_;
+  std::string destination_;
+};
+
+using GroupsByKey = std::unordered_map<std::uint64_t, FailureGroup>;
+
+/// As in the Misra-Gries summary, all groups lose the median count, and half of them go. A group with more than one in
+/// a thousand of the events is there at the end, however late its events come.
+void thin_groups(GroupsByKey& groups) {
+  std::vector<std::uint64_t> counts;
+  counts.reserve(groups.size());
+  for (const auto& [key, group] : groups) counts.push_back(group.count);
+  const auto median = counts.begin() + std::ssize(counts) / 2;
+  std::nth_element(counts.begin(), median, counts.end());
+  std::erase_if(groups, [&](const auto& one) { return one.second.count <= *median; });
+  for (auto& [key, group] : groups) group.count -= *median;
+}
+
+/// The id is the key, followed by a dot and the name if the group is a subscription's.
+std::string group_id(std::uint64_t key, const std::string& subscription) {
+  std::array<char, 16> digits{};
+  const std::string id{digits.data(), std::to_chars(digits.begin(), digits.end(), key, kGroupIdBase).ptr};
+  return subscription.empty() ? id : id + '.' + subscription;
+}
+
+/// Returns the subscriptions whose failures are grouped. An empty name stands for the routes.
+std::vector<std::string> failure_sources(IEventRepository& store, const Search& search) {
+  std::vector<std::string> names{search.subscription};
+  if constexpr (kWithSubscriptions) {
+    try {
+      if (search.subscription.empty() && !search.routes_only && Subscriptions{store}.any())
+        for (const SubscriptionStats& one : Subscriptions{store}.stats())
+          if (one.retrying + one.dead > 0) names.push_back(one.subscription.name);
+    } catch (const StorageError& error) {
+      if (error.code() != ErrorCode::denied) throw;  // A database user may have been granted the events alone.
+    }
+  }
+  return names;
+}
+
+}  // namespace
+
+void search_group(const SearchTerm::Input& input) {
+  std::string_view subscription = input.text;
+  const auto key = detail::parse_number<std::uint64_t>(detail::cut_word(subscription, '.'), kGroupIdBase);
+  if (!key) throw ConfigError("'" + input.text + "' is not the id of a group; `waybill list --group-by` shows them");
+  Search& search = input.search;
+  if (!subscription.empty()) search.set_subscription(input.store, std::string{subscription});
+  search.routes_only = subscription.empty();
+  search.keep_only({Status::failed});
+  Grouping grouping(input.store, {(*key & 1U) != 0, (*key & 2U) != 0, (*key & 4U) != 0}, std::string{subscription});
+  search.tests.emplace_back([key, grouping](const Glance& event) mutable { return grouping.key_of(event) == key; });
+}
+
+}  // namespace waybill::admin
+
+namespace waybill {
+
+GroupBy GroupBy::parse(std::string_view text) {
+  GroupBy by;
+  for (const std::string_view part : detail::split_at(',', text)) {
+    const std::string name = admin::folded(part);
+    if (name != "reason" && name != "type" && name != "destination")
+      throw ConfigError("can't group by '" + name + "'; " + name_advice(name, {"reason", "type", "destination"}));
+    (name == "reason" ? by.reason : name == "type" ? by.type : by.destination) = true;
+  }
+  return by;
+}
+
+FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by, std::size_t limit) {
+  search.keep_only({Status::failed});
+  const std::vector<std::string> sources = admin::failure_sources(store, search);
+  admin::GroupsByKey groups;
+  FailureGroups result;
+  // `group_of` returns where to count an event, or nullptr.
+  const auto count_all = [&](const auto& group_of) {
+    result.others = 0;
+    for (const std::string& subscription : sources) {
+      search.subscription = subscription;
+      admin::Grouping grouping(store, by, subscription);
+      scan_search(store, search, {std::numeric_limits<std::int32_t>::max(), false, {}, false},
+                  [&](const Glance& event) {
+                    if (!search.passes(event)) return true;
+                    ++result.others;
+                    if (FailureGroup* group = group_of(grouping.key_of(event))) grouping.count(event, *group);
+                    return true;
+                  });
+    }
+  };
+  bool thinned = false;
+  count_all([&](std::uint64_t key) {
+    if (groups.size() == admin::kMostGroups && !groups.contains(key)) {
+      admin::thin_groups(groups);
+      thinned = true;
+    }
+    return &groups[key];
+  });
+  if (thinned) {  // The large groups are known now, but not their sizes.
+    for (auto& [key, group] : groups) group = {};
+    count_all([&](std::uint64_t key) { return groups.contains(key) ? &groups[key] : nullptr; });
+  }
+  for (auto& [key, group] : groups) {
+    group.id = admin::group_id(key, group.subscription);
+    if (group.count > 0) result.groups.push_back(std::move(group));
+  }
+  std::sort(result.groups.begin(), result.groups.end(), [](const FailureGroup& a, const FailureGroup& b) {
+    return std::tie(b.count, a.id) < std::tie(a.count, b.id);
+  });
+  result.groups.resize(std::min(limit, result.groups.size()));
+  for (const FailureGroup& group : result.groups) result.others -= group.count;
+  return result;
+}
+
+}  // namespace waybill

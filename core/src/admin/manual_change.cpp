@@ -1,0 +1,193 @@
+// Retries, cancels and replays events that an operator has chosen by number or by a search.
+
+#include <algorithm>
+
+#include "admin/search.hpp"
+#include "waybill/wait.hpp"
+
+namespace waybill::admin {
+namespace {
+
+constexpr std::size_t kIdsSearchedAtOnce = 100'000;
+
+class ManualChange {
+ public:
+  ManualChange(IEventRepository& store, Command command, const ChangeRequest& request)
+      : store_(store), command_(command), request_(request), subscription_(request.search.subscription) {}
+
+  ChangeResult run() {
+    if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
+    if (!request_.dry_run && (!subscription_.empty() || !request_.search.tests.empty())) {
+      EventFilter none;
+      none.ids.emplace();
+      if (!store_.query(none, {1, false, {}, false}).empty())
+        throw ConfigError("this store ignores EventFilter::ids, so it can't change events by pattern");
+      // Even a change of no event takes in what is new: rows of an existing table may only then get their ids.
+      (void)change(none, 1);
+    }
+    for (const std::string& number : request_.numbers)
+      if (std::string why = by_number(number); !why.empty()) result_.refused.emplace_back(number, std::move(why));
+    if (request_.numbers.empty()) by_search(request_.search);
+    if constexpr (kWithSubscriptions) {
+      try {  // Deliveries are cancelled with their events, so that counts are right while no relay runs.
+        if (command_ == Command::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
+          Subscriptions{store_}.update();
+      } catch (const StorageError&) {
+        // The events are cancelled, and the next relay does the rest.
+      }
+    }
+    return std::move(result_);
+  }
+
+ private:
+  [[nodiscard]] StatusSet from() const { return transition(command_).from; }
+
+  /// Changes at most `limit` events, or all that match of a subscription, and returns how many.
+  std::size_t change(const EventFilter& filter, std::size_t limit) {
+    const bool retries = command_ == Command::requeue;
+    if constexpr (kWithSubscriptions) {
+      if (Subscriptions all{store_}; !subscription_.empty())
+        return retries ? all.requeue(subscription_, filter) : all.cancel(subscription_, filter, request_.reason);
+    }
+    return retries ? store_.requeue(filter, limit) : store_.cancel(filter, request_.reason, limit);
+  }
+
+  /// Works like change() and counts the result. A dry run assumes that `limit` events match.
+  bool apply(const EventFilter& filter, std::size_t limit) {
+    const std::size_t count = request_.dry_run ? limit : change(filter, limit);
+    result_.changed += count;
+    if (count > 0 && request_.progress && !request_.dry_run) request_.progress(result_.changed);
+    return count > 0;
+  }
+
+  /// Avoids reading the payload, except in the archive, where only find() looks.
+  std::optional<Event> state_of(const Search& search) {
+    std::vector<Event> found = query_search(store_, search, {.limit = 1, .after_id = {}, .payloads = false});
+    if (!found.empty()) return std::move(found.front());
+    return subscription_.empty() ? store_.find(*search.filter.event_no) : std::nullopt;
+  }
+
+  /// Ends a lease that began in the future, or says why not. Its owner may be alive, so it has to run its length first.
+  std::string take_back(const Search& search, Event event) {
+    if (!request_.dry_run) {
+      (void)store_.expired(1);  // This starts the lease again.
+      event = state_of(search).value_or(event);
+    }
+    const Timestamp now = store_.now();
+    const Duration left = length_if_ahead(event, now).value_or(event.lock_until.value_or(now) - now);
+    if (left > Duration{0})
+      return "it is in_progress, and the clock was set back: try again in " +
+             format_duration(std::chrono::ceil<std::chrono::seconds>(left)) + ", when its lease has run out";
+    const Settlement expiry{token_of(event), Command::expire, now, "lease expired"};
+    if (!request_.dry_run) (void)store_.settle({&expiry, 1});  // If it is fenced, the change that follows fails.
+    return {};
+  }
+
+  /// Returns why the event is not changed, or "" if it is.
+  std::string by_number(const std::string& number) {
+    Search search{.subscription = subscription_};
+    search.filter.event_no = number;
+    const auto event = state_of(search);
+    if (!event)
+      return subscription_.empty() ? "there is no such event" : subscription_ + " has no delivery of such an event";
+    if (event->archived) return "it is in the archive";
+    if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
+      if (std::string why = take_back(search, *event); !why.empty()) return why;
+    } else if (!from().contains(event->publish_status)) {
+      return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " +
+             std::string{to_string(event->publish_status)};
+    }
+    if (apply(search.filter, 1)) return {};
+    // A row of an existing table that is still invalid stays dead.
+    if (const auto still = state_of(search); still && is_dead(*still) && still->fail_reason)
+      return "it stays dead: " + *still->fail_reason;
+    return "it changed meanwhile, try again";
+  }
+
+  /// A relay may fail a retried event again at once, so repeating until none is left might never end.
+  std::size_t upper_bound() {
+    const Stats stats = store_.stats({});
+    std::size_t bound = 0;
+    for (const Status status : kAllStatuses)
+      if (from().contains(status)) bound += static_cast<std::size_t>(stats.of(status));
+    return bound;
+  }
+
+  void by_search(Search search) {
+    search.keep_only(from());
+    if (!request_.dry_run && search.tests.empty() && subscription_.empty()) {
+      const std::size_t limit = request_.limit ? *request_.limit : upper_bound();
+      while (result_.changed < limit && apply(search.filter, std::min(request_.batch, limit - result_.changed))) {
+      }
+      return;
+    }
+    const std::size_t limit = request_.limit.value_or(SIZE_MAX);
+    for (Page page; result_.changed < limit;) {
+      page.limit = std::min(kIdsSearchedAtOnce, limit - result_.changed);
+      std::vector<std::int64_t> ids;
+      page.after_id = find_ids(store_, search, page, ids);
+      EventFilter filter = search.filter;  // The store checks it again, in case an event has moved on meanwhile.
+      for (std::span rest(ids); !rest.empty(); rest = rest.subspan(filter.ids->size())) {
+        const auto part = rest.first(std::min(rest.size(), request_.batch));
+        filter.ids.emplace(part.begin(), part.end());
+        apply(filter, part.size());
+      }
+      if (!page.after_id && ids.empty()) break;
+      if (!page.after_id) page.after_id = ids.back();
+    }
+  }
+
+  IEventRepository& store_;
+  Command command_;
+  const ChangeRequest& request_;
+  const std::string& subscription_;
+  ChangeResult result_;
+};
+
+std::size_t replay_search(IEventRepository& store, const Subscription& subscription, Search search, bool dry_run) {
+  const EventFilter& filter = search.filter;
+  if (!search.subscription.empty() || !filter.statuses.empty() || filter.dead || filter.due || filter.lease_expired ||
+      filter.min_retry_count)
+    search.set_subscription(store, subscription.name);
+  Subscriptions subscriptions{store};
+  if (!dry_run && search.tests.empty() && search.subscription.empty())
+    return subscriptions.replay(subscription.name, filter);
+  Page page{.limit = 200, .after_id = {}, .payloads = !subscription.wants.members.empty(), .max_bytes = 4U << 20U};
+  std::size_t count = 0;
+  do {
+    const FoundEvents found = find_events(store, search, page);
+    EventFilter chosen;
+    chosen.ids.emplace();
+    for (const Event& event : found.events)
+      if (subscription.wants.wants(event)) chosen.ids->push_back(event.id);
+    count += dry_run || chosen.ids->empty() ? chosen.ids->size() : subscriptions.replay(subscription.name, chosen);
+    page.after_id = found.next;
+  } while (page.after_id);
+  return count;
+}
+
+}  // namespace
+}  // namespace waybill::admin
+
+namespace waybill {
+
+ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request) {
+  return admin::ManualChange{store, Command::requeue, request}.run();
+}
+
+ChangeResult cancel_events(IEventRepository& store, const ChangeRequest& request) {
+  return admin::ManualChange{store, Command::cancel, request}.run();
+}
+
+std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request) {
+  if (request.numbers.empty()) return admin::replay_search(store, subscription, request.search, request.dry_run);
+  std::size_t count = 0;
+  for (Search search; const std::string& number : request.numbers) {
+    search.filter.event_no = number;
+    count += admin::replay_search(store, subscription, search, request.dry_run);
+    if (request.progress && !request.dry_run) request.progress(count);
+  }
+  return count;
+}
+
+}  // namespace waybill

@@ -1,0 +1,283 @@
+#include "admin/search.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "waybill/byte_budget.hpp"
+#include "waybill/detail/route_commands.hpp"
+
+namespace waybill::admin {
+namespace {
+
+using Input = SearchTerm::Input;
+
+constexpr std::size_t kMostSearched = 1'000'000;  // No request and no snapshot may last long.
+constexpr std::size_t kLongestPattern = 4000;     // No failure reason has more bytes.
+
+/// Matches a text against any of several globs, ignoring the case of ASCII letters.
+class Patterns {
+ public:
+  /// Commas separate the patterns of a name, and one without a wildcard is a prefix. With `anywhere`, the whole text is
+  /// one pattern that may match any part.
+  Patterns(std::string_view text, bool anywhere) {
+    constexpr std::string_view kEllipsis = "…";  // `list` ends a truncated text with it.
+    if (text.size() > kLongestPattern) throw ConfigError("the pattern is longer than any text of an event");
+    for (const std::string_view part : anywhere ? std::vector{text} : detail::split_at(',', text)) {
+      std::string& glob = globs_.emplace_back(folded(part));
+      // Otherwise `a,$UNSET` would cancel every event.
+      if (glob.empty()) throw ConfigError("a pattern is empty; * stands for any text");
+      if (glob.ends_with(kEllipsis)) glob.replace(glob.size() - kEllipsis.size(), kEllipsis.size(), 1, '*');
+      if (anywhere) glob.insert(0, 1, '*');
+      if (anywhere || glob.find_first_of("*?") == std::string::npos) glob += '*';
+    }
+  }
+
+  bool operator()(std::string_view text) {
+    lower_.assign(text);
+    for (char& c : lower_) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    return std::any_of(globs_.begin(), globs_.end(), [&](const std::string& glob) { return glob_match(glob, lower_); });
+  }
+
+  bool operator()(std::string_view first, char between, std::string_view second) {
+    return (*this)(joined_.assign(first).append(1, between).append(second));
+  }
+
+ private:
+  std::vector<std::string> globs_;
+  std::string lower_;  // Both buffers are kept from event to event, to save allocations.
+  std::string joined_;
+};
+
+template <auto kField>
+void exactly(const Input& in) {
+  in.search.filter.*kField = in.text;
+}
+
+template <auto kField>
+void time_bound(const Input& in) {
+  std::optional<Timestamp>& bound = in.search.filter.*kField;
+  const Timestamp now = in.store.now();
+  bound = in.syntax.read_time != nullptr ? in.syntax.read_time(in.text, now) : parse_time(in.text);
+  if (const auto ago = parse_duration(in.text); ago && !bound) bound = now - std::min(*ago, now.time_since_epoch());
+  if (!bound) throw ConfigError("'" + in.text + "' is not a time; write it like 2026-11-30T17:38:00Z or 2h");
+}
+
+template <auto kField, bool kAnywhere = false>
+void field_like(const Input& in) {
+  in.search.tests.emplace_back(
+      [like = Patterns(in.text, kAnywhere)](const Glance& event) mutable { return like(event.*kField); });
+}
+
+template <auto kLeft, char kBetween, auto kRight>
+void pair_like(const Input& in) {
+  in.search.tests.emplace_back([like = Patterns(in.text, false)](const Glance& event) mutable {
+    return like(event.*kLeft, kBetween, event.*kRight);
+  });
+}
+
+void search_anywhere(const Input& in) {
+  in.search.tests.emplace_back([like = Patterns(in.text, true)](const Glance& event) mutable {
+    return like(event.event_no) || like(event.event_type) || like(event.aggregate_type, '/', event.aggregate_id) ||
+           like(event.publish_channel, ':', event.topic) || like(event.trace_id) || like(event.fail_reason);
+  });
+}
+
+/// Both parts of TYPE/ID may hold slashes, so the type is the shortest one with which the store has such an event.
+void search_aggregate(const Input& in) {
+  constexpr int kMostTries = 8;  // Each may read the whole table.
+  if (in.search.filter.aggregate_type || in.search.filter.aggregate_id)
+    throw ConfigError("give the aggregate, or its type and id, but not both");
+  const auto split = [&](std::size_t slash, EventFilter filter) {
+    filter.aggregate_type = in.text.substr(0, slash);
+    if (slash != std::string::npos) filter.aggregate_id = in.text.substr(slash + 1);
+    return filter;
+  };
+  const std::size_t first = in.text.find('/');
+  std::size_t slash = first;
+  for (int tries = 1; first != std::string::npos && in.store.query(split(slash, {}), {1, true, {}, false}).empty();) {
+    const bool was_last = tries++ == kMostTries || slash == std::string::npos;
+    slash = was_last ? first : in.text.find('/', slash + 1);
+    if (was_last) break;
+  }
+  in.search.filter = split(slash, in.search.filter);
+}
+
+void search_retries(const Input& in) {
+  in.search.filter.min_retry_count = detail::parse_number<std::int32_t>(in.text);
+  if (in.search.filter.min_retry_count < 0) throw ConfigError("'" + in.text + "' is not a whole number from 0");
+}
+
+void search_route(const Input& in) {
+  const auto routes = saved_routes(in.store).value_or(std::vector<RouteState>{});
+  // With no routes known, `cancel --route none` would take every event.
+  if (routes.empty()) throw ConfigError("no relay has run on this store, so its routes are not known");
+  const auto named = std::find_if(routes.begin(), routes.end(), [&](const RouteState& route) {
+    return route.name == in.text || route.pattern.to_string() == in.text;
+  });
+  if (named == routes.end() && in.text != "none") {
+    std::vector<std::string> known{"none"};
+    for (const RouteState& route : routes) known.push_back(route.pattern.to_string());
+    throw ConfigError("there is no route '" + redact_url(in.text) + "'; " + name_advice(in.text, known));
+  }
+  in.search.routes_only = true;
+  in.search.tests.emplace_back([routes, place = static_cast<std::size_t>(named - routes.begin())](const Glance& event) {
+    return first_match(routes, event.publish_channel, std::string{event.topic}) == place;
+  });
+}
+
+// Terms are applied in this order, and some rely on those before them.
+constexpr auto kSearchTerms = std::to_array<SearchTerm>({
+    {"status", "--status", "STATUS:{pending,in_progress,succeeded,failed,cancelled,dead,due,expired,waiting}",
+     "pending, in_progress, succeeded, failed, cancelled (several: failed,pending), or one of: dead, due, expired, "
+     "waiting (the backlog)",
+     [](const Input& in) { in.search.set_statuses(in.text); }},
+    {"event_no", "--event-no", "NUMBER", "the event with this number", exactly<&EventFilter::event_no>},
+    {"topic", "--topic", "TOPIC", "this topic", exactly<&EventFilter::topic>},
+    {"event_type", "--type", "TYPE", "this event type", exactly<&EventFilter::event_type>},
+    {"publish_channel", "--channel", "CHANNEL", "this publish channel", exactly<&EventFilter::publish_channel>},
+    {"aggregate_type", "--aggregate-type", "TYPE", "this aggregate type", exactly<&EventFilter::aggregate_type>},
+    {"aggregate_id", "--aggregate-id", "ID", "this aggregate id", exactly<&EventFilter::aggregate_id>},
+    {"aggregate", "--aggregate", "TYPE[/ID]", "this aggregate type, or this one aggregate", search_aggregate},
+    {"trace_id", "--trace", "ID", "this trace id", exactly<&EventFilter::trace_id>},
+    {"subscription", "--subscription", "NAME", "its deliveries, with their own status, failures and reason",
+     [](const Input& in) { in.search.set_subscription(in.store, in.text); }},
+    {"search", "--search", "TEXT", "anywhere in number, type, aggregate, destination, trace id or reason",
+     search_anywhere},
+    {"event_no_like", "--event-no-like", "PATTERNS", "numbers like these", field_like<&Glance::event_no>},
+    {"topic_like", "--topic-like", "PATTERNS",
+     "topics like these: prefixes or globs in any letter case, as in 'order.,*.paid'", field_like<&Glance::topic>},
+    {"event_type_like", "--type-like", "PATTERNS", "event types like these", field_like<&Glance::event_type>},
+    {"publish_channel_like", "--channel-like", "PATTERNS", "channels like these", field_like<&Glance::publish_channel>},
+    {"destination_like", "--destination-like", "PATTERNS", "CHANNEL:TOPIC like these",
+     pair_like<&Glance::publish_channel, ':', &Glance::topic>},
+    {"aggregate_like", "--aggregate-like", "PATTERNS", "TYPE/ID like these",
+     pair_like<&Glance::aggregate_type, '/', &Glance::aggregate_id>},
+    {"trace_id_like", "--trace-like", "PATTERNS", "trace ids like these", field_like<&Glance::trace_id>},
+    {"reason_like", "--reason-like", "TEXT", "anywhere in the reason; may hold * and ?",
+     field_like<&Glance::fail_reason, true>},
+    {"route", "--route", "ROUTE", "taken by the route with this pattern or name; none: by no route", search_route},
+    {"group", "--group", "ID", "in this group of `list --group-by`", search_group},
+    {"created_from", "--since", "TIME",
+     "created at or after: 2026-11-30, '2026-11-30 17:38' (UTC), RFC 3339, or 2h for two hours ago",
+     time_bound<&EventFilter::created_from>},
+    {"created_until", "--until", "TIME", "created before", time_bound<&EventFilter::created_until>},
+    {"min_retry_count", "--min-retries", "N", "failed at least so many times", search_retries},
+});
+
+}  // namespace
+
+std::vector<Event> query_search(IEventRepository& store, const Search& search, const Page& page) {
+  if constexpr (kWithSubscriptions) {
+    if (!search.subscription.empty()) return Subscriptions{store}.query(search.subscription, search.filter, page);
+  }
+  return store.query(search.filter, page);
+}
+
+std::optional<std::int64_t> find_ids(IEventRepository& store, const Search& search, const Page& page,
+                                     std::vector<std::int64_t>& ids) {
+  std::optional<std::int64_t> next;
+  std::size_t looked = 0;
+  const std::size_t most = search.tests.empty() ? std::min(page.limit, kMostSearched) : kMostSearched;
+  scan_search(store, search, {most, page.newest_first, page.after_id, false}, [&](const Glance& event) {
+    if (search.passes(event)) ids.push_back(event.id);
+    if (++looked == most || ids.size() == page.limit) next = event.id;
+    return !next;
+  });
+  return next;
+}
+
+}  // namespace waybill::admin
+
+namespace waybill {
+
+std::span<const SearchTerm> search_terms() { return admin::kSearchTerms; }
+
+Search make_search(IEventRepository& store, const Parameters& conditions, SearchSyntax syntax) {
+  std::vector<std::string> known;
+  for (const SearchTerm& term : search_terms()) known.emplace_back(term.parameter);
+  check_parameters(conditions, known);
+  Search search;
+  for (const SearchTerm& term : search_terms()) {
+    std::string text;
+    for (const auto& [name, value] : conditions)
+      if (name == term.parameter) text.append(text.empty() ? "" : ",").append(value);
+    try {
+      if (!text.empty()) term.add({text, store, search, syntax});
+    } catch (const ConfigError& error) {
+      throw ConfigError((syntax.flags ? term.flag : "parameter " + std::string{term.parameter}) + ": " + error.what());
+    }
+  }
+  return search;
+}
+
+void Search::set_statuses(std::string_view text) {
+  std::set<std::string> names;
+  for (const std::string_view part : detail::split_at(',', text)) {
+    std::string name = admin::folded(part);
+    // People paste the spellings of `list` and the dashboard.
+    if (name == "in progress" || name == "in-progress") name = "in_progress";
+    names.insert(name == "canceled" ? "cancelled" : name == "failed (dead)" ? "dead" : name);
+  }
+  std::vector<std::string> known{"dead", "due", "expired", "waiting"};
+  for (const Status status : kAllStatuses) known.emplace_back(to_string(status));
+  for (const std::string& name : names) {
+    if (std::find(known.begin(), known.end(), name) == known.end())
+      throw ConfigError("there is no status '" + name + "'; " + name_advice(name, known));
+    if (const auto status = parse_status(name))
+      filter.statuses.push_back(*status);
+    else if (names.size() > 1)
+      throw ConfigError("status " + name + " stands alone: it can't be combined with another one");
+  }
+  filter.due = names.contains("due");
+  filter.lease_expired = names.contains("expired");
+  if (names.contains("dead") || names.contains("waiting")) filter.dead = names.contains("dead");
+  if (names.contains("waiting")) filter.statuses = {Status::pending, Status::in_progress, Status::failed};
+}
+
+bool Search::passes(const Glance& event) const {
+  return std::all_of(tests.begin(), tests.end(), [&](const auto& test) { return test(event); });
+}
+
+void Search::keep_only(StatusSet statuses) {
+  if (filter.statuses.empty()) filter.statuses.assign(kAllStatuses.begin(), kAllStatuses.end());
+  std::erase_if(filter.statuses, [&](Status status) { return !statuses.contains(status); });
+  if (filter.statuses.empty()) filter.ids.emplace();  // An empty list of statuses would allow all.
+}
+
+void Search::set_subscription(IEventRepository& store, const std::string& name) {
+  if (!subscription.empty() && subscription != name)
+    throw ConfigError("the search is about the subscription " + subscription + ", so it can't be about another one");
+  if constexpr (admin::kWithSubscriptions)
+    subscription = require_subscription(store, name).name;
+  else
+    throw ConfigError("this build has no subscriptions");
+  if (!std::exchange(filter.lease_expired, false)) return;
+  keep_only({Status::cancelled});
+  tests.emplace_back([](const Glance& event) { return event.fail_reason.starts_with("expired"); });
+}
+
+void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {
+  if (!admin::kWithSubscriptions || search.subscription.empty()) return store.scan(search.filter, page, visit);
+  constexpr std::size_t kDeliveriesAtOnce = 500;
+  page.payloads = false;
+  for (std::size_t left = page.limit; left > 0; left -= page.limit) {
+    page.limit = std::min(left, kDeliveriesAtOnce);
+    const std::vector<Event> events = admin::query_search(store, search, page);
+    for (const Event& event : events)
+      if (!visit(glance_at(event))) return;
+    if (events.size() < page.limit) return;
+    page.after_id = events.back().id;
+  }
+}
+
+FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page) {
+  Search chosen{search.filter, {}, search.subscription};
+  FoundEvents found;
+  if (!search.tests.empty()) found.next = admin::find_ids(store, search, page, chosen.filter.ids.emplace());
+  found.events = admin::query_search(store, chosen, page);
+  if (is_full(page, found.events)) found.next = found.events.back().id;
+  return found;
+}
+
+}  // namespace waybill

@@ -1,0 +1,39 @@
+#pragma once
+// The parts of waybill/admin.hpp share these.
+
+#include "ascii.hpp"
+#include "waybill/admin.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill {
+
+struct SearchTerm::Input {
+  const std::string& text;
+  IEventRepository& store;
+  Search& search;
+  SearchSyntax syntax;
+};
+
+namespace admin {
+
+// Code under `if constexpr` keeps a build without subscriptions from linking them.
+#ifdef WAYBILL_WITH_SUBSCRIPTIONS
+inline constexpr bool kWithSubscriptions = true;
+#else
+inline constexpr bool kWithSubscriptions = false;
+#endif
+
+[[nodiscard]] inline std::string folded(std::string_view text) { return in_lower_case(detail::trim(text, " \t")); }
+
+/// Works like IEventQueries::query(), also for a subscription. It ignores the search's tests.
+[[nodiscard]] std::vector<Event> query_search(IEventRepository& store, const Search& search, const Page& page);
+/// Adds the ids of a page to `ids`, and returns what find_events() returns as `next`.
+std::optional<std::int64_t> find_ids(IEventRepository& store, const Search& search, const Page& page,
+                                     std::vector<std::int64_t>& ids);
+/// Narrows the search to the failure group with that id.
+void search_group(const SearchTerm::Input& input);
+
+}  // namespace admin
+}  // namespace waybill
