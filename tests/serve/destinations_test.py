@@ -4,7 +4,8 @@ import subprocess
 import unittest
 
 from receiver import Receiver
-from world import WAYBILL, World, event, eventually
+from server import WAYBILL
+from world import World, event, eventually
 
 
 class Destinations(unittest.TestCase):

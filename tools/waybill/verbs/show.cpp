@@ -111,11 +111,11 @@ std::string outlook(const Event& event, IEventRepository& store, const Session& 
       whereabouts(event, store.now(), session) + route_remark(event, waits, store, session.transports);
   std::string missing;
   if constexpr (kWithSubscriptions) {
-    using State = Delivery::State;
     for (const Delivery& one : deliveries_of_event(store, event).deliveries) {
-      if (one.state == State::delivered) continue;
+      if (one.state == Delivery::State::delivered) continue;
       missing += (missing.empty() ? "" : ", ") + one.subscription + " (" + std::string{to_string(one.state)} + ")";
-      waits = waits || one.state == State::waiting || one.state == State::behind || one.state == State::retrying;
+      waits = waits || one.state == Delivery::State::waiting || one.state == Delivery::State::behind ||
+              one.state == Delivery::State::retrying;
     }
   }
   std::string text = printable_line(route);
