@@ -149,8 +149,8 @@ export const kSubscriptionTexts = {
   next_undelivered: ["Its route is done with it, but it has not reached {names}.", "路由已处理完毕，但尚未送达 {names}。"],
   route_done: ["Its route was done", "路由处理完毕"],
   no_relay_listed: [
-    "No running relay is listed: start one, unless an unlisted one runs (on a device, or embedded).",
-    "没有已登记且正在运行的 relay：请启动一个，除非有未登记的 relay（设备上或嵌入式）在运行。",
+    "No running relay is listed: start one, unless an unlisted one runs (device, drain, embedded).",
+    "没有已登记且正在运行的 relay：请启动一个，除非有未登记的 relay（设备、drain 或嵌入式）在运行。",
   ],
   only_deliveries: [
     "These failures are deliveries to subscriptions. Choose a group to see its events.",

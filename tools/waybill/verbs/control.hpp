@@ -7,7 +7,7 @@ namespace waybill::cli {
 
 /// It allows for relays that deliver without being listed; see is_relay_listed().
 constexpr const char* kNoRelayListed =
-    "`waybill who` lists no running relay: start one, unless an unlisted one runs (on a device, or embedded)";
+    "`waybill who` lists no running relay: start one, unless an unlisted one runs (device, drain, embedded)";
 
 /// Returns who runs this command, as a pause names them.
 [[nodiscard]] std::string operator_name();

@@ -121,7 +121,7 @@ std::string outlook(const Event& event, IEventRepository& store, const Session& 
   std::string text = printable_line(route);
   if (!missing.empty() && event.publish_status == Status::succeeded)
     text = "not delivered to " + missing + "\nfor its route, it has " + text;
-  return waits && !is_relay_listed(store) ? text + "\nit waits, and " + kNoRelayListed : text;
+  return waits && !is_relay_listed(store) ? text + "; " + kNoRelayListed : text;
 }
 
 std::string attempt_line(const Attempt& attempt) {
