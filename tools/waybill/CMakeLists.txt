@@ -7,9 +7,11 @@ add_executable(waybill_command
   config/config_file.cpp
   config/environment.cpp
   config/filter.cpp
+  config/help.cpp
   config/route_arguments.cpp
   config/store_list.cpp
   config/time_spellings.cpp
+  config/toml_text.cpp
   config/warnings.cpp
   daemon/daemon.cpp
   daemon/listen_check.cpp
@@ -48,6 +50,7 @@ add_executable(waybill_command
   verbs/urls.cpp)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
+waybill_lightly_optimised(waybill_command)
 set_target_properties(waybill_command PROPERTIES OUTPUT_NAME waybill)
 target_compile_definitions(waybill_command PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
 if(WAYBILL_SANITIZE)

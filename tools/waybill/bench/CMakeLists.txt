@@ -16,6 +16,7 @@ add_library(waybill_bench STATIC
 add_library(waybill::bench ALIAS waybill_bench)
 waybill_target(waybill_bench)
 waybill_quick_to_build(waybill_bench)
+waybill_lightly_optimised(waybill_bench)
 # Included as "bench/bench.hpp".
 target_include_directories(waybill_bench PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/.." PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(waybill_bench PUBLIC waybill::core waybill::backends PRIVATE nlohmann_json::nlohmann_json)
@@ -29,22 +30,22 @@ endif()
 if(WAYBILL_WITH_MYSQL)
   target_sources(waybill_bench PRIVATE
     measures/mysql.cpp
-    mysql_client.cpp
-    naive_mysql.cpp)
+    baselines/mysql_client.cpp
+    baselines/naive_mysql.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_MYSQL=1)
 endif()
 if(WAYBILL_WITH_SQLITE)
   # The hand-written loop is what it is compared with, so it uses the C API.
   find_package(SQLite3 REQUIRED)
   target_sources(waybill_bench PRIVATE
-    fixture.cpp
+    measures/fixture.cpp
     measures/brokers.cpp
     measures/claims.cpp
     measures/processes.cpp
     measures/relay.cpp
     measures/retention.cpp
     measures/wear.cpp
-    naive.cpp)
+    baselines/naive.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SQLITE=1)
   target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3 waybill::transports)
   if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_SERVE)
