@@ -1,4 +1,6 @@
 waybill_library(core SOURCES
+  src/admin/cures.cpp
+  src/admin/health.cpp
   src/appender.cpp
   src/batch_scheduler.cpp
   src/binary_body.cpp

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { badMorning } from "./causes.mjs";
+import { everyWayOfBeingStuck } from "./stuck.mjs";
 import { receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
 
@@ -235,6 +236,8 @@ test("an edited copy keeps every digit, and a mistake in it is told", async () =
   await see(page, ".json", /12345678901234567890.*2\.50/);
   await page.context().close();
 });
+
+test("Now says each way of being stuck, with routes only and with subscriptions only", everyWayOfBeingStuck);
 
 test("causes are found and cured", badMorning);
 

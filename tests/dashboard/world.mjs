@@ -58,8 +58,12 @@ export const event = (number, more = {}) => ({
 export class Server {
   port = 0;
 
+  constructor(store = "sqlite:events.db") {
+    this.store = store;
+  }
+
   async start() {
-    const words = ["serve", "--store", "sqlite:events.db", "--listen", `127.0.0.1:${this.port}`, "--tokens", "tokens"];
+    const words = ["serve", "--store", this.store, "--listen", `127.0.0.1:${this.port}`, "--tokens", "tokens"];
     words.push("--allow-destination", "http://127.0.0.1:*");
     this.process = spawn(WAYBILL_COMMAND, words, { cwd: folder, stdio: ["ignore", "ignore", "pipe"] });
     for await (const line of createInterface(this.process.stderr)) {
@@ -94,7 +98,7 @@ export async function end() {
 }
 
 /** A page in a browser of its own, with a token. `problems`: what its console said; must stay empty. */
-export async function open(hash, { token = kTokens.operate, ...options } = {}) {
+export async function open(hash, { token = kTokens.operate, server: { address } = server, ...options } = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, locale: "en-US", ...options });
   context.setDefaultTimeout(kPatience);
   const page = await context.newPage();
@@ -102,7 +106,7 @@ export async function open(hash, { token = kTokens.operate, ...options } = {}) {
   page.on("console", (message) => message.type() === "error" && page.problems.push(message.text()));
   page.on("pageerror", (error) => page.problems.push(error.stack));
   await page.addInitScript((text) => text && sessionStorage.setItem("waybill.token", text), token);
-  await page.goto(`${server.address}/${hash}`);
+  await page.goto(`${address}/${hash}`);
   return page;
 }
 

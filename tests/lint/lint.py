@@ -13,6 +13,7 @@ from pathlib import Path
 
 RELEASED = "45c62c0"
 WORK = Path("build/lint")
+DASHBOARD = "tools/waybill/dashboard/"
 
 
 def git(*words: str) -> list[str]:
@@ -21,6 +22,9 @@ def git(*words: str) -> list[str]:
 
 def new_files() -> list[str]:
     added = git("diff", RELEASED, "--name-only", "--find-renames", "-l0", "--diff-filter=A")
+    # The dashboard's files are served by name, so a released one is the same file in any subfolder.
+    released = {Path(name).name for name in git("ls-tree", "--name-only", RELEASED + ":" + DASHBOARD)}
+    added = [name for name in added if not (name.startswith(DASHBOARD) and Path(name).name in released)]
     return sorted(added + git("ls-files", "--others", "--exclude-standard"))
 
 
@@ -58,15 +62,24 @@ def clang_tidy(files: list[str]) -> Iterator[list[str]]:
         yield ["clang-tidy-14", "--quiet", f"--header-filter={only}", str(unit), "--", *flags]
 
 
+def tsc(files: list[str]) -> list[str]:
+    """The dashboard's scripts import each other as from one folder, which only a project file can tell tsc."""
+    options = {"noEmit": True, "allowJs": True, "checkJs": True, "strict": True, "target": "es2022", "module": "es2022",
+               "types": [], "rootDirs": [str(folder.resolve()) for folder in Path(DASHBOARD).glob("**/")]}
+    project = WORK / "tsconfig.json"
+    project.write_text(json.dumps({"compilerOptions": options, "files": list(map(os.path.abspath, files))}))
+    return ["tsc", "--project", str(project)]
+
+
 def commands(files: list[str]) -> Iterator[list[str]]:
     yield from clang_tidy([name for name in files if language(name) == ".cpp"])
     sources = [name for name in files if not name.startswith(("tests/", "fuzz/")) or name == "tests/lint/lint.py"]
+    yield tsc([name for name in sources if language(name) == ".js"])
     for suffix, among, command in [
         (".sh", files, "shellcheck"),
         (".py", files, "ruff check --no-cache --line-length 120 --target-version py311 --select E,F,B,PLE"),
         (".py", sources, f"mypy --strict --scripts-are-modules --follow-imports silent --cache-dir {WORK}/mypy"),
         (".js", files, f"eslint --config {WORK}/eslint.config.mjs"),
-        (".js", sources, "tsc --noEmit --allowJs --checkJs --strict --target es2022 --module es2022"),
     ]:
         if chosen := [name for name in among if language(name) == suffix]:
             yield command.split() + chosen
@@ -78,7 +91,7 @@ def passes(command: list[str]) -> bool:
         return True
     # tsc can't be kept from checking the released files that new ones import.
     blamed = set(re.findall(r"^(\S+)\(\d+,\d+\): error TS", done.stdout, re.MULTILINE))
-    if blamed and blamed.isdisjoint(command):
+    if blamed and blamed.isdisjoint(new_files()):
         return True
     print(f"--- {command[0]}\n{done.stdout}", flush=True)
     return False

@@ -9,7 +9,7 @@ if(NOT (WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ))
     "/(fan_out|text|search|control|terminal|backup|delivery|forms|senders|signature|ingest|relay_to_serve|device_to_subscriber)_test\\.py$")
 endif()
 if(NOT (WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_HTTP))
-  list(FILTER tests EXCLUDE REGEX "/(description|manage|manage_api|outage|webhook)_test\\.py$")
+  list(FILTER tests EXCLUDE REGEX "/(description|health|manage|manage_api|outage|webhook)_test\\.py$")
 endif()
 if(WAYBILL_SANITIZE MATCHES "thread")  # these are about texts, files and options, asked for one at a time
   list(FILTER tests EXCLUDE REGEX "/(backup|check|description|environment|forms|input|search|signature|text|wear)_test\\.py$")

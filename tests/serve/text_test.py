@@ -23,7 +23,7 @@ AWKWARD = ["a", "A", "a ", " a", "[a]", "[a,A]", "{}", "%%", ".", "..", "-1", "-
 STEERING = re.compile("[\0-\t\v-\x1f\x7f-\x9f\u202e]")
 SECRET = "Xq7Zw9Kv3Lm5Np8Rs2Tu4Yb6"
 COPY = """
-import { asCommand, asCurl, asSql } from "./dashboard/copies.js";
+import { asCommand, asCurl, asSql } from "./copies.js";
 const [numbers, base] = JSON.parse(process.argv[1]);
 console.log(JSON.stringify(numbers.map((n) => [asSql(n, "biz_outbox_event"), asCurl(n, base, false), asCommand(n)])));
 """
@@ -62,7 +62,8 @@ class Copies(InWorld):
         log = self.world.waybill("relay", "--to", "exec:false?other=reject", "--drain", store=store).stderr
         self.assertNotRegex(log + self.world.waybill("list", store=store).stdout, STEERING)
         server = Server(self.world, store=store)
-        shutil.copytree(TESTS.parent / "tools/waybill/dashboard", self.world.folder / "dashboard", dirs_exist_ok=True)
+        for script in ("dom.js", "events/copies.js"):
+            shutil.copy(TESTS.parent / "tools/waybill/dashboard" / script, self.world.folder)
         (self.world.folder / "package.json").write_text('{"type":"module"}')
         sql, curl, show = zip(
             *json.loads(self.output("node", "--input-type=module", "-e", COPY, json.dumps([numbers, server.url]))),

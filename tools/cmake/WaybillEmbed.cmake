@@ -1,7 +1,7 @@
 set(WAYBILL_EMBED_SCRIPT "${CMAKE_CURRENT_LIST_DIR}/embed_files.cmake")
 
 # Texts (UTF-8) that the target carries: with waybill_embed(program pages.hpp index.html) its sources include
-# "pages.hpp", which has the text as waybill::embedded::index_html.
+# "pages.hpp", which has the text as waybill::embedded::index_html, and all names with their texts as pages_files.
 function(waybill_embed target header)
   set(files "")
   foreach(file IN LISTS ARGN)

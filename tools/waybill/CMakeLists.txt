@@ -19,9 +19,8 @@ add_executable(waybill_command
   main.cpp
   manual_change.cpp
   output/daily.cpp
-  output/route_findings.cpp
+  output/health_report.cpp
   output/route_json.cpp
-  output/store_counts.cpp
   output/text.cpp
   process_memory.cpp
   relay/drain_progress.cpp
@@ -76,7 +75,7 @@ if(WAYBILL_WITH_SERVE)
   waybill_embed(waybill_command api_description.hpp api/openapi.json)
   find_file(WAYBILL_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED
     DOC "Chart.js 3.9, which the dashboard draws with (Debian: libjs-chart.js)")
-  file(GLOB dashboard CONFIGURE_DEPENDS dashboard/*)
+  file(GLOB_RECURSE dashboard CONFIGURE_DEPENDS dashboard/*)
   waybill_embed(waybill_command dashboard.hpp ${dashboard} "${WAYBILL_CHART_JS}")
 endif()
 if(WAYBILL_WITH_SUBSCRIPTIONS)

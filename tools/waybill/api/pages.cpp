@@ -1,6 +1,6 @@
 // The dashboard's files. They tell nothing, so anybody may have them; what they show comes from the API.
 
-#include <algorithm>
+#include <array>
 #include <functional>
 
 #include "api.hpp"
@@ -9,52 +9,10 @@
 namespace waybill::cli::api {
 namespace {
 
-constexpr const char* kScript = "text/javascript; charset=utf-8";
-constexpr const char* kStyle = "text/css; charset=utf-8";
-
-struct File {
-  std::string_view name;
-  std::string_view text;
-  const char* type;
-};
-
-constexpr auto kFiles = std::to_array<File>({
-    {"api.js", embedded::api_js, kScript},
-    {"change.js", embedded::change_js, kScript},
-    {"chart.js", embedded::chart_min_js, kScript},
-    {"charts.js", embedded::charts_js, kScript},
-    {"compose.js", embedded::compose_js, kScript},
-    {"copies.js", embedded::copies_js, kScript},
-    {"deliveries.js", embedded::deliveries_js, kScript},
-    {"dialog.js", embedded::dialog_js, kScript},
-    {"dom.js", embedded::dom_js, kScript},
-    {"event.js", embedded::event_js, kScript},
-    {"events.js", embedded::events_js, kScript},
-    {"export.js", embedded::export_js, kScript},
-    {"filter.js", embedded::filter_js, kScript},
-    {"format.js", embedded::format_js, kScript},
-    {"groups.js", embedded::groups_js, kScript},
-    {"header.js", embedded::header_js, kScript},
-    {"history.js", embedded::history_js, kScript},
-    {"icon.svg", embedded::icon_svg, "image/svg+xml"},
-    {"json_tree.js", embedded::json_tree_js, kScript},
-    {"keys.js", embedded::keys_js, kScript},
-    {"main.js", embedded::main_js, kScript},
-    {"now.js", embedded::now_js, kScript},
-    {"relays.js", embedded::relays_js, kScript},
-    {"routes.js", embedded::routes_js, kScript},
-    {"status.js", embedded::status_js, kScript},
-    {"style.css", embedded::style_css, kStyle},
-    {"subscription_actions.js", embedded::subscription_actions_js, kScript},
-    {"subscription_form.js", embedded::subscription_form_js, kScript},
-    {"subscription_texts.js", embedded::subscription_texts_js, kScript},
-    {"subscriptions.js", embedded::subscriptions_js, kScript},
-    {"table.js", embedded::table_js, kScript},
-    {"tables.css", embedded::tables_css, kStyle},
-    {"texts.js", embedded::texts_js, kScript},
-    {"theme.js", embedded::theme_js, kScript},
-    {"views.css", embedded::views_css, kStyle},
-});
+const char* media_type_of(std::string_view name) {
+  if (name.ends_with(".css")) return "text/css; charset=utf-8";
+  return name.ends_with(".svg") ? "image/svg+xml" : "text/javascript; charset=utf-8";
+}
 
 /// The browser asks each time, and gets the text only when it is another one.
 HttpResponse answer(const HttpRequest& request, std::string_view text, const char* type) {
@@ -76,11 +34,13 @@ HttpResponse index(const Context&, const Call& call) {
   return answer(call.request, embedded::index_html, "text/html; charset=utf-8");
 }
 
+/// All files are served from one folder, whichever subfolder of dashboard/ they are in.
 HttpResponse file(const Context&, const Call& call) {
-  const auto* const found =
-      std::find_if(kFiles.begin(), kFiles.end(), [&](const File& f) { return f.name == call.arguments.front(); });
-  if (found == kFiles.end()) return error_response(404, "no_such_path", "the dashboard has no such file");
-  return answer(call.request, found->text, found->type);
+  const std::string& wanted = call.arguments.front();
+  for (const auto& [name, text] : embedded::dashboard_files)
+    if (name == (wanted == "chart.js" ? "chart.min.js" : wanted) && name != "index.html")
+      return answer(call.request, text, media_type_of(name));
+  return error_response(404, "no_such_path", "the dashboard has no such file");
 }
 
 constexpr auto kPageEndpoints = std::to_array<Endpoint>({

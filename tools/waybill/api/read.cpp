@@ -6,7 +6,7 @@
 
 #include "api.hpp"
 #include "api_description.hpp"
-#include "output/store_counts.hpp"
+#include "output/health_report.hpp"
 #include "parameters.hpp"
 #include "subscriptions/report.hpp"
 #include "waybill/codec.hpp"
@@ -137,12 +137,10 @@ HttpResponse stats(const Context& context, const Call& call) {
     const std::string problem = context.figures.problem();
     throw StorageError(ErrorCode::busy, problem.empty() ? "the events are being counted for the first time" : problem);
   }
-  const auto routes = context.stores.use([](IEventRepository& store) { return saved_routes(store); });
-  StoreCounts counts =
-      count_store(figures->stats, figures->time, routes.value_or(std::vector<RouteState>{}), figures->by_channel);
-  counts.subscriptions = figures->subscriptions;
-  counts.losses = figures->losses;
-  Json object = to_json(counts);
+  const StoreCounts counts{figures->time, figures->stats, figures->backlog, figures->by_channel,
+                           figures->subscriptions};
+  const StoreHealth health = context.stores.use([&](IEventRepository& store) { return read_health(store, counts); });
+  Json object = stats_json(counts, health, figures->losses);
   object["counted_at"] = format_time(figures->time);
   return json_response(object.dump(-1, ' ', false, Json::error_handler_t::replace));
 }

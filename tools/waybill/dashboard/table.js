@@ -1,11 +1,11 @@
-// Tables that are drawn again and again under the reader's hand.
+// Tables and lists that refresh themselves without disturbing the reader.
 
 import { h } from "./dom.js";
 import { tick } from "./format.js";
 import { t } from "./texts.js";
 
 /**
- * What had the focus has it again, if its `data-key` is still there.
+ * The element that had the focus gets it back, if its `data-key` is still there.
  * @type {(body: HTMLElement, rows: HTMLElement[]) => void}
  */
 export function replaceRows(body, rows) {
@@ -13,6 +13,40 @@ export function replaceRows(body, rows) {
   body.replaceChildren(...rows);
   const again = key && body.querySelector(`[data-key="${CSS.escape(key)}"]`);
   if (again instanceof HTMLElement) again.focus({ preventScroll: true });
+}
+
+/**
+ * Returns a function that draws the items into `body`, but only when they have changed.
+ * @template Item
+ * @param {HTMLElement} body
+ * @param {(item: Item) => HTMLElement} row
+ */
+function drawer(body, row) {
+  let shown = "";
+  return (/** @type {Item[]} */ items) => {
+    const text = JSON.stringify(items);
+    if (text === shown) return tick(body);
+    shown = text;
+    replaceRows(body, items.map(row));
+  };
+}
+
+/**
+ * Makes a section with a list, which is hidden while it has no items.
+ * @template Item
+ * @param {string} name
+ * @param {(item: Item) => HTMLElement} line
+ */
+export function liveList(name, line) {
+  const list = h("ul", { class: name });
+  const element = section(name, list);
+  const draw = drawer(list, line);
+  const set = (/** @type {Item[]} */ items = []) => {
+    element.hidden = items.length === 0;
+    draw(items);
+  };
+  set();
+  return { element, set };
 }
 
 /**
@@ -31,17 +65,11 @@ export function liveTable(kind, columns, empty) {
     columns.map(([name, look, cell], at) =>
       h(at === 0 ? "th" : "td", { scope: at === 0 && "row", class: look, "data-name": t(name) }, cell(item)),
     );
-  let shown = "";
+  const draw = drawer(body, (/** @type {Item} */ item) => h("tr", {}, cells(item)));
   const set = (/** @type {Item[]} */ items) => {
     table.hidden = items.length === 0;
     nothing.hidden = !table.hidden || !empty;
-    const text = JSON.stringify(items);
-    if (text === shown) return tick(body);
-    shown = text;
-    replaceRows(
-      body,
-      items.map((item) => h("tr", {}, cells(item))),
-    );
+    draw(items);
   };
   return { element: h("div", {}, table, nothing), set };
 }

@@ -8,10 +8,6 @@ namespace {
 
 using nlohmann::ordered_json;
 
-ordered_json time_or_null(std::optional<Timestamp> time) {
-  return time ? ordered_json(format_time(*time)) : ordered_json();
-}
-
 ordered_json relay_json(const ListedRelay& relay, const RelayList& list) {
   ordered_json routes = ordered_json::array();
   for (const ListedRoute& route : relay.routes)
@@ -37,6 +33,10 @@ ordered_json relay_json(const ListedRelay& relay, const RelayList& list) {
 }
 
 }  // namespace
+
+ordered_json time_or_null(std::optional<Timestamp> time) {
+  return time ? ordered_json(format_time(*time)) : ordered_json();
+}
 
 ordered_json relays_json(const RelayList& list) {
   ordered_json relays = ordered_json::array();
@@ -70,16 +70,6 @@ ordered_json pause_json(const std::optional<RoutePause>& pause) {
   ordered_json object{{"since", format_time(pause->since)}, {"by", pause->by}, {"reason", pause->reason}};
   if (pause->down_since) object["down_since"] = format_time(*pause->down_since);
   return object;
-}
-
-ordered_json endpoints_json(const DestinationState& state) {
-  ordered_json list = ordered_json::array();
-  for (const PausedEndpoint& one : state.endpoints)
-    list.push_back({{"endpoint", one.name},
-                    {"last_error", one.error},
-                    {"next_try", format_time(one.next_try)},
-                    {"since", format_time(one.since)}});
-  return list;
 }
 
 }  // namespace waybill::cli

@@ -10,10 +10,9 @@
 
 namespace waybill::cli {
 
+[[nodiscard]] nlohmann::ordered_json time_or_null(std::optional<Timestamp> time);
 [[nodiscard]] nlohmann::ordered_json relays_json(const RelayList& list);
 [[nodiscard]] nlohmann::ordered_json commanded_json(const std::vector<CommandedRoute>& routes);
 [[nodiscard]] nlohmann::ordered_json pause_json(const std::optional<RoutePause>& pause);
-/// Returns the paused endpoints that the state names.
-[[nodiscard]] nlohmann::ordered_json endpoints_json(const DestinationState& state);
 
 }  // namespace waybill::cli

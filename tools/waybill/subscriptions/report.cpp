@@ -7,6 +7,7 @@
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "subscriptions/fields.hpp"
+#include "waybill/detail/route_commands.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -15,19 +16,7 @@ namespace {
 
 using Reported = nlohmann::ordered_json;
 
-Reported reported_time(const std::optional<Timestamp>& time) {
-  return time ? Reported(format_time(*time)) : Reported();
-}
-
 Reported reported_text(const std::string& text) { return text.empty() ? Reported() : Reported(text); }
-
-/// An operator's pause hides the one for being down, which only the figures know.
-std::optional<RoutePause> shown_pause(const Subscription& subscription, const SubscriptionStats* figures) {
-  if (const auto& pause = subscription.paused) return RoutePause{pause->since, pause->by, pause->reason};
-  return figures != nullptr && figures->outage ? std::optional(pause_of(*figures->outage)) : std::nullopt;
-}
-
-std::optional<RoutePause> shown_pause(const SubscriptionStats& one) { return shown_pause(one.subscription, &one); }
 
 Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
   return {{"created", format_time(one.created)},
@@ -39,19 +28,22 @@ Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
           {"cancelled", one.cancelled},
           {"expired", one.expired},
           {"lost", one.lost},
-          {"last_delivery", reported_time(one.last_delivery)},
-          {"down_since", reported_time(one.down_since)},
+          {"last_delivery", time_or_null(one.last_delivery)},
+          {"down_since", time_or_null(one.down_since)},
           {"last_error", reported_text(one.last_error)},
-          {"last_error_time", reported_time(one.last_error_time)},
+          {"last_error_time", time_or_null(one.last_error_time)},
           {"served_by", reported_text(one.served_by)}};
 }
 
-std::string subscription_state(const SubscriptionStats& one) {
-  if (const std::optional<RoutePause> pause = shown_pause(one)) return pause_text(*pause);
-  return one.down_since ? "down since " + format_short(*one.down_since) : "up";
+/// Without a store nothing is known about relays.
+std::vector<DestinationHealth> health_of(const std::vector<SubscriptionStats>& all, IEventRepository* store) {
+  if (store != nullptr) return read_health(*store, {.subscriptions = all}).subscriptions;
+  std::vector<DestinationHealth> found(all.size());
+  std::transform(all.begin(), all.end(), found.begin(), destination_of);
+  return found;
 }
 
-/// A list with commas; empty for null.
+/// Joins a list with commas, and returns an empty text for null.
 std::string field_for_people(const Reported& value) {
   if (value.is_null()) return {};
   if (value.is_primitive()) return value.is_string() ? value.get<std::string>() : value.dump();
@@ -79,7 +71,7 @@ std::vector<SubscriptionStats> stats_if_on_the_way(IEventRepository& store, cons
   return Subscriptions{store}.stats();
 }
 
-/// Why the destination takes nothing now; empty: it does, or the delivery does not wait for it.
+/// Returns why the destination is down, or an empty text if it is up or the delivery does not wait for it.
 std::string why_down(const Delivery& delivery, const std::vector<SubscriptionStats>& all) {
   for (const SubscriptionStats& one : all) {
     if (one.subscription.name != delivery.subscription || !is_on_its_way(delivery)) continue;
@@ -144,12 +136,12 @@ void print_history(const std::vector<DeliveryAttempt>& history) {
 }  // namespace
 
 EventDeliveries deliveries_of_event(IEventRepository& store, const Event& event) {
-  if (!server::shows_subscriptions(store)) return {};
+  if (!has_readable_subscriptions(store)) return {};
   return {Subscriptions{store}.deliveries_of(event), Subscriptions{store}.history_of(event)};
 }
 
 std::optional<std::size_t> expire_deliveries(IEventRepository& store) {
-  return server::shows_subscriptions(store) ? std::optional{Subscriptions{store}.expire()} : std::nullopt;
+  return has_readable_subscriptions(store) ? std::optional{Subscriptions{store}.expire()} : std::nullopt;
 }
 
 nlohmann::ordered_json subscription_json(const Subscription& subscription, const SubscriptionStats* figures,
@@ -158,18 +150,21 @@ nlohmann::ordered_json subscription_json(const Subscription& subscription, const
   object["configured"] = subscription.configured;
   object["signed"] = !subscription.secret.empty();
   const bool overlaps = !subscription.old_secret.empty() && subscription.old_secret_until > now;
-  object["old_secret_until"] = overlaps ? reported_time(subscription.old_secret_until) : Reported();
-  object["paused"] = pause_json(shown_pause(subscription, figures));
+  object["old_secret_until"] = overlaps ? time_or_null(subscription.old_secret_until) : Reported();
+  const SubscriptionStats known{.subscription = subscription,
+                                .outage = figures != nullptr ? figures->outage : std::nullopt};
+  object["paused"] = pause_json(destination_of(known).paused);
   object["figures"] = figures != nullptr ? reported_figures(*figures, now) : Reported();
   return object;
 }
 
-nlohmann::ordered_json subscription_counts_json(const std::vector<SubscriptionStats>& all, Timestamp now) {
+nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const StoreHealth& health) {
   Reported list = Reported::array();
-  for (const SubscriptionStats& one : all)
-    list.push_back({{"name", one.subscription.name},
-                    {"paused", pause_json(shown_pause(one))},
-                    {"figures", reported_figures(one, now)}});
+  for (const DestinationHealth& one : health.subscriptions)
+    list.push_back({{"name", one.name},
+                    {"paused", pause_json(one.paused)},
+                    {"figures", reported_figures(counts.subscriptions[list.size()], counts.time)},
+                    {"status", to_string(one.status)}});
   return list;
 }
 
@@ -185,8 +180,8 @@ void add_deliveries(const EventDeliveries& known, const std::vector<Subscription
     list.push_back({{"subscription", one.subscription},
                     {"state", to_string(one.state)},
                     {"attempts", one.attempts},
-                    {"last_try", reported_time(one.last_try)},
-                    {"next_try", reported_time(one.next_try)},
+                    {"last_try", time_or_null(one.last_try)},
+                    {"next_try", time_or_null(one.next_try)},
                     {"reason", reported_text(one.reason)},
                     {"paused", one.paused},
                     {"down", reported_text(why_down(one, all))},
@@ -195,7 +190,7 @@ void add_deliveries(const EventDeliveries& known, const std::vector<Subscription
   event_json += R"("deliveries":)" + list.dump(-1, ' ', false, Reported::error_handler_t::replace) + '}';
 }
 
-void print_subscriptions(const std::vector<SubscriptionStats>& all) {
+void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository* store) {
   Table table{{{"SUBSCRIPTION", 0},
                {"STATE"},
                {"BACKLOG", 0, true},
@@ -203,20 +198,23 @@ void print_subscriptions(const std::vector<SubscriptionStats>& all) {
                {"DELIVERED", 0, true},
                {"WANTS"},
                {"TO", 100}}};
-  for (const SubscriptionStats& one : all) {
+  const std::vector<DestinationHealth> health = health_of(all, store);
+  for (std::size_t at = 0; at < all.size(); ++at) {
+    const SubscriptionStats& one = all[at];
     const Subscription& subscription = one.subscription;
-    const char* health = one.down_since ? "down" : "up";
-    table.add({subscription.name, shown_pause(one) ? "paused" : health, std::to_string(one.waiting + one.retrying),
-               std::to_string(one.dead), std::to_string(one.delivered), wants_text(subscription),
+    std::string status{to_string(health[at].status)};
+    if (health[at].status == DestinationHealth::Status::no_relay) status = status_text(health[at]);
+    table.add({subscription.name, status, std::to_string(health[at].backlog), std::to_string(one.dead),
+               std::to_string(one.delivered), wants_text(subscription),
                shown_destination(subscription) + (subscription.configured ? " (configured)" : "")});
   }
   table.print();
 }
 
-void print_subscription(const SubscriptionStats& one, Timestamp now) {
+void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository* store) {
   Reported object = subscription_json(one.subscription, nullptr, now, true);
   object.erase("paused");
-  object["state"] = subscription_state(one);
+  object["state"] = status_text(health_of({one}, store).front());
   object.update(reported_figures(one, now));
   for (const auto& [key, value] : object.items()) {
     std::string line = key;
@@ -225,20 +223,22 @@ void print_subscription(const SubscriptionStats& one, Timestamp now) {
   }
 }
 
-void print_subscription_counts(const std::vector<SubscriptionStats>& all, Timestamp now) {
-  if (all.empty()) return;
+void print_subscription_counts(const StoreCounts& counts, const StoreHealth& health) {
+  if (counts.subscriptions.empty()) return;
   print_line("");
   std::vector<Column> columns{{"SUBSCRIPTION", 0}};
   for (const char* title : {"WAITING", "RETRYING", "DEAD", "OLDEST", "DELIVERED", "CANCELLED", "EXPIRED", "LOST"})
     columns.push_back({title, 0, true});
   columns.insert(columns.end(), {{"DESTINATION", 80}, {"LAST ERROR", 0}, {"", 80}});
   Table table{std::move(columns)};
-  for (const SubscriptionStats& one : all)
+  for (std::size_t at = 0; at < counts.subscriptions.size(); ++at) {
+    const SubscriptionStats& one = counts.subscriptions[at];
     table.add({one.subscription.name, std::to_string(one.waiting), std::to_string(one.retrying),
-               std::to_string(one.dead), one.oldest ? format_age(age_of(*one.oldest, now)) : "",
+               std::to_string(one.dead), one.oldest ? format_age(age_of(*one.oldest, counts.time)) : "",
                std::to_string(one.delivered), std::to_string(one.cancelled), std::to_string(one.expired),
-               std::to_string(one.lost), subscription_state(one),
+               std::to_string(one.lost), status_text(health.subscriptions[at]),
                one.last_error_time ? format_short(*one.last_error_time) : "", one.last_error});
+  }
   table.print();
 }
 
@@ -254,23 +254,6 @@ void print_deliveries(IEventRepository& store, const Event& event, const Session
                delivery_outlook(one, why_down(one, all), event, now, session)});
   table.print();
   print_history(history);
-}
-
-void add_subscription_troubles(const std::vector<SubscriptionStats>& all, Timestamp now, const Session& session,
-                               std::vector<RouteTrouble>& troubles) {
-  for (const SubscriptionStats& one : all) {
-    const std::string name = "subscription " + one.subscription.name;
-    const auto command = [&](const char* action) {
-      return "`" + command_for(session, "subscriptions") + " " + action + " " + one.subscription.name + "`";
-    };
-    if (const std::optional<RoutePause> pause = shown_pause(one)) {
-      troubles.push_back(trouble_of_pause(name, *pause, now, command("resume")));
-    } else if (one.down_since) {
-      const Duration lasts = age_of(*one.down_since, now);
-      troubles.push_back({name, false, lasts, name + " is down for " + format_age(lasts) + ": " + one.last_error,
-                          "a running relay keeps trying; " + command("list") + " tells more"});
-    }
-  }
 }
 
 }  // namespace waybill::cli

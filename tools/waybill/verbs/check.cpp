@@ -5,12 +5,10 @@
 #include <nlohmann/json.hpp>
 
 #include "config/arguments.hpp"
-#include "output/route_findings.hpp"
+#include "output/health_report.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "subscriptions/report.hpp"
 #include "verb.hpp"
-#include "waybill/backlog_age.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/wait.hpp"
 #include "waybill/writer_findings.hpp"
@@ -22,6 +20,7 @@ constexpr const char* kCheckExamples =
     R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
 Zabbix and whatever else runs monitoring plug-ins. A destination that is down or paused is always named; one that is
 down changes the state by --down-warn and --down-crit. The deliveries of subscriptions count as events do.
+A missing or lost relay and a source that fails or lags are named, and do not change the state.
 What other programs have done to the table is named too: it is critical where events are held up or lost by it.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
@@ -90,28 +89,35 @@ std::string plugin_text(std::string text) {
   return safe_text(text);
 }
 
-/// A monitoring user may have been granted the events alone.
-std::vector<RouteTrouble> troubles_if_allowed(IEventRepository& store, const Session& session) {
+std::vector<Problem> problems_if_allowed(IEventRepository& store, const StoreCounts& counts) {
   try {
-    return route_troubles(store, session);
+    return read_health(store, counts).problems;
   } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied) throw;
+    if (error.code() != ErrorCode::denied) throw;  // An account for monitoring may have been granted the events alone.
     return {};
   }
 }
 
-/// Of the route that has been down, or paused, for longest: a plug-in's line is short.
-void measure_troubles(std::vector<RouteTrouble> troubles, bool paused, const Thresholds<Duration>& limits,
-                      std::vector<Measure>& measures) {
-  std::erase_if(troubles, [&](const RouteTrouble& one) { return one.paused != paused; });
-  if (troubles.empty()) return;
-  const RouteTrouble& worst = *std::max_element(
-      troubles.begin(), troubles.end(), [](const RouteTrouble& a, const RouteTrouble& b) { return a.lasts < b.lasts; });
-  const std::string name = paused ? "paused" : "down";
-  std::string text = worst.detail + " -> " + worst.advice;
-  for (const RouteTrouble& one : troubles)
-    if (&one != &worst) text += "; also " + name + ": " + one.route;
-  measures.push_back(measure(name, plugin_text(text), "s", worst.lasts, limits));
+std::string title_of(const Problem& problem) {
+  if (!problem.destination) return problem.name;
+  return (problem.destination->is_subscription ? "subscription " : "") + problem.destination->name;
+}
+
+/// Explains only the problem of this kind that has lasted longest, because a plug-in's line is short. The value is
+/// that time for a destination, and otherwise the number of problems.
+void measure_problems(std::vector<Problem> problems, Problem::Kind kind, const Thresholds<Duration>& limits,
+                      Timestamp now, const Session& session, std::vector<Measure>& measures) {
+  std::erase_if(problems, [&](const Problem& one) { return one.kind != kind; });
+  if (problems.empty()) return;
+  const Problem& worst = *std::min_element(problems.begin(), problems.end(),
+                                           [](const Problem& a, const Problem& b) { return a.since < b.since; });
+  const std::string name{to_string(kind)};
+  std::string text = worst.detail + " -> " + advice_for(worst, session);
+  for (const Problem& one : problems)
+    if (&one != &worst) text += "; also " + (one.destination ? name + ": " + title_of(one) : one.name);
+  measures.push_back(worst.destination
+                         ? measure(name, plugin_text(text), "s", age_of(worst.since.value_or(now), now), limits)
+                         : measure(name, plugin_text(text), "", problems.size(), {}));
 }
 
 /// All findings count towards a warning, and the errors among them towards critical. The first of the worst is named.
@@ -156,33 +162,20 @@ std::string doubt_of_ages(IEventRepository& store) {
   return {};
 }
 
-/// Of the events and of all deliveries to subscriptions.
-std::vector<Measure> measure_backlog(const CheckOptions& options, IEventRepository& store,
-                                     const std::vector<SubscriptionStats>& subscriptions) {
-  Backlog backlog = aged_backlog(store);
-  auto depth = static_cast<std::size_t>(backlog.depth());
-  auto dead = static_cast<std::size_t>(store.stats({}).dead);
-  std::string whose_oldest;
-  std::string whose_dead;
-  std::uint64_t most_dead = 0;
-  for (const SubscriptionStats& one : subscriptions) {
-    const std::string of = " of subscription " + one.subscription.name;
-    depth += static_cast<std::size_t>(one.waiting + one.retrying);
-    dead += static_cast<std::size_t>(one.dead);
-    if (one.dead > most_dead) whose_dead = " with " + std::to_string(most_dead = one.dead) + of;
-    if (!one.oldest || (backlog.oldest && *backlog.oldest <= *one.oldest)) continue;
-    backlog.oldest = one.oldest;
-    whose_oldest = of;
-  }
-  const Duration age = backlog.oldest ? age_of(*backlog.oldest, store.now()) : Duration{0};
-  return {measure("backlog", "backlog " + std::to_string(depth), "", depth, options.backlog),
-          measure("oldest", "oldest " + format_age(age) + whose_oldest, "s", age, options.age),
-          measure("dead", "dead " + std::to_string(dead) + whose_dead, "", dead, options.dead)};
-}
-
-std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store,
-                         const std::vector<SubscriptionStats>& subscriptions) {
-  std::vector<Measure> measures = measure_backlog(options, store, subscriptions);
+std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store, const StoreCounts& counts) {
+  const StoreTotals totals = totals_of(counts);
+  const Duration age = age_of(totals.oldest.value_or(counts.time), counts.time);
+  const std::string of = " of subscription ";
+  std::string dead = "dead " + std::to_string(totals.dead);
+  const auto most = std::max_element(counts.subscriptions.begin(), counts.subscriptions.end(),
+                                     [](const auto& a, const auto& b) { return a.dead < b.dead; });
+  if (totals.dead > counts.stats.dead) dead += " with " + std::to_string(most->dead) + of + most->subscription.name;
+  std::vector<Measure> measures{
+      measure("backlog", "backlog " + std::to_string(totals.backlog), "", static_cast<std::size_t>(totals.backlog),
+              options.backlog),
+      measure("oldest", "oldest " + format_age(age) + (totals.oldest_of.empty() ? "" : of + totals.oldest_of), "s", age,
+              options.age),
+      measure("dead", dead, "", static_cast<std::size_t>(totals.dead), options.dead)};
   if (const std::size_t ahead = store.waits_ahead(); ahead > 0)
     measures.push_back(measure("ahead",
                                "clock set back: " + counted(ahead, "event") + " leased or put off in the future", "",
@@ -204,15 +197,18 @@ void print_plugin_line(const std::vector<Measure>& measures, State state) {
   print_line("WAYBILL " + std::string{kStateNames[static_cast<int>(state)]} + " - " + text + " | " + perfdata);
 }
 
-void print_json(const std::vector<Measure>& measures, const std::vector<RouteTrouble>& troubles,
-                const std::vector<Finding>& findings, State state) {
+void print_json(const std::vector<Measure>& measures, const std::vector<Problem>& problems,
+                const std::vector<Finding>& findings, State state, const Session& session) {
   nlohmann::ordered_json object{{"state", kStateNames[static_cast<int>(state)]}};
   for (const Measure& m : measures)
     object[m.name] = {
         {"value", m.value}, {"warn", m.warn}, {"crit", m.crit}, {"state", kStateNames[static_cast<int>(m.state)]}};
-  for (const RouteTrouble& one : troubles)
-    object[one.paused ? "paused" : "down"]["routes"].push_back(
-        {{"route", one.route}, {"detail", one.detail}, {"advice", one.advice}});
+  for (const Problem& one : problems)
+    if (one.kind != Problem::Kind::dead)
+      object[std::string{to_string(one.kind)}][one.destination ? "routes" : "findings"].push_back(
+          {{one.destination ? "route" : "name", title_of(one)},
+           {"detail", one.detail},
+           {"advice", advice_for(one, session)}});
   for (const Finding& one : findings)
     object["table"]["findings"].push_back({{"name", one.name}, {"detail", one.detail}, {"advice", one.advice}});
   print_json_line(object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
@@ -222,24 +218,24 @@ int run(const CheckOptions& options, const Session& session) {
   const auto store = session.open(OpenMode::read_only);
   const std::vector<Finding> findings = writer_findings(*store);
   std::vector<Measure> measures;
-  std::vector<RouteTrouble> troubles;
+  std::vector<Problem> problems;
   try {
-    std::vector<SubscriptionStats> subscriptions;
-    if constexpr (kWithSubscriptions) subscriptions = server::count_subscriptions(*store);
-    measures = ask(options, *store, subscriptions);
-    troubles = troubles_if_allowed(*store, session);
-    if constexpr (kWithSubscriptions) add_subscription_troubles(subscriptions, store->now(), session, troubles);
+    const StoreCounts counts = count_store(*store);
+    measures = ask(options, *store, counts);
+    problems = problems_if_allowed(*store, counts);
   } catch (const StorageError& error) {
     // The state is unknown all the same, but a missing index or column has a cause worth telling.
     if (findings.empty()) throw;
     throw StorageError(error.code(), error.what() + ("; " + findings.front().detail));
   }
   measure_table(findings, options.table, measures);
-  measure_troubles(troubles, false, options.down, measures);
-  measure_troubles(troubles, true, {}, measures);
+  using enum Problem::Kind;
+  const Timestamp now = store->now();
+  for (const Problem::Kind kind : {down, paused, no_relay, relay_lost, source_failing, source_lagging})
+    measure_problems(problems, kind, kind == down ? options.down : Thresholds<Duration>{}, now, session, measures);
   State state = State::ok;
   for (const Measure& m : measures) state = std::max(state, m.state);
-  session.common.json ? print_json(measures, troubles, findings, state) : print_plugin_line(measures, state);
+  session.common.json ? print_json(measures, problems, findings, state, session) : print_plugin_line(measures, state);
   return static_cast<int>(state);
 }
 

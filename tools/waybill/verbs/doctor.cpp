@@ -5,15 +5,11 @@
 #include <nlohmann/json.hpp>
 
 #include "config/command_line.hpp"
-#include "output/route_findings.hpp"
+#include "output/health_report.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "store/store_file.hpp"
-#include "subscriptions/report.hpp"
 #include "verb.hpp"
-#include "waybill/backlog_age.hpp"
-#include "waybill/detail/relay_list.hpp"
-#include "waybill/detail/route_state.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -26,7 +22,8 @@ constexpr int kUnknown = 3;  ///< an exit status; the others are the levels
 
 constexpr const char* kDoctorExamples =
     R"(Exit status, as that of check: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage).
-It speaks of the store: warnings of a destination that is down or paused, or of a lost relay, count only with --strict.
+Warnings of a destination that is down or paused, of a lost relay and of a source count only with --strict. The warning
+that no relay is seen never counts, because a relay may run on a schedule; a backlog older than an hour does.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -44,21 +41,16 @@ const char* level_name(Finding::Level level) {
   return "error";
 }
 
-Finding backlog_finding(IEventRepository& store) {
-  const Backlog backlog = aged_backlog(store);
-  const std::string depth = counted(backlog.depth(), "unfinished event");
-  if (!backlog.oldest) return {Level::ok, "backlog", depth, {}};
-  const Duration age = std::max(store.now() - *backlog.oldest, Duration{0});
-  const std::string seen = depth + ", the oldest from " + format_time(*backlog.oldest);
+Finding backlog_finding(const StoreCounts& counts) {
+  const StoreTotals totals = totals_of(counts);
+  std::string depth = counted(counts.backlog.depth(), "unfinished event");
+  if (const std::uint64_t more = totals.backlog - counts.backlog.depth(); more > 0)
+    depth += " and " + std::to_string(more) + " for subscriptions";
+  if (!totals.oldest) return {Level::ok, "backlog", depth, {}};
+  const Duration age = age_of(*totals.oldest, counts.time);
+  const std::string seen = depth + ", the oldest from " + format_time(*totals.oldest);
   if (age < kOldBacklog) return {Level::ok, "backlog", seen, {}};
   return {Level::warning, "backlog", seen, "start a relay, or see what holds it: waybill list --status failed"};
-}
-
-Finding dead_finding(IEventRepository& store) {
-  const std::uint64_t dead = store.stats({}).dead;
-  if (dead == 0) return {Level::ok, "dead", "no dead events", {}};
-  return {Level::warning, "dead", counted(dead, "event") + " will not be tried again",
-          "waybill list --status dead --group-by reason,destination says why; then waybill retry, or waybill cancel"};
 }
 
 Finding progress_finding(IEventRepository& store) {
@@ -94,66 +86,69 @@ Finding route_finding(IEventRepository& store) {
           "give the relay a route for them; waybill list --status pending shows channel and topic"};
 }
 
-struct Check {
-  const char* name;
-  Finding (*look)(IEventRepository& store);
-};
-
-constexpr Check kChecks[] = {{"backlog", backlog_finding},
-                             {"dead", dead_finding},
-                             {"in-progress", progress_finding},
-                             {"clock-step", ahead_finding},
-                             {"routes", route_finding}};
-
-/// A check that can't run, or a store that can't be opened.
+/// Describes a check that can't run, or a store that can't be opened.
 Finding failure(const char* name, const StorageError& error, const Session& session) {
   const bool init_helps = std::string_view(error.what()).find("`waybill init`") != std::string_view::npos;
   return {Level::error, name, error.what(), init_helps ? command_for(session, "init") : std::string{}};
 }
 
-std::vector<Finding> examine(IEventRepository& store, const Session& session) {
+/// Collects the findings, and the worst level among those that count for the exit status.
+class Examination {
+ public:
+  Examination(IEventRepository& store, const Session& session, bool strict) : session_(session) {
+    using enum Problem::Kind;
+    guarded({"store"}, true, [&] {
+      for (Finding& finding : store.diagnose()) add(std::move(finding), true);
+    });
+    StoreCounts counts;
+    guarded({"backlog", "dead"}, true, [&] {
+      counts = count_store(store);
+      add(backlog_finding(counts), true);
+      add_problems(dead_problems(counts), "dead", {dead}, "no dead events", true);
+    });
+    guarded({"in-progress"}, true, [&] { add(progress_finding(store), true); });
+    guarded({"clock-step"}, true, [&] { add(ahead_finding(store), true); });
+    guarded({"routes"}, true, [&] { add(route_finding(store), true); });
+    guarded({"destination"}, strict, [&] {
+      const StoreHealth health = read_health(store, counts);
+      add_problems(health.problems, "destination", {down, paused}, "none is noted as down or paused", strict);
+      add_problems(health.problems, "relays", {no_relay, relay_lost},
+                   counted(health.relays, "relay") + " listed as running", strict);
+      add_problems(health.problems, "source", {source_failing, source_lagging}, "", strict);
+    });
+  }
+
   std::vector<Finding> findings;
-  const auto guarded = [&](const char* name, const auto& look) {
+  Level worst{Level::ok};
+
+ private:
+  void add(Finding finding, bool counts) {
+    if (counts) worst = std::max(worst, finding.level);
+    findings.push_back(std::move(finding));
+  }
+
+  /// A store that fails gives an error under each name, and the other checks go on.
+  void guarded(std::initializer_list<const char*> names, bool counts, const std::function<void()>& look) {
     try {
       look();
     } catch (const StorageError& error) {
-      findings.push_back(failure(name, error, session));
+      for (const char* name : names) add(failure(name, error, session_), counts);
     }
-  };
-  guarded("store", [&] { findings = store.diagnose(); });
-  for (const Check& check : kChecks) guarded(check.name, [&] { findings.push_back(check.look(store)); });
-  return findings;
-}
-
-Finding relays_finding(IEventRepository& store) {
-  std::size_t running = 0;
-  std::string lost;
-  for (const ListedRelay& relay : listed_relays(store)) {
-    if (relay.running)
-      ++running;
-    else
-      lost += (lost.empty() ? "" : ", ") + relay.owner;
   }
-  const std::string seen = counted(running, "relay") + " listed as running";
-  if (lost.empty()) return {Level::ok, "relays", seen, {}};
-  return {Level::warning, "relays", seen + "; gone without signing off: " + lost, "see its log, and start it again"};
-}
 
-std::vector<Finding> examine_delivery(IEventRepository& store, const Session& session) {
-  std::vector<Finding> findings;
-  try {
-    std::vector<RouteTrouble> troubles = route_troubles(store, session);
-    if constexpr (kWithSubscriptions)
-      add_subscription_troubles(server::count_subscriptions(store), store.now(), session, troubles);
-    for (const RouteTrouble& trouble : troubles)
-      findings.push_back({Level::warning, "destination", trouble.detail, trouble.advice});
-    if (findings.empty()) findings.push_back({Level::ok, "destination", "none is noted as down or paused", {}});
-    findings.push_back(relays_finding(store));
-  } catch (const StorageError& error) {
-    findings.push_back(failure("destination", error, session));
+  /// Adds a warning for each problem of these kinds, or else the text `if_none`, unless that is empty.
+  void add_problems(const std::vector<Problem>& problems, const char* name, std::initializer_list<Problem::Kind> kinds,
+                    const std::string& if_none, bool counts) {
+    const std::size_t before = findings.size();
+    for (const Problem& one : problems)
+      if (std::find(kinds.begin(), kinds.end(), one.kind) != kinds.end())
+        add({Level::warning, name, one.detail, advice_for(one, session_)},
+            counts && one.kind != Problem::Kind::no_relay);
+    if (findings.size() == before && !if_none.empty()) add({Level::ok, name, if_none, {}}, counts);
   }
-  return findings;
-}
+
+  const Session& session_;
+};
 
 void print_json(const std::vector<Finding>& findings) {
   for (const Finding& finding : findings)
@@ -185,22 +180,16 @@ int run_doctor(const Session& session, bool strict) {
     print_findings({failure("open", error, session)}, session);
     return kUnknown;
   }
-  std::vector<Finding> findings = examine(*store, session);
-  Level worst = Level::ok;
-  for (const Finding& finding : findings) worst = std::max(worst, finding.level);
-  for (Finding& finding : examine_delivery(*store, session)) {
-    if (strict) worst = std::max(worst, finding.level);
-    findings.push_back(std::move(finding));
-  }
-  print_findings(findings, session);
-  return static_cast<int>(worst);
+  const Examination examination(*store, session, strict);
+  print_findings(examination.findings, session);
+  return static_cast<int>(examination.worst);
 }
 
 }  // namespace
 
 Action define_doctor(CLI::App& app, Session& session) {
   const auto strict = std::make_shared<bool>(false);
-  app.add_flag("--strict", *strict, "destinations and relays count for the exit status too");
+  app.add_flag("--strict", *strict, "destinations, relays and sources count for the exit status too");
   app.footer(kDoctorExamples);
   return [strict, &session] { return run_doctor(session, *strict); };
 }

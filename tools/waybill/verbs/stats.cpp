@@ -7,7 +7,7 @@
 #include "config/arguments.hpp"
 #include "config/route_arguments.hpp"
 #include "output/daily.hpp"
-#include "output/store_counts.hpp"
+#include "output/health_report.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "subscriptions/report.hpp"
@@ -25,7 +25,8 @@ that nobody tries again by itself. Unroutable are unfinished events no route tak
 those of [[route]] in --config, else those of the relay that ran last on this store. Archived, purged, dropped,
 unroutable and the routes are of the whole store, whatever the filter. A route's destination and its last error are as
 that relay noted them last: within a second of a change. While a destination stays down its next try is an estimate.
-Subscriptions, where there are any, are of the whole store too.
+Subscriptions, where there are any, are of the whole store too. A destination is "up" only while a relay is seen. The
+last lines say what is stuck, and what to do about it.
 
 With --daily: events by the day they were created (UTC), as of the last `waybill rollup`, archived and purged ones
 included; --since and --until stand for whole days, the last one excluded unless it has begun.
@@ -45,11 +46,11 @@ struct StatsOptions {
   bool daily{false};
 };
 
-/// The routes to count by; what the last relay knows of their destinations comes with them.
+/// Returns the routes of --to or --config, with what the last relay has recorded of their destinations.
 std::vector<RouteState> routes_to_count(const StatsOptions& options, const Session& session, IEventQueries& store) {
-  const std::vector<RouteState> saved = saved_routes(store).value_or(std::vector<RouteState>{});
   std::vector<RouteState> chosen = states_of(chosen_routes(options.to, session));
-  if (chosen.empty()) return saved;
+  if (chosen.empty()) return chosen;
+  const std::vector<RouteState> saved = saved_routes(store).value_or(std::vector<RouteState>{});
   for (RouteState& route : chosen) {
     const auto known =
         std::find_if(saved.begin(), saved.end(), [&](const RouteState& s) { return s.name == route.name; });
@@ -59,36 +60,15 @@ std::vector<RouteState> routes_to_count(const StatsOptions& options, const Sessi
   return chosen;
 }
 
-StoreCounts ask(const StatsOptions& options, const Session& session) {
-  const auto repository = session.open(OpenMode::read_only);
-  const Timestamp now = repository->now();
-  StatsRequest request;
-  if (!options.type.empty()) request.event_type = options.type;
-  if (!options.topic.empty()) request.topic = options.topic;
-  if (!options.since.empty()) request.created_from = resolve_time(options.since, now);
-  if (!options.until.empty()) request.created_until = resolve_time(options.until, now);
-  log_writer_findings(*repository, session.log());  // rows without a status are in none of the counts
-  const Stats stats = repository->stats(request);
-  const std::vector<RouteState> routes = routes_to_count(options, session, *repository);
-  std::vector<ChannelBacklog> by_channel;
-  if (!routes.empty()) by_channel = repository->backlog_by_channel();
-  StoreCounts counts = count_store(stats, now, routes, by_channel);
-  if constexpr (kWithSubscriptions) counts.subscriptions = server::count_subscriptions(*repository);
-  counts.losses = read_losses(*repository);
-  return counts;
-}
-
-void print_routes(const StoreCounts& answer) {
-  if (answer.routes.empty()) return;
+void print_routes(const std::vector<DestinationHealth>& routes) {
+  if (routes.empty()) return;
   print_line("");
   const auto time = [](const std::optional<Timestamp>& at) { return at ? format_short(*at) : std::string{}; };
   Table table{{{"ROUTE"}, {"BACKLOG", 0, true}, {"DESTINATION", 80}, {"NEXT TRY", 0}, {"LAST ERROR", 0}, {"", 80}}};
-  for (std::size_t at = 0; at < answer.routes.size(); ++at) {
-    const RouteState& route = answer.routes[at];
-    const DestinationState& state = route.destination;
-    const std::string health = state.down_since ? "down since " + time(state.down_since) : "up";
-    table.add({route.name, std::to_string(answer.by_route[at]), route.paused ? pause_text(*route.paused) : health,
-               time(state.next_try), time(state.last_error_time), state.last_error});
+  for (const DestinationHealth& route : routes) {
+    const DestinationState& state = route.state;
+    table.add({route.name, std::to_string(route.backlog), status_text(route), time(state.next_try),
+               time(state.last_error_time), state.last_error});
     for (const PausedEndpoint& one : state.endpoints)
       table.add({"  " + one.name, "", "paused since " + time(one.since), time(one.next_try), "", one.error});
     if (state.endpoints_paused > state.endpoints.size())
@@ -98,33 +78,57 @@ void print_routes(const StoreCounts& answer) {
   table.print();
 }
 
-void print_table(const StoreCounts& answer) {
+void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unroutable) {
+  const Stats& stats = counts.stats;
   Table table{{{"", 0}, {"EVENTS", 0, true}, {"", 0}}};
   const auto row = [&table](std::string_view name, std::uint64_t count, std::string remark = {}) {
     table.add({std::string{name}, std::to_string(count), std::move(remark)});
   };
   for (const Status status : kAllStatuses) {
     std::string remark;
-    if (status == Status::pending && answer.oldest_pending)
-      remark = "oldest " + format_age(*answer.oldest_pending) + " ago";
-    if (status == Status::failed && answer.stats.dead > 0) remark = std::to_string(answer.stats.dead) + " of them dead";
-    row(to_string(status), answer.stats.of(status), remark);
+    if (status == Status::pending && stats.oldest_pending)
+      remark = "oldest " + format_age(age_of(*stats.oldest_pending, counts.time)) + " ago";
+    if (status == Status::failed && stats.dead > 0) remark = std::to_string(stats.dead) + " of them dead";
+    row(to_string(status), stats.of(status), remark);
   }
-  row("backlog", answer.backlog);
-  if (!answer.routes.empty())
-    row("unroutable", answer.by_route.back(), answer.by_route.back() > 0 ? "no route takes them" : "");
+  row("backlog", backlog_of(stats));
+  if (unroutable)
+    row("unroutable", *unroutable, *unroutable > 0 ? "no route takes them" : "");
   else
-    table.add({"unroutable", "?", "no relay has run yet; --to says the routes"});
-  row("archived", answer.stats.archived);
-  row("purged", answer.stats.purged);
-  row("dropped", answer.stats.dropped, answer.stats.dropped > 0 ? "undelivered, the buffer was full" : "");
+    table.add({"unroutable", "?", "no relay has run yet; name the routes with --to"});
+  row("archived", stats.archived);
+  row("purged", stats.purged);
+  row("dropped", stats.dropped, stats.dropped > 0 ? "undelivered, the buffer was full" : "");
   table.print();
-  print_routes(answer);
-  if constexpr (kWithSubscriptions) print_subscription_counts(answer.subscriptions, answer.time);
-  if (!answer.losses.empty()) print_line("");
-  for (const SourceLosses& one : answer.losses)
+}
+
+void print_stats(const StatsOptions& options, const Session& session) {
+  const auto store = session.open(OpenMode::read_only);
+  const Timestamp now = store->now();
+  StatsRequest request;
+  if (!options.type.empty()) request.event_type = options.type;
+  if (!options.topic.empty()) request.topic = options.topic;
+  if (!options.since.empty()) request.created_from = resolve_time(options.since, now);
+  if (!options.until.empty()) request.created_until = resolve_time(options.until, now);
+  log_writer_findings(*store, session.log());  // Rows without a status are in none of the counts.
+  const StoreCounts counts = count_store(*store, request);
+  const StoreHealth health = read_health(*store, counts, routes_to_count(options, session, *store));
+  const std::vector<SourceLosses> losses = read_losses(*store);
+  if (session.common.json) {
+    print_json_line(stats_json(counts, health, losses).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+    return;
+  }
+  print_events(counts, health.unroutable);
+  print_routes(health.routes);
+  if constexpr (kWithSubscriptions) print_subscription_counts(counts, health);
+  if (!losses.empty() || !health.problems.empty()) print_line("");
+  for (const SourceLosses& one : losses)
     print_line(printable_line(one.source + ": " + loss_in_words(one.messages, one.uncounted) + ", last at " +
                               format_short(one.last_time) + ": " + one.last_reason));
+  for (const Problem& problem : health.problems) {
+    print_line(safe_text(problem.detail));
+    print_line("  -> " + safe_text(advice_for(problem, session)));
+  }
 }
 
 void print_daily(const StatsOptions& options, const Session& session) {
@@ -152,14 +156,7 @@ Action define_stats(CLI::App& app, Session& session) {
   app.add_flag("--daily", options->daily, "by day, as of the last rollup");
   app.footer(kStatsExamples);
   return [options, &session] {
-    if (options->daily) {
-      print_daily(*options, session);
-      return static_cast<int>(kDone);
-    }
-    const StoreCounts answer = ask(*options, session);
-    session.common.json
-        ? print_json_line(to_json(answer).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace))
-        : print_table(answer);
+    options->daily ? print_daily(*options, session) : print_stats(*options, session);
     return static_cast<int>(kDone);
   };
 }

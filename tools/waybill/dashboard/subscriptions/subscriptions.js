@@ -3,9 +3,8 @@
 import { ask, session } from "./api.js";
 import { h } from "./dom.js";
 import { toAddress } from "./filter.js";
-import { duration, lasting, relative } from "./format.js";
-import { pauseState } from "./routes.js";
-import { badge } from "./status.js";
+import { duration, relative } from "./format.js";
+import { destinationState } from "./routes.js";
 import { subscriptionActions } from "./subscription_actions.js";
 import { editSubscription, kWants } from "./subscription_form.js";
 import { liveTable } from "./table.js";
@@ -14,7 +13,7 @@ import { count, t } from "./texts.js";
 /**
  * @typedef {{waiting: number, retrying: number, dead: number, oldest_age_s: ?number, delivered: number,
  *   expired: number, lost: number, down_since: ?string, last_error: ?string, last_error_time: ?string}} Figures
- * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures,
+ * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures, status?: string,
  *   paused: ?import("./routes.js").Pause} & Record<string, unknown>} Subscription
  * @typedef {(text: string) => void} Done
  */
@@ -31,13 +30,12 @@ function wanted(/** @type {Subscription} */ subscription) {
   return lines.length > 0 ? lines : t("all_wanted");
 }
 
-function state(/** @type {Subscription} */ { paused, figures }) {
-  if (paused && !paused.down_since) return pauseState(paused);
-  if (!figures) return "–";
-  const { down_since, last_error, last_error_time } = figures;
+function state(/** @type {Subscription} */ { paused, figures, status }) {
+  if (!figures && !paused) return "–";
+  const since = figures?.down_since ?? null;
   return [
-    ...(paused ? pauseState(paused) : [badge(down_since ? "down" : "up"), " ", down_since && lasting(down_since)]),
-    last_error_time && note(relative(last_error_time), ": ", last_error),
+    ...destinationState({ status: since ? "down" : status === "no_relay" ? status : "up", paused, since }),
+    figures?.last_error_time && note(relative(figures.last_error_time), ": ", figures.last_error),
   ];
 }
 
@@ -65,7 +63,7 @@ const kColumns = [
     "wrap",
     ({ name, to, configured }) => [
       h("b", {}, name),
-      h("div", { class: "code faint" }, to),
+      to && h("div", { class: "code faint" }, to),
       configured && note(t("configured")),
     ],
   ],
@@ -91,6 +89,13 @@ const kColumns = [
   ],
 ];
 
+/** Makes the table for the first page, whose statistics do not say what each subscription wants. */
+export const subscriptionsTable = () =>
+  liveTable(
+    "subscriptions",
+    kColumns.filter(([name]) => name !== "wants"),
+  );
+
 /** @param {Done} done */
 export function subscriptionsView(done) {
   /** @type {string[]} */
@@ -104,12 +109,15 @@ export function subscriptionsView(done) {
     title: t("subscriptions"),
     titleKind: "heard",
     element: h("div", {}, h("div", { class: "buttons bar" }, session.manages && add), table.element),
-    /** @type {(stats: unknown, signal: AbortSignal) => Promise<void>} */
+    /** @type {(stats: {subscriptions?: Subscription[]}, signal: AbortSignal) => Promise<void>} */
     async refresh(stats, signal) {
       const answer = await ask("subscriptions", { signal });
       allowed = answer.allow_destination ?? [];
       add.disabled = false;
-      table.set(answer.subscriptions);
+      const statuses = new Map(stats.subscriptions?.map(({ name, status }) => [name, status]));
+      /** @type {Subscription[]} */
+      const all = answer.subscriptions;
+      table.set(all.map((one) => ({ ...one, status: statuses.get(one.name) })));
     },
   };
 }

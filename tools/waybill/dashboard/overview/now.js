@@ -5,15 +5,23 @@ import { dayChart, minuteChart } from "./charts.js";
 import { h, setText } from "./dom.js";
 import { clockTime, duration, serverTime, zoned } from "./format.js";
 import { askHistory, historyCharts } from "./history.js";
+import { amount, problemList } from "./problems.js";
 import { routesTable, waitingFor } from "./routes.js";
 import { badge, kStatuses } from "./status.js";
-import { section } from "./table.js";
+import { subscriptionsTable } from "./subscriptions.js";
+import { liveList, section } from "./table.js";
 import { count, t } from "./texts.js";
 
 const kTrend = 60_000; // ms that the backlog's trend is taken over
 const kMinutes = 10_000; // ms between two looks at the timeline
 const kDays = 60_000;
 const kOldCount = 10; // s; older numbers say how old they are
+
+/** Adds up a number over all subscriptions. */
+const ofSubscriptions = ({ subscriptions = [] }, read) =>
+  subscriptions.reduce((sum, { figures }) => sum + read(figures), 0);
+
+const waitingDeliveries = (stats) => ofSubscriptions(stats, (one) => one.waiting + one.retrying);
 
 /** One number with its name above and a remark below. */
 function figure(name, link) {
@@ -40,7 +48,8 @@ class Trend {
 
   add(stats) {
     const time = Date.parse(stats.counted_at);
-    if (this.samples.at(-1)?.time !== time) this.samples.push({ time, backlog: stats.backlog });
+    const backlog = stats.backlog + waitingDeliveries(stats);
+    if (this.samples.at(-1)?.time !== time) this.samples.push({ time, backlog });
     while (this.samples.length > 2 && time - this.samples[0].time > kTrend) this.samples.shift();
   }
 
@@ -74,41 +83,42 @@ function accounts() {
 }
 
 /** What brokers could no longer give to `waybill consume`; hidden while there is nothing. */
-function sourceLosses() {
-  const list = h("ul", {});
-  const element = section("source_losses", list);
-  let shown;
-  const line = (one) => {
+const sourceLosses = () =>
+  liveList("source_losses", (one) => {
     const lost = t(one.messages > 0 ? "messages_lost" : "maybe_lost", { n: one.messages });
     return h("li", {}, `${one.source}: ${lost}. ${zoned(one.last_time)}: ${one.last_reason}`);
-  };
-  const set = (losses = []) => {
-    element.hidden = losses.length === 0;
-    if (JSON.stringify(losses) !== shown) list.replaceChildren(...losses.map(line));
-    shown = JSON.stringify(losses);
-  };
-  set();
-  return { element, set };
-}
+  });
 
+/** A delivery to a subscription counts as an event does. */
 function setFigures(figures, stats, trend) {
   const old = (serverTime() - Date.parse(stats.counted_at)) / 1000;
   const remark = old > kOldCount ? t("as_of", { time: clockTime(stats.counted_at) }) : trend.text();
-  figures.backlog.set(count(stats.backlog), remark);
-  const age = stats.oldest_pending_age_s;
-  figures.oldest.set(age === null ? "–" : duration(age), age === null ? t("nothing_waits") : "");
-  figures.dead.set(count(stats.dead), stats.dead > 0 ? t("dead_wait") : "", stats.dead > 0 ? "bad" : "");
+  const waiting = waitingDeliveries(stats);
+  const parts = [waiting > 0 && amount(stats.backlog, waiting), remark];
+  figures.backlog.set(count(stats.backlog + waiting), parts.filter(Boolean).join("; "));
+  const ages = [stats.oldest_pending_age_s, ...(stats.subscriptions ?? []).map((one) => one.figures.oldest_age_s)];
+  const age = Math.max(...ages.map((one) => one ?? -1));
+  figures.oldest.set(age < 0 ? "–" : duration(age), age < 0 ? t("nothing_waits") : "");
+  const deliveries = ofSubscriptions(stats, (one) => one.dead);
+  const dead = stats.dead + deliveries;
+  const whose = deliveries > 0 ? amount(stats.dead, deliveries) : t("dead_wait");
+  figures.dead.set(count(dead), dead > 0 ? whose : "", dead > 0 ? "bad" : "");
+  figures.dead.element.querySelector("a").href = stats.dead === 0 && dead > 0 ? "#/subscriptions" : "#/dead";
   const isUnknown = stats.unroutable === null;
   const lost = stats.unroutable > 0;
-  const why = isUnknown ? t("no_relay") : lost ? t("no_route") : "";
+  const why = isUnknown ? t("no_relay_yet") : lost ? t("no_route") : "";
   figures.unroutable.set(isUnknown ? "?" : count(stats.unroutable), why, lost ? "warning" : "");
 }
 
-function setRates(figures, points) {
-  // The last point's minute is not over.
-  const minute = points.at(-2);
+function setRates(figures, minute, stats) {
   for (const name of ["accepted", "delivered"])
     figures[name].set(minute ? count(minute[name]) : "–", t(minute ? "per_minute" : "no_minute_yet"));
+  if (!stats.subscriptions) return;
+  // The route `subscriptions:` finishes events without delivering them, so its rate would mislead.
+  const n = ofSubscriptions(stats, (one) => one.delivered);
+  if (!minute || stats.routes.every(({ route }) => route.endsWith("=subscriptions:")))
+    figures.delivered.set(count(n), t("delivered_in_all"));
+  else figures.delivered.set(count(minute.delivered), t("also_delivered", { n }));
 }
 
 /** Of the time before a server counted, the relays know what they delivered. */
@@ -162,6 +172,19 @@ function timeCharts(range, useMinutes) {
   };
 }
 
+/** Makes the subscriptions' table and a remark on the charts. Both are hidden in a store without subscriptions. */
+function subscriptionParts() {
+  const table = subscriptionsTable();
+  const element = section("subscriptions", table.element);
+  const remark = h("p", { class: "faint" }, t("handed_over"));
+  const set = (all = []) => {
+    table.set(all);
+    element.hidden = remark.hidden = all.length === 0;
+  };
+  set();
+  return { element, remark, set };
+}
+
 export function nowView({ range }, done) {
   const figures = {
     backlog: figure("backlog", "#/events?status=waiting"),
@@ -174,19 +197,25 @@ export function nowView({ range }, done) {
   const routes = routesTable(done);
   const losses = sourceLosses();
   const places = accounts();
-  const charts = timeCharts(range, (points) => setRates(figures, points));
+  const problems = problemList();
+  const subscriptions = subscriptionParts();
+  let minute; // It is the last full one; the last point's minute is not over.
+  const charts = timeCharts(range, (points) => (minute = points.at(-2)));
   const trend = new Trend();
   const element = h(
     "div",
     {},
+    problems.element,
     h(
       "dl",
       { class: "figures" },
       Object.values(figures).map((one) => one.element),
     ),
     section("routes", routes.element),
+    subscriptions.element,
     losses.element,
     charts.elements,
+    subscriptions.remark,
     section("all_events", places.element),
   );
   return {
@@ -196,10 +225,13 @@ export function nowView({ range }, done) {
     async refresh(stats, signal) {
       trend.add(stats);
       setFigures(figures, stats, trend);
+      problems.set(stats.problems);
       routes.set(stats.routes);
+      subscriptions.set(stats.subscriptions);
       losses.set(stats.source_losses);
       places.set(stats);
       await charts.refresh(signal);
+      setRates(figures, minute, stats);
     },
     close: charts.close,
   };

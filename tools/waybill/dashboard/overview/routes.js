@@ -12,8 +12,8 @@ import { count, t } from "./texts.js";
 
 /**
  * @typedef {{since: string, by: string, reason: string, down_since?: string}} Pause
- * @typedef {{route: string, pattern: string, backlog: number, destination: string, since: ?string, next_try: ?string,
- *   last_error: ?string, last_error_time: ?string, advice: ?string, endpoints_paused?: number,
+ * @typedef {{route: string, pattern: string, backlog: number, status: string, destination: string, since: ?string,
+ *   next_try: ?string, last_error: ?string, last_error_time: ?string, advice: ?string, endpoints_paused?: number,
  *   paused: ?Pause}} Route
  * @typedef {(text: string) => void} Done
  */
@@ -26,18 +26,19 @@ const link = (href, text) => h("a", { href, "data-key": href }, text);
 
 const note = (/** @type {unknown[]} */ ...children) => h("div", { class: "faint" }, children);
 
-/** Of a route or a subscription. A pause with `down_since` is Waybill's own, and ends by itself. */
-export function pauseState(/** @type {Pause} */ { since, by, reason, down_since }) {
-  const why = down_since
-    ? [h("div", {}, badge("down"), " ", lasting(down_since)), note(t("paused_while_down"))]
-    : [note([by, reason].filter(Boolean).join(": "))];
-  return [badge("paused"), " ", lasting(since), ...why];
-}
-
-function state(/** @type {Route} */ { paused, destination, since, next_try, endpoints_paused }) {
-  if (paused) return pauseState(paused);
+/**
+ * Shows the status of a route or a subscription. A pause with `down_since` is Waybill's own, and ends by itself.
+ * @param {{status: string, paused: ?Pause, since: ?string, next_try?: ?string, endpoints_paused?: number}} destination
+ */
+export function destinationState({ status, paused, since, next_try, endpoints_paused }) {
+  if (paused) {
+    const why = paused.down_since
+      ? [h("div", {}, badge("down"), " ", lasting(paused.down_since)), note(t("paused_while_down"))]
+      : [note([paused.by, paused.reason].filter(Boolean).join(": "))];
+    return [badge("paused"), " ", lasting(paused.since), ...why];
+  }
   return [
-    badge(destination),
+    badge(status),
     " ",
     since && lasting(since),
     next_try && note(t("next_try"), " ", relative(next_try)),
@@ -87,7 +88,7 @@ export function routesTable(done) {
     ["route", "code wrap", ({ route, pattern }) => link(toAddress("events", { route: pattern }), route)],
     ["backlog", "number", ({ backlog, pattern }) => link(waitingFor(pattern), count(backlog))],
     ["failures", "", ({ pattern }) => link(toAddress("failed", { route: pattern }), t("show"))],
-    ["destination", "state", state],
+    ["destination", "state", destinationState],
     ["last_error", "wrap", lastError],
   ];
   if (session.role === "operate") columns.push(["actions", "actions", (route) => controls(route, done)]);

@@ -3,14 +3,15 @@
 import { ask, session } from "./api.js";
 import { h } from "./dom.js";
 import { alike } from "./filter.js";
-import { duration, relative } from "./format.js";
+import { duration, lasting, relative } from "./format.js";
 import { badge } from "./status.js";
 import { liveTable, section } from "./table.js";
 import { count, t } from "./texts.js";
 
 /**
  * @typedef {{owner: string, version: string, state: string, started: string, seen: string, lease_s: number,
- *   workers: number, leases: number, routes: {pattern: string}[]}} Relay
+ *   workers: number, leases: number, routes: {pattern: string}[], sources: Source[]}} Relay
+ * @typedef {{source: string, trouble: string, lag: ?number, behind_since: ?string}} Source
  * @typedef {{owner: string, events: number, expired: number, since: ?string, until: ?string}} Lease
  */
 
@@ -31,6 +32,25 @@ const kRelayColumns = [
   ["seen", "number", (one) => relative(one.seen)],
 ];
 
+/** What a lost relay last recorded about its source is out of date. */
+function sourceState(/** @type {Source & {relay: Relay}} */ { relay, trouble, behind_since }) {
+  if (relay.state !== "running") return badge(relay.state);
+  return [
+    badge(trouble ? "failing" : behind_since ? "lagging" : "up"),
+    " ",
+    behind_since && lasting(behind_since),
+    trouble && h("div", { class: "faint" }, trouble),
+  ];
+}
+
+/** @type {[string, string, (source: Source & {relay: Relay}) => unknown][]} */
+const kSourceColumns = [
+  ["event_source", "code wrap", (one) => one.source],
+  ["relay", "code wrap", (one) => one.relay.owner],
+  ["status", "wrap", sourceState],
+  ["lag", "number", (one) => (one.lag === null ? "–" : count(one.lag))],
+];
+
 /** @type {[string, string, (lease: Lease) => unknown][]} */
 const kLeaseColumns = [
   ["locked_by", "code wrap", (one) => one.owner || "–"],
@@ -42,16 +62,24 @@ const kLeaseColumns = [
 
 export function relaysView() {
   const relays = liveTable("relays", kRelayColumns, t("no_relays"));
+  const sources = liveTable("sources", kSourceColumns);
+  const sourcesPart = section("sources", sources.element);
+  sourcesPart.hidden = true;
   const leases = liveTable("leases", kLeaseColumns, t("no_leases"));
   const more = h("p", { class: "faint", hidden: true }, t("more_leases"));
   return {
     title: t("relays"),
     titleKind: "heard",
-    element: h("div", {}, section("at_work", relays.element), section("leases", leases.element, more)),
+    element: h("div", {}, section("at_work", relays.element), sourcesPart, section("leases", leases.element, more)),
     /** @type {(stats: unknown, signal: AbortSignal) => Promise<void>} */
     async refresh(stats, signal) {
       const answer = await ask("relays", { signal });
       relays.set(answer.relays);
+      /** @type {Relay[]} */
+      const listed = answer.relays;
+      const all = listed.flatMap((relay) => relay.sources.map((one) => ({ ...one, relay })));
+      sources.set(all);
+      sourcesPart.hidden = all.length === 0;
       leases.set(answer.leases);
       more.hidden = !answer.more_leases;
     },

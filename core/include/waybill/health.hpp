@@ -1,0 +1,109 @@
+#pragma once
+// How a store's routes and subscriptions are doing, and what is stuck. `waybill stats`, `check`, `doctor` and the
+// dashboard all show this. It is read from what relays have recorded, so no destination is contacted.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/detail/route_state.hpp"
+#include "waybill/subscription.hpp"
+
+namespace waybill {
+
+/// Holds the numbers that take long to count in a large store, so that a caller may count them less often.
+struct StoreCounts {
+  Timestamp time{};  ///< They were counted at this time of the store's clock.
+  Stats stats{};
+  Backlog backlog{};
+  std::vector<ChannelBacklog> by_channel{};
+  std::vector<SubscriptionStats> subscriptions{};
+};
+
+/// Counts a store. `request` narrows StoreCounts::stats only. Throws StorageError.
+[[nodiscard]] StoreCounts count_store(IEventRepository& store, const StatsRequest& request = {});
+/// Returns whether the store has subscriptions that its account may read. An account for monitoring may have been
+/// granted the events alone. Throws StorageError.
+[[nodiscard]] bool has_readable_subscriptions(IEventRepository& store);
+
+/// Describes a route or a subscription.
+struct DestinationHealth {
+  /// The last one that applies is the destination's status.
+  enum class Status {
+    up,
+    /// No relay is seen that would deliver to it. A RelayService is seen while it runs. A relay on a device, a short
+    /// drain and a RelayRunner are seen only while they hold leases or work through a backlog.
+    no_relay,
+    down,
+    paused,  ///< An operator has paused it, or Waybill has because of `pause_after`.
+  };
+  bool is_subscription{false};
+  std::string name{};  ///< It is the subscription's name, or the route's pattern and redacted URL.
+  std::string key{};   ///< It is the subscription's name or the route's pattern, by which it is paused and resumed.
+  Status status{Status::up};
+  std::uint64_t backlog{0};  ///< It counts the unfinished events or deliveries, without the dead ones.
+  DestinationState state{};
+  std::optional<RoutePause> paused{};
+};
+/// Returns the enumerator's name.
+[[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;
+/// Returns a text like `up`, `no relay seen` or `down since 2026-11-30 17:38:00`.
+[[nodiscard]] std::string status_text(const DestinationHealth& destination);
+/// Describes a subscription by its statistics alone. They do not tell who runs, so the status is never `no_relay`.
+[[nodiscard]] DestinationHealth destination_of(const SubscriptionStats& one);
+
+/// Describes one reason why events do not move.
+struct Problem {
+  enum class Kind {
+    no_relay,        ///< Events are due, and no relay is seen that would deliver them.
+    relay_lost,      ///< A relay has ended without signing off, and no other has started since.
+    down,            ///< A destination or some of its endpoints are down, whether or not Waybill has paused it.
+    paused,          ///< An operator has paused a destination.
+    dead,            ///< Events, or the deliveries of one subscription, are not tried again by themselves.
+    source_failing,  ///< A source takes nothing, or nothing from a part of its messages.
+    source_lagging,  ///< A source has not caught up for a minute or more.
+  };
+  Kind kind{Kind::down};
+  std::string name{};  ///< It names the destination, relay or source. It is empty if the whole store is meant.
+  std::optional<DestinationHealth> destination{};
+  std::optional<Timestamp> since{};  ///< It is not set when the beginning is unknown.
+  std::uint64_t events{0};           ///< So many events wait or are dead. For a source, they wait at the broker.
+  std::uint64_t deliveries{0};       ///< So many deliveries to subscriptions wait or are dead.
+  std::string reason{};              ///< It is the last error, or the reason given for a pause.
+  std::string detail{};              ///< It says all of the above in one English sentence.
+};
+/// Returns the enumerator's name.
+[[nodiscard]] std::string_view to_string(Problem::Kind kind) noexcept;
+
+/// Describes a store as a whole.
+struct StoreHealth {
+  std::vector<DestinationHealth> routes{};         ///< It is empty if no relay has run yet.
+  std::vector<DestinationHealth> subscriptions{};  ///< They are in the order of StoreCounts::subscriptions.
+  std::optional<std::uint64_t> unroutable{};       ///< No route takes so many events. It is not set without routes.
+  std::size_t relays{0};                           ///< So many are listed as running.
+  std::vector<Problem> problems{};                 ///< It is empty if nothing is stuck.
+};
+
+/// Reads the present state of destinations, relays and sources, which costs little in a store of any size. `routes`
+/// replaces the routes that the relays have recorded, unless it is empty. Throws StorageError.
+[[nodiscard]] StoreHealth read_health(IEventRepository& store, const StoreCounts& counts,
+                                      std::vector<RouteState> routes = {});
+
+/// Returns the problems of the kind `dead`, which read_health() includes. They follow from the counts alone.
+[[nodiscard]] std::vector<Problem> dead_problems(const StoreCounts& counts);
+
+/// Adds up a store's events and the deliveries of its subscriptions.
+struct StoreTotals {
+  std::uint64_t backlog{0};
+  std::uint64_t dead{0};
+  std::optional<Timestamp> oldest{};  ///< The oldest of the backlog has waited since then.
+  std::string oldest_of{};            ///< It names the subscription that the oldest waits for, if it is a delivery.
+};
+[[nodiscard]] StoreTotals totals_of(const StoreCounts& counts);
+
+/// Returns what usually mends a destination that has failed with this error.
+[[nodiscard]] std::string_view cure_for(std::string_view error);
+
+}  // namespace waybill

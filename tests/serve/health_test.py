@@ -1,0 +1,67 @@
+"""What `stats`, `check` and `doctor` say is stuck, for routes and subscriptions alike."""
+
+import json
+import unittest
+
+from server import WAYBILL
+from world import World, event, eventually
+
+
+class Health(unittest.TestCase):
+    def setUp(self):
+        self.world = World()
+        self.addCleanup(self.world.close)
+
+    def say(self, *words, **more):
+        return self.world.waybill(*words, **more).stdout
+
+    def kinds(self):
+        return [problem["kind"] for problem in self.world.stats().get("problems", [])]
+
+    def statuses(self, of="routes"):
+        return [one["status"] for one in self.world.stats()[of]]
+
+    def test_between_two_drains_no_relay_is_seen_and_no_exit_status_changes(self):
+        self.world.put([event(1)])
+        self.say("relay", "--drain", "--to", "stdout:")
+        self.assertEqual((self.statuses(), self.kinds()), (["no_relay"], []))
+        self.world.put([event(2, next_retry_time="2099-01-01T00:00:00Z")])
+        self.assertEqual(self.kinds(), [])
+        self.world.put([event(3)])
+        self.assertEqual(self.world.stats()["routes"][0]["destination"], "up")
+        for words in (["stats"], ["check"], ["doctor", "--strict"]):
+            self.assertIn("no relay is seen for the backlog of 2 events", self.say(*words))
+
+    def test_a_device_is_seen_by_its_lease(self):
+        self.world.put([event(1)])
+        (self.world.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
+        relay = self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db?profile=device", "--lease", "10m",
+                                 "--to", "exec:sh hang?timeout=5m")
+        self.addCleanup(relay.kill)
+        eventually((self.world.folder / "taken").exists)
+        self.assertEqual((self.statuses(), self.kinds()), (["up"], []))
+
+    def test_the_lease_of_a_killed_relay_does_not_hide_that_none_runs(self):
+        self.world.put([event(1)])
+        (self.world.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
+        relay = self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db", "--lease", "10m",
+                                 "--to", "exec:sh hang?timeout=5m")
+        eventually((self.world.folder / "taken").exists)
+        relay.kill()
+        relay.wait()
+        self.assertEqual((self.statuses(), self.kinds()), (["no_relay"], ["no_relay", "relay_lost"]))
+        self.assertIn("no_relay", json.loads(self.say("check", "--json")))
+
+    def test_doctor_counts_dead_deliveries_as_dead_events(self):
+        to = "exec:false?other=reject"
+        self.say("subscriptions", "add", "crm", "--to", to)
+        self.world.put([event(1), event(2)])
+        self.say("relay", "--drain", "--allow-destination", to)
+        self.assertEqual(self.statuses("subscriptions"), ["no_relay"])
+        told = r"(?s)2 deliveries to subscription crm will not be tried again.*--subscription crm`"
+        self.assertRegex(self.say("doctor", status=1), told)
+        self.assertRegex(self.say("stats"), told)
+
+
+if __name__ == "__main__":
+    unittest.main()
