@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { close, event, folder, inspect, open, picture, run, see, Server } from "./world.mjs";
 
-const kDestinations = { gone: "exec:./missing", held: "exec:true", bad: "exec:false?other=reject", good: "exec:cat" };
+const kDestinations = { gone: "exec:./missing", held: "exec:true", bad: "exec:false?other=reject", good: "exec:true" };
 const kAll = Object.entries(kDestinations);
 
 /** Returns a broker's address at which every connection is closed at once. */
@@ -40,7 +40,8 @@ async function stuck(context, kind) {
   waybill([...(isRoute ? ["pause", ...routes] : ["subscriptions", "pause"]), "--reason", "moving house", "held"]);
   const topics = ["gone", "held", "bad", "bad", "good"];
   waybill(["put"], topics.map((topic, at) => JSON.stringify(event(at, { topic })) + "\n").join(""));
-  const relay = start(["relay", ...(isRoute ? routes : kAll.flatMap(([, to]) => ["--allow-destination", to]))]);
+  const allowed = kAll.flatMap(([, to]) => ["--allow-destination", to.split("?")[0]]);
+  const relay = start(["relay", ...(isRoute ? routes : allowed)]);
   start(["consume", await failingBroker(context)]);
   const server = new Server(store);
   await server.start();

@@ -53,10 +53,9 @@ class Health(unittest.TestCase):
         self.assertIn("no_relay", json.loads(self.say("check", "--json")))
 
     def test_doctor_counts_dead_deliveries_as_dead_events(self):
-        to = "exec:false?other=reject"
-        self.say("subscriptions", "add", "crm", "--to", to)
+        self.say("subscriptions", "add", "crm", "--to", "exec:false?other=reject")
         self.world.put([event(1), event(2)])
-        self.say("relay", "--drain", "--allow-destination", to)
+        self.say("relay", "--drain", "--allow-destination", "exec:false")
         self.assertEqual(self.statuses("subscriptions"), ["no_relay"])
         told = r"(?s)2 deliveries to subscription crm will not be tried again.*--subscription crm`"
         self.assertRegex(self.say("doctor", status=1), told)

@@ -18,7 +18,7 @@ export const amount = (/** @type {number} */ events, /** @type {number} */ deliv
     .join(t("and"));
 
 /** Returns the address of the page that tells more. */
-function pageOf(/** @type {Problem} */ { kind, pattern, subscription }) {
+function pageOf(/** @type {Problem} */ { kind, pattern, subscription = "" }) {
   if (kind === "dead") return toAddress("dead", { subscription });
   if (subscription) return "#/subscriptions";
   return pattern ? toAddress("events", { route: pattern, status: "waiting" }) : "#/relays";
