@@ -6,6 +6,8 @@ import unittest
 from server import WAYBILL
 from world import World, event, eventually
 
+HANG = "exec:sh hang?timeout=5m"
+
 
 class Health(unittest.TestCase):
     def setUp(self):
@@ -32,24 +34,26 @@ class Health(unittest.TestCase):
         for words in (["stats"], ["check"], ["doctor", "--strict"]):
             self.assertIn("no relay is seen for the backlog of 2 events", self.say(*words))
 
-    def test_a_device_is_seen_by_its_lease(self):
+    def relay_that_hangs(self, *words, store="sqlite:events.db"):
         self.world.put([event(1)])
         (self.world.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
-        relay = self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db?profile=device", "--lease", "10m",
-                                 "--to", "exec:sh hang?timeout=5m")
+        relay = self.world.start(WAYBILL, "relay", "--store", store, "--lease", "10m", *words)
         self.addCleanup(relay.kill)
         eventually((self.world.folder / "taken").exists)
+        return relay
+
+    def test_a_device_is_seen_by_its_lease(self):
+        self.relay_that_hangs("--to", HANG, store="sqlite:events.db?profile=device")
         self.assertEqual((self.statuses(), self.kinds()), (["up"], []))
 
-    def test_the_lease_of_a_killed_relay_does_not_hide_that_none_runs(self):
-        self.world.put([event(1)])
-        (self.world.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
-        relay = self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db", "--lease", "10m",
-                                 "--to", "exec:sh hang?timeout=5m")
-        eventually((self.world.folder / "taken").exists)
+    def test_the_leases_of_a_killed_relay_do_not_hide_that_none_runs(self):
+        self.say("subscriptions", "add", "crm", "--to", HANG)
+        relay = self.relay_that_hangs("--to", HANG, "--allow-destination", "exec:sh hang")
+        eventually(lambda: self.world.stats()["by_status"]["pending"] == 0)
         relay.kill()
         relay.wait()
-        self.assertEqual((self.statuses(), self.kinds()), (["no_relay"], ["no_relay", "relay_lost"]))
+        self.assertEqual(self.statuses() + self.statuses("subscriptions"), ["no_relay"] * 2)
+        self.assertEqual(self.kinds(), ["no_relay", "relay_lost"])
         self.assertIn("no_relay", json.loads(self.say("check", "--json")))
 
     def test_doctor_counts_dead_deliveries_as_dead_events(self):

@@ -74,10 +74,10 @@ class UnlistedRelays {
     return store_.query(filter, {most, false, {}, false});
   }
 
-  /// Each of a relay's workers adds a slash and its number to the relay's name.
+  /// A worker's name is its relay's, followed by a slash for a route and by a colon for subscriptions.
   [[nodiscard]] bool is_unlisted(const std::string& owner) const {
     return std::none_of(listed_.begin(), listed_.end(), [&](const ListedRelay& relay) {
-      return owner == relay.owner || owner.starts_with(relay.owner + '/');
+      return owner == relay.owner || owner.starts_with(relay.owner + '/') || owner.starts_with(relay.owner + ':');
     });
   }
 

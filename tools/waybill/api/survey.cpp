@@ -1,4 +1,4 @@
-// Questions about many events at once: why they fail, and what one may search them for.
+// These endpoints summarize many events: they group failures by cause, and suggest values for a search.
 
 #include <algorithm>
 #include <array>
@@ -13,8 +13,8 @@
 namespace waybill::cli::api {
 namespace {
 
-constexpr std::size_t kSuggestedFrom = 10'000;  // the newest events
-constexpr std::size_t kMostTallied = 1000;      // values of a field
+constexpr std::size_t kSuggestedFrom = 10'000;  // Suggestions come from so many of the newest events.
+constexpr std::size_t kMostTallied = 1000;      // Further values of a field are not counted.
 constexpr std::size_t kMostSuggested = 200;
 
 HttpResponse survey_response(const nlohmann::ordered_json& body) {

@@ -18,7 +18,7 @@ export function openDialog(title, content, go, work) {
   const trouble = h("p", { class: "bad wrap", role: "alert" });
   const fail = (/** @type {Error} */ error) => {
     setText(trouble, troubleOf(error));
-    trouble.scrollIntoView({ block: "nearest" }); // below a long form
+    trouble.scrollIntoView({ block: "nearest" }); // It may be below a long form.
   };
   const close = () => dialog.close();
   const onsubmit = async (/** @type {Event} */ event) => {

@@ -58,11 +58,11 @@ function focusSearch() {
 
 function search() {
   if (focusSearch() || location.hash === "#/events") return;
-  addEventListener("hashchange", focusSearch, { once: true }); // behind the listener that draws the view
+  addEventListener("hashchange", focusSearch, { once: true }); // It runs after the view is drawn.
   location.hash = "#/events";
 }
 
-/** From row to row, through all tables of the view. */
+/** Moves the focus from row to row, through all tables of the view. */
 function move(/** @type {number} */ step) {
   const rows = [...document.querySelectorAll("main tbody tr:has(a)")];
   const at = rows.findIndex((row) => row.contains(document.activeElement));

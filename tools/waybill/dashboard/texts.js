@@ -60,7 +60,7 @@ const kTexts = {
   down: ["down", "中断"],
   no_relay: ["no relay seen", "未发现 relay"],
   failing: ["failing", "故障"],
-  lagging: ["behind", "滞后"],
+  lagging: ["lagging", "滞后"],
 
   // What is stuck
   problems: ["Needs attention", "需要处理"],

@@ -1,5 +1,5 @@
 #pragma once
-// The daily counts, for people and for programs.
+// Prints the daily counts, as a table or as JSON.
 
 #include <vector>
 
@@ -8,7 +8,7 @@
 
 namespace waybill::cli {
 
-/// A row a day and type, or with --json an object a day, type and status. In the order of daily_stats().
+/// Prints a row for each day and type, or with --json an object for each day, type and status, in the given order.
 void print_days(const std::vector<DailyCount>& lines, const Session& session);
 
 }  // namespace waybill::cli

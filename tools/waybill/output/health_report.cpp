@@ -59,7 +59,8 @@ std::string advice_for_destination(const Problem& problem, const DestinationHeal
   if (problem.kind == Problem::Kind::paused) return resume + " lets it deliver again";
   const std::string cure{cure_for(problem.reason)};
   if (one.paused) return cure + "; a probe that gets through resumes it, and so does " + resume;
-  return cure + "; a running relay keeps trying, at once after " + command("try", "");
+  return cure + "; a running relay keeps trying, at once after " +
+         command("try", one.is_subscription ? "subscription:" : "");
 }
 
 }  // namespace

@@ -55,10 +55,10 @@ std::uint64_t plain(Duration value) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::seconds>(value).count());
 }
 
-/// One measured value with its thresholds, in the unit of the performance data.
+/// Holds one measured value with its thresholds, in the unit of the performance data.
 struct Measure {
-  std::string name;  ///< of the performance data
-  std::string text;  ///< for people
+  std::string name;  ///< It labels the performance data.
+  std::string text;  ///< It is the part that people read.
   std::string unit;
   std::uint64_t value{0};
   std::uint64_t warn{0};
@@ -85,7 +85,7 @@ Measure measure(std::string name, std::string text, std::string unit, Value valu
 }
 
 std::string plugin_text(std::string text) {
-  std::replace(text.begin(), text.end(), '|', '/');  // it would begin the performance data
+  std::replace(text.begin(), text.end(), '|', '/');  // A bar would begin the performance data.
   return safe_text(text);
 }
 
@@ -148,7 +148,8 @@ void measure_losses(IEventRepository& store, Duration within, std::vector<Measur
                              losses.size(), {1, 0}));
 }
 
-/// Why the backlog's age can't be believed; empty: it can. Producers may write their local time, so a day is allowed.
+/// Returns why the backlog's age can't be trusted, or an empty text. An event may be a day ahead, because producers may
+/// write their local time.
 std::string doubt_of_ages(IEventRepository& store) {
   const Timestamp now = store.now();
   if (now < kEarliestSetClock) return "the clock is not set: it says " + format_day(day_of(now));

@@ -18,7 +18,7 @@ using Level = Finding::Level;
 
 constexpr Duration kOldBacklog = std::chrono::hours{1};
 constexpr Duration kLongDelivery = std::chrono::hours{1};
-constexpr int kUnknown = 3;  ///< an exit status; the others are the levels
+constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of findings.
 
 constexpr const char* kDoctorExamples =
     R"(Exit status, as that of check: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage).

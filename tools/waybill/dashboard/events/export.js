@@ -5,11 +5,11 @@ import { troubleOf } from "./dialog.js";
 import { h, setText } from "./dom.js";
 import { t } from "./texts.js";
 
-const kMostBytes = 64 << 20; // the browser holds it all
+const kMostBytes = 64 << 20; // The browser holds the whole file in memory.
 const kSaving = 60_000; // ms that the browser gets to write it
 
 /**
- * Answers what it did.
+ * Returns a message that says what was exported.
  * @type {(filter: object, told: (events: number) => void) => Promise<string>}
  */
 async function save(filter, told) {

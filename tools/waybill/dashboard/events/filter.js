@@ -38,7 +38,7 @@ function createdIn({ age = "", from, until }) {
 }
 
 /**
- * The API's filter of what the address says.
+ * Turns the values of the page's address into the API's filter.
  * @param {Values} values
  */
 export function filterOf(values) {
@@ -50,7 +50,7 @@ export function filterOf(values) {
 }
 
 /**
- * What a field shows, and which of the values that is.
+ * Returns the text that a field shows, and the names of the values that it stands for.
  * @type {(name: string, values: Values) => {text: string, of: string[]}}
  */
 function shownIn(name, values) {
@@ -85,7 +85,7 @@ function choice(name, options, value = "") {
 }
 
 /**
- * Lists of the values that the newest events have; `fill` asks for them once.
+ * Makes lists of suggestions from the newest events. `fill` asks the server for them once.
  * @param {string | undefined} status
  */
 function suggestions(status) {
@@ -102,7 +102,7 @@ function suggestions(status) {
 }
 
 /**
- * The conditions that have no field: none may narrow the list unseen.
+ * Shows the conditions that have no field, so that none narrows the list unseen.
  * @type {(page: string, values: Values) => HTMLElement[]}
  */
 function chips(page, values) {
@@ -137,7 +137,7 @@ export function filterForm(page, values, status) {
     return field(name, h("input", { ...plain, list, placeholder, value: shownIn(name, values).text }));
   };
   const time = (/** @type {string} */ name) => field(name, h("input", { type: "datetime-local", value: values[name] }));
-  // Where groups stand above the list, the rarer fields wait until they are asked for.
+  // On pages with groups above the list, the rarer fields are hidden until they are asked for.
   const rare = ["event_no", ...kKeys];
   const isShort = Boolean(status) && ![...rare, "age", "order"].some((name) => shownIn(name, values).text);
   const find = h("button", { type: "submit" }, t("find"));

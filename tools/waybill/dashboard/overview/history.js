@@ -23,7 +23,7 @@ const kRanges = {
 const peakOf = (/** @type {(number | null)[]} */ data) => Math.max(0, ...data.map(Number));
 
 /**
- * Of many routes those that reach highest, in the routes' order.
+ * Returns the lines of the routes with the highest peaks, in the routes' order.
  * @type {(history: History, what: "backlog" | "latency_p99_s", say: (n: number) => string) => object[]}
  */
 function linesOf({ routes }, what, say) {

@@ -53,13 +53,15 @@ class Trend {
     while (this.samples.length > 2 && time - this.samples[0].time > kTrend) this.samples.shift();
   }
 
-  text() {
+  /** While something is stuck, the backlog does not run empty, however fast it shrinks. */
+  text(isStuck) {
     const first = this.samples[0];
     const last = this.samples.at(-1);
     const seconds = (last.time - first.time) / 1000;
     if (seconds < 4 || last.backlog === 0) return "";
     const perSecond = (last.backlog - first.backlog) / seconds;
     if (perSecond >= 0.05) return t("growing", { n: count(perSecond) });
+    if (perSecond <= -0.05 && isStuck) return "";
     if (perSecond <= -0.05) return t("shrinking", { n: count(-perSecond), time: duration(last.backlog / -perSecond) });
     return t("steady");
   }
@@ -92,7 +94,8 @@ const sourceLosses = () =>
 /** A delivery to a subscription counts as an event does. */
 function setFigures(figures, stats, trend) {
   const old = (serverTime() - Date.parse(stats.counted_at)) / 1000;
-  const remark = old > kOldCount ? t("as_of", { time: clockTime(stats.counted_at) }) : trend.text();
+  const isStuck = stats.problems?.some(({ kind }) => ["no_relay", "down", "paused"].includes(kind));
+  const remark = old > kOldCount ? t("as_of", { time: clockTime(stats.counted_at) }) : trend.text(isStuck);
   const waiting = waitingDeliveries(stats);
   const parts = [waiting > 0 && amount(stats.backlog, waiting), remark];
   figures.backlog.set(count(stats.backlog + waiting), parts.filter(Boolean).join("; "));

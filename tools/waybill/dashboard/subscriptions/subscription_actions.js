@@ -84,7 +84,7 @@ function replay({ name }, done) {
     const { signal } = (counting = new AbortController());
     go.disabled = true;
     setText(counted, t("counting"));
-    await new Promise((resolve) => setTimeout(resolve, 300)); // for the next key
+    await new Promise((resolve) => setTimeout(resolve, 300)); // Another key may follow.
     if (signal.aborted || !since.value) return;
     try {
       const { queued } = await send(true, signal);

@@ -1,4 +1,4 @@
-// The form that adds or changes a subscription, and the one sight of its secret.
+// The form that adds or changes a subscription, and the dialog that shows its secret once.
 
 import { ask } from "./api.js";
 import { openDialog } from "./dialog.js";
@@ -68,7 +68,7 @@ export function showSecret({ name, secret }) {
   if (!secret) return;
   const area = h("textarea", { readonly: true, rows: 2, class: "code", "aria-label": t("secret") });
   area.value = secret;
-  // Once the dialog that asked for it has closed and given the focus back.
+  // This waits until the previous dialog has closed and given the focus back.
   setTimeout(() => {
     openDialog(t("secret_title", { name }), [h("p", { id: "question" }, t("secret_help")), area]);
     area.select();
@@ -76,7 +76,7 @@ export function showSecret({ name, secret }) {
 }
 
 /**
- * Without `old` it adds one. `allowed`: the server's --allow-destination.
+ * Edits the subscription `old`, or adds one without it. `allowed` lists the server's --allow-destination.
  * @type {(old: Subscription | undefined, allowed: string[], done: Done) => void}
  */
 export function editSubscription(old, allowed, done) {
@@ -89,7 +89,7 @@ export function editSubscription(old, allowed, done) {
   };
   const fields = (/** @type {string[]} */ keys) => h("div", { class: "fields" }, keys.map(field));
   const save = async () => {
-    // Only what was edited: the page has the URL without its secrets.
+    // Only edited fields are sent, because the page has the URL without its secrets.
     const edited = inputs.filter(({ input, first }) => input.value !== first);
     const body = Object.fromEntries(edited.map(({ key, input }) => [key, valueOf(key, input.value)]));
     const saved = await (old
