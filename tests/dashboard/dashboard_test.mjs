@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { badMorning } from "./causes.mjs";
 import { everyWayOfBeingStuck } from "./stuck.mjs";
+import { badMorning } from "./causes.mjs";
 import { receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
 

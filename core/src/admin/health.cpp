@@ -74,10 +74,11 @@ class UnlistedRelays {
     return store_.query(filter, {most, false, {}, false});
   }
 
-  /// A worker's name is its relay's, followed by a slash for a route and by a colon for subscriptions.
+  /// A worker's name is its relay's with a suffix, or else one that unique_owner() has made in the same process.
   [[nodiscard]] bool is_unlisted(const std::string& owner) const {
     return std::none_of(listed_.begin(), listed_.end(), [&](const ListedRelay& relay) {
-      return owner == relay.owner || owner.starts_with(relay.owner + '/') || owner.starts_with(relay.owner + ':');
+      const std::string process = relay.owner.substr(0, relay.owner.rfind(':')) + ':';
+      return owner == relay.owner || owner.starts_with(relay.owner + '/') || owner.starts_with(process);
     });
   }
 

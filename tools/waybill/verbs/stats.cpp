@@ -26,7 +26,7 @@ those of [[route]] in --config, else those of the relay that ran last on this st
 unroutable and the routes are of the whole store, whatever the filter. A route's destination and its last error are as
 that relay noted them last: within a second of a change. While a destination stays down its next try is an estimate.
 Subscriptions, where there are any, are of the whole store too. A destination is "up" only while a relay is seen. The
-last lines say what is stuck, and what to do about it.
+last lines say what else is stuck, and what to do about it.
 
 With --daily: events by the day they were created (UTC), as of the last `waybill rollup`, archived and purged ones
 included; --since and --until stand for whole days, the last one excluded unless it has begun.
@@ -112,7 +112,7 @@ void print_stats(const StatsOptions& options, const Session& session) {
   if (!options.until.empty()) request.created_until = resolve_time(options.until, now);
   log_writer_findings(*store, session.log());  // Rows without a status are in none of the counts.
   const StoreCounts counts = count_store(*store, request);
-  const StoreHealth health = read_health(*store, counts, routes_to_count(options, session, *store));
+  StoreHealth health = read_health(*store, counts, routes_to_count(options, session, *store));
   const std::vector<SourceLosses> losses = read_losses(*store);
   if (session.common.json) {
     print_json_line(stats_json(counts, health, losses).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
@@ -121,6 +121,10 @@ void print_stats(const StatsOptions& options, const Session& session) {
   print_events(counts, health.unroutable);
   print_routes(health.routes);
   if constexpr (kWithSubscriptions) print_subscription_counts(counts, health);
+  // The tables have shown what is down or paused.
+  std::erase_if(health.problems, [](const Problem& one) {
+    return one.kind == Problem::Kind::down || one.kind == Problem::Kind::paused;
+  });
   if (!losses.empty() || !health.problems.empty()) print_line("");
   for (const SourceLosses& one : losses)
     print_line(printable_line(one.source + ": " + loss_in_words(one.messages, one.uncounted) + ", last at " +
