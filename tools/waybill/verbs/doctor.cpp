@@ -22,8 +22,8 @@ constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of find
 
 constexpr const char* kDoctorExamples =
     R"(Exit status, as that of check: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage).
-Warnings of a destination that is down or paused, of a lost relay and of a source count only with --strict. The warning
-that no relay is seen never counts, because a relay may run on a schedule; a backlog older than an hour does.
+Warnings of a destination that is down or paused, of a lost relay and of a source count only with --strict. That no
+relay is seen is said at once, but is a warning only when the backlog is an hour old: a relay may run on a schedule.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -104,6 +104,7 @@ class Examination {
     guarded({"backlog", "dead"}, true, [&] {
       counts = count_store(store);
       add(backlog_finding(counts), true);
+      backlog_level_ = findings.back().level;
       add_problems(dead_problems(counts), "dead", {dead}, "no dead events", true);
     });
     guarded({"in-progress"}, true, [&] { add(progress_finding(store), true); });
@@ -136,18 +137,20 @@ class Examination {
     }
   }
 
-  /// Adds a warning for each problem of these kinds, or else the text `if_none`, unless that is empty.
+  /// Adds a finding for each problem of these kinds, or else the text `if_none`, unless that is empty.
   void add_problems(const std::vector<Problem>& problems, const char* name, std::initializer_list<Problem::Kind> kinds,
                     const std::string& if_none, bool counts) {
     const std::size_t before = findings.size();
     for (const Problem& one : problems)
       if (std::find(kinds.begin(), kinds.end(), one.kind) != kinds.end())
-        add({Level::warning, name, one.detail, advice_for(one, session_)},
-            counts && one.kind != Problem::Kind::no_relay);
+        add({one.kind == Problem::Kind::no_relay ? backlog_level_ : Level::warning, name, one.detail,
+             advice_for(one, session_)},
+            counts);
     if (findings.size() == before && !if_none.empty()) add({Level::ok, name, if_none, {}}, counts);
   }
 
   const Session& session_;
+  Level backlog_level_{Level::ok};  ///< A missing relay has this level too, since one may run on a schedule.
 };
 
 void print_json(const std::vector<Finding>& findings) {
