@@ -124,3 +124,7 @@ if(WAYBILL_WITH_MYSQL)
   target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_MYSQL PRIVATE $<BUILD_INTERFACE:waybill::sql>)
   add_dependencies(waybill_backends waybill_sql_mysql)
 endif()
+
+waybill_cold_sources(waybill_backends backup builtin diagnose drift errors init_run open options quarantine rollup schema
+  shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer
+  mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units)

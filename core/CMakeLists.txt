@@ -1,6 +1,4 @@
 waybill_library(core SOURCES
-  src/admin/cures.cpp
-  src/admin/health.cpp
   src/appender.cpp
   src/batch_scheduler.cpp
   src/binary_body.cpp
@@ -49,27 +47,24 @@ waybill_library(core SOURCES
   src/wait.cpp
   src/wording.cpp
   src/writer_findings.cpp)
-set(control_sources json_note relay_list route_commands route_history route_state source_notes)
-list(TRANSFORM control_sources REPLACE ".+" "src/control/\\0.cpp")
-set(service_sources background_maintenance periodic_task relay_service route_share shared_destination source_threads
-  status_writer store_plan store_service store_supervisor)
+waybill_sources_in(waybill_core src/admin cause cures failure_groups health manual_change search)
+waybill_sources_in(waybill_core src/control json_note relay_list route_commands route_history route_state source_notes)
+waybill_sources_in(waybill_core src/service background_maintenance periodic_task relay_service route_share
+  shared_destination source_threads status_writer store_plan store_service store_supervisor)
+waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history queue records scans
+  subscription subscription_relay subscription_runner subscriptions transaction worker)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
-  list(APPEND service_sources subscription_service)
+  target_sources(waybill_core PRIVATE src/service/subscription_service.cpp)
   target_compile_definitions(waybill_core PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
 endif()
-list(TRANSFORM service_sources REPLACE ".+" "src/service/\\0.cpp")
-target_sources(waybill_core PRIVATE ${control_sources} ${service_sources})
 target_include_directories(waybill_core PRIVATE src)
 target_compile_definitions(waybill_core PRIVATE WAYBILL_VERSION="${PROJECT_VERSION}")
-set(subscription_sources deliveries expiry fan_out fan_out_record history queue records scans subscription
-  subscription_relay subscription_runner subscriptions transaction worker)
-list(TRANSFORM subscription_sources REPLACE ".+" "src/subscriptions/\\0.cpp")
-target_sources(waybill_core PRIVATE ${subscription_sources})
-target_sources(waybill_core PRIVATE
-  src/admin/cause.cpp src/admin/failure_groups.cpp src/admin/manual_change.cpp src/admin/search.cpp)
 target_link_libraries(waybill_core PUBLIC Threads::Threads PRIVATE nlohmann_json::nlohmann_json simdjson::simdjson)
 if(CMAKE_SIZEOF_VOID_P EQUAL 4)
   # Files over 2 GB, times after 2038. PUBLIC: the linker keeps one copy of the standard library's inline functions,
   # some of which take a timespec.
   target_compile_definitions(waybill_core PUBLIC _FILE_OFFSET_BITS=64 _TIME_BITS=64)
 endif()
+waybill_cold_sources(waybill_core control/ service/ cures health manual_change delivery_policy janitor memory_budget
+  options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
+  wording writer_findings /subscriptions.cpp subscription_runner)

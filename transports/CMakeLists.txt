@@ -136,3 +136,6 @@ if(WAYBILL_WITH_ZMQ)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_ZMQ=1)
   target_link_libraries(waybill_transports PUBLIC waybill::subscriber PRIVATE PkgConfig::WAYBILL_ZMQ)
 endif()
+
+waybill_cold_sources(waybill_transports builtin confined/ connectors factory _group handler_relay options _place
+  settings amqp_connection bearer_token doorkeeper kafka_client listener nats_connection store_origin)

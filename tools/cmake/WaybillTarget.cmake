@@ -28,10 +28,52 @@ function(waybill_quick_to_build name)
   endif()
 endfunction()
 
-# In a release build, a target whose code only parses options, prints and calls the libraries. Optimising it fully would
-# take longer than building all the libraries.
+# Optimising takes most of a release build's time, so it is spent where events pass. This is for a target that only
+# hands events to the libraries.
 function(waybill_lightly_optimised name)
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+endfunction()
+
+# The target's sources whose paths match one of the regular expressions do nothing for each event: they read options,
+# change schemas, or report. They are compiled apart, and hardly optimised. Call it when the target is complete.
+function(waybill_cold_sources name)
+  get_target_property(hot ${name} SOURCES)
+  list(JOIN ARGN "|" pattern)
+  set(cold "")
+  foreach(source IN LISTS hot)
+    string(REPLACE "${PROJECT_SOURCE_DIR}" "" path "${source}")
+    if(path MATCHES "${pattern}" AND path MATCHES "[.]cpp$")
+      list(APPEND cold "${source}")
+      list(REMOVE_ITEM hot "${source}")
+    endif()
+  endforeach()
+  set(generated ${hot})
+  list(FILTER generated INCLUDE REGEX "[.]hpp$")
+  add_library(${name}_cold OBJECT ${cold} ${generated})
+  waybill_target(${name}_cold)
+  foreach(property COMPILE_DEFINITIONS COMPILE_OPTIONS INCLUDE_DIRECTORIES LINK_LIBRARIES)
+    get_property(values TARGET ${name} PROPERTY ${property})
+    set_property(TARGET ${name}_cold PROPERTY ${property} ${values})
+  endforeach()
+  get_target_property(folders ${name} INCLUDE_DIRECTORIES)
+  foreach(folder IN LISTS folders)
+    string(FIND "${folder}" "${PROJECT_SOURCE_DIR}" own)
+    if(own EQUAL -1)  # Our warnings are not for the headers of others.
+      target_include_directories(${name}_cold SYSTEM PRIVATE "${folder}")
+    endif()
+  endforeach()
+  get_property(prerequisites TARGET ${name} PROPERTY MANUALLY_ADDED_DEPENDENCIES)
+  if(prerequisites)
+    add_dependencies(${name}_cold ${prerequisites})
+  endif()
+  target_compile_options(${name}_cold PRIVATE $<$<CONFIG:Release>:-Og>)
+  set_property(TARGET ${name} PROPERTY SOURCES ${hot} $<TARGET_OBJECTS:${name}_cold>)
+endfunction()
+
+# Adds FOLDER/NAME.cpp for each name.
+function(waybill_sources_in target folder)
+  list(TRANSFORM ARGN REPLACE ".+" "${folder}/\\0.cpp")
+  target_sources(${target} PRIVATE ${ARGN})
 endfunction()
 
 # A module's library: waybill_<name>, alias waybill::<name>, public headers in include/.

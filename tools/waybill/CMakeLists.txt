@@ -137,3 +137,5 @@ endif()
 target_link_libraries(waybill_command PRIVATE
   waybill::core waybill::backends waybill::transports waybill::sources waybill::server
   CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog_header_only nlohmann_json::nlohmann_json)
+waybill_cold_sources(waybill_command config/ daemon/ relay/ store/ subscriptions main.cpp api/control api/pages
+  "verbs/(backup|bench|check|consume|control|doctor|init|keygen|manual|relay|replay|retry|rollup|serve|show|stats|u)")

@@ -45,7 +45,7 @@ struct DestinationHealth {
   Status status{Status::up};
   std::uint64_t backlog{0};  ///< It counts the unfinished events or deliveries, without the dead ones.
   DestinationState state{};
-  std::optional<RoutePause> paused{};
+  std::optional<Pause> paused{};
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;

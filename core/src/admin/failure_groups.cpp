@@ -9,6 +9,7 @@
 
 #include "admin/search.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -100,15 +101,10 @@ std::string group_id(std::uint64_t key, const std::string& subscription) {
 /// Returns the subscriptions whose failures are grouped. An empty name stands for the routes.
 std::vector<std::string> failure_sources(IEventRepository& store, const Search& search) {
   std::vector<std::string> names{search.subscription};
-  if constexpr (kWithSubscriptions) {
-    try {
-      if (search.subscription.empty() && !search.routes_only && Subscriptions{store}.any())
-        for (const SubscriptionStats& one : Subscriptions{store}.stats())
-          if (one.retrying + one.dead > 0) names.push_back(one.subscription.name);
-    } catch (const StorageError& error) {
-      if (error.code() != ErrorCode::denied) throw;  // A database user may have been granted the events alone.
-    }
-  }
+  if constexpr (kWithSubscriptions)
+    if (search.subscription.empty() && !search.routes_only && has_readable_subscriptions(store))
+      for (const SubscriptionStats& one : Subscriptions{store}.stats())
+        if (one.retrying + one.dead > 0) names.push_back(one.subscription.name);
   return names;
 }
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <array>
 
-#include "service/subscription_service.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -93,11 +93,11 @@ class UnlistedRelays {
   Timestamp now_;
 };
 
-/// Any relay with routes serves the subscriptions too, so `route` is null for those.
+/// `route` is null for the subscriptions.
 bool is_served(const std::vector<ListedRelay>& relays, const DestinationHealth* route) {
   for (const ListedRelay& relay : relays)
     for (const ListedRoute& own : relay.routes)
-      if (relay.running && (route == nullptr || own.pattern == route->key)) return true;
+      if (relay.running && (route == nullptr ? relay.serves_subscriptions : own.pattern == route->key)) return true;
   return false;
 }
 
@@ -105,8 +105,12 @@ bool is_served(const std::vector<ListedRelay>& relays, const DestinationHealth* 
 void find_unserved(IEventRepository& store, const std::vector<ListedRelay>& relays, const StoreCounts& counts,
                    Timestamp now, StoreHealth& health) {
   const auto is_unserved = [&](const DestinationHealth& route) { return !is_served(relays, &route); };
-  const bool has_none = !is_served(relays, nullptr);
-  if (!has_none && std::none_of(health.routes.begin(), health.routes.end(), is_unserved)) return;
+  const auto delivers = [](const ListedRelay& relay) { return relay.running && !relay.routes.empty(); };
+  const bool has_none = std::none_of(relays.begin(), relays.end(), delivers);
+  const bool serves_subscriptions = is_served(relays, nullptr);
+  if (!has_none && (serves_subscriptions || counts.subscriptions.empty()) &&
+      std::none_of(health.routes.begin(), health.routes.end(), is_unserved))
+    return;
   UnlistedRelays unlisted(store, relays, now);
   const bool has_backlog = counts.backlog.depth() > 0;
   const bool events_move = has_backlog && unlisted.deliver_events();
@@ -121,7 +125,7 @@ void find_unserved(IEventRepository& store, const std::vector<ListedRelay>& rela
     if (has_none) problem.events = counts.backlog.depth();
     if (problem.events > 0 && !unlisted.have_work()) problem.events = 0;
   }
-  for (std::size_t at = 0; has_none && !events_move && at < counts.subscriptions.size(); ++at)
+  for (std::size_t at = 0; !serves_subscriptions && !events_move && at < counts.subscriptions.size(); ++at)
     if (!unlisted.deliver_to(counts.subscriptions[at])) problem.deliveries += mark(health.subscriptions[at]);
   if (problem.events + problem.deliveries == 0) return;
   problem.detail = "no relay is seen for the backlog of " + owed_text(problem.events, problem.deliveries);
@@ -174,16 +178,16 @@ void add_problem(const ListedSource& source, Timestamp now, std::vector<Problem>
 
 bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
   try {
-    if constexpr (kServesSubscriptions) return Subscriptions{store}.any();
+    if constexpr (kWithSubscriptions) return Subscriptions{store}.any();
   } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied) throw;
+    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
   }
   return false;
 }
 
 StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
   StoreCounts counts{store.now(), store.stats(request), aged_backlog(store), store.backlog_by_channel()};
-  if constexpr (kServesSubscriptions)
+  if constexpr (kWithSubscriptions)
     if (has_readable_subscriptions(store)) counts.subscriptions = Subscriptions{store}.stats();
   return counts;
 }
@@ -222,7 +226,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   destination.backlog = one.waiting + one.retrying;
   destination.state = {one.down_since, {}, one.last_error, one.last_error_time};
   if (const auto& pause = subscription.paused)
-    destination.paused = RoutePause{pause->since, pause->by, pause->reason};
+    destination.paused = Pause{*pause};
   else if (one.outage)
     destination.paused = pause_of(*one.outage);
   return with_status(std::move(destination));

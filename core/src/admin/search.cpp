@@ -248,7 +248,7 @@ void Search::keep_only(StatusSet statuses) {
 void Search::set_subscription(IEventRepository& store, const std::string& name) {
   if (!subscription.empty() && subscription != name)
     throw ConfigError("the search is about the subscription " + subscription + ", so it can't be about another one");
-  if constexpr (admin::kWithSubscriptions)
+  if constexpr (kWithSubscriptions)
     subscription = require_subscription(store, name).name;
   else
     throw ConfigError("this build has no subscriptions");
@@ -258,7 +258,7 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
 }
 
 void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {
-  if (!admin::kWithSubscriptions || search.subscription.empty()) return store.scan(search.filter, page, visit);
+  if (!kWithSubscriptions || search.subscription.empty()) return store.scan(search.filter, page, visit);
   constexpr std::size_t kDeliveriesAtOnce = 500;
   page.payloads = false;
   for (std::size_t left = page.limit; left > 0; left -= page.limit) {

@@ -4,6 +4,7 @@
 #include "ascii.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/detail/text.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -19,12 +20,6 @@ struct SearchTerm::Input {
 namespace admin {
 
 // Code under `if constexpr` keeps a build without subscriptions from linking them.
-#ifdef WAYBILL_WITH_SUBSCRIPTIONS
-inline constexpr bool kWithSubscriptions = true;
-#else
-inline constexpr bool kWithSubscriptions = false;
-#endif
-
 [[nodiscard]] inline std::string folded(std::string_view text) { return in_lower_case(detail::trim(text, " \t")); }
 
 /// Works like IEventQueries::query(), also for a subscription. It ignores the search's tests.

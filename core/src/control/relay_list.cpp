@@ -61,6 +61,7 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
     relay.sources.push_back({text_at(source, "source"), text_at(source, "trouble"),
                              source.contains("lag") ? std::optional{count_at(source, "lag")} : std::nullopt,
                              time_at(source, "behind_since")});
+  relay.serves_subscriptions = !entry.contains("routes_only");
   const std::optional<Timestamp> renewed = time_at(entry, "renewed");
   relay.running = renewed ? std::chrono::abs(now - *renewed) < kLostAfter : holds_its_lock(relay.id, file);
   relay.seen = renewed.value_or(relay.running ? now : relay.started);
@@ -78,6 +79,7 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
                        {"routes", nlohmann::json::array()}};
   for (const ListedRoute& route : relay.routes)
     entry["routes"].push_back({{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
+  if (!relay.serves_subscriptions) entry["routes_only"] = true;
   for (const ListedSource& source : relay.sources) {
     nlohmann::json one{{"source", source.name}, {"trouble", source.trouble}};
     if (source.lag) one["lag"] = *source.lag;

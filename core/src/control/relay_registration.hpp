@@ -17,7 +17,7 @@ class RelayRegistration {
  public:
   static constexpr Duration kRenewEvery = std::chrono::seconds{15};
 
-  /// Of `relay`, only the owner, the lease and the routes are used. `file` is StoreTraits::file.
+  /// Of `relay`, only the members before `id` are used. `file` is StoreTraits::file.
   RelayRegistration(ListedRelay relay, std::string file);
   ~RelayRegistration();
   RelayRegistration(const RelayRegistration&) = delete;

@@ -9,6 +9,7 @@
 #include "control/command_follower.hpp"
 #include "control/json_note.hpp"
 #include "subscriptions/transaction.hpp"
+#include "waybill/health.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill {
@@ -39,14 +40,9 @@ std::vector<RouteState> known_routes(IEventQueries& store, const DestinationComm
 /// Returns none to a database user who has been granted only the tables of routes.
 std::vector<std::string> subscription_names(IEventRepository& store) {
   std::vector<std::string> names;
-  if constexpr (admin::kWithSubscriptions) {
-    try {
-      if (Subscriptions{store}.any())
-        for (const Subscription& one : Subscriptions{store}.all()) names.push_back(one.name);
-    } catch (const StorageError& error) {
-      if (error.code() != ErrorCode::denied) throw;
-    }
-  }
+  if constexpr (kWithSubscriptions)
+    if (has_readable_subscriptions(store))
+      for (const Subscription& one : Subscriptions{store}.all()) names.push_back(one.name);
   return names;
 }
 
@@ -158,7 +154,7 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
         if (!one.pattern.empty()) enter_command(command, now, commands, one);
     });
   for (CommandedDestination& one : result.destinations) {
-    if constexpr (admin::kWithSubscriptions) {
+    if constexpr (kWithSubscriptions) {
       if (one.pattern.empty()) one = command_subscription(store, one.name, command);
     }
     if (!one.pattern.empty() && command.kind == DestinationCommand::Kind::resume &&

@@ -166,7 +166,7 @@ class RelayService::Impl {
   }
 
   void check_configured(const Subscription& subscription) const {
-    if constexpr (kServesSubscriptions) {
+    if constexpr (kWithSubscriptions) {
       try {
         Subscription own = subscription;
         own.configured = true;

@@ -61,12 +61,12 @@ void choose_routes(StorePlan& plan) {
   std::vector<RouteOptions>& routes = plan.served.routes;
   for (const RouteOptions& route : routes) require_valid(route.policy);
   arrange_routes(routes, plan.connectors.check_url);
-  if constexpr (kServesSubscriptions)
+  if constexpr (kWithSubscriptions)
     if (routes.empty() && plan.connectors.open_subscription) routes = route_for_subscriptions(plan);
   if (routes.empty() && plan.served.sources.empty())
     throw ConfigError("there is no route, so events have nowhere to go; add one, as `--to stdout:` does");
   if (!routes.empty() && !plan.connectors.open_route) throw ConfigError("Connectors::open_route is empty");
-  if (!plan.served.subscriptions.empty() && !(kServesSubscriptions && plan.connectors.open_subscription))
+  if (!plan.served.subscriptions.empty() && !(kWithSubscriptions && plan.connectors.open_subscription))
     throw ConfigError("subscriptions need Connectors::open_subscription, and a build with WAYBILL_WITH_SUBSCRIPTIONS");
   for (const RouteOptions& route : routes) plan.workers.push_back(route.workers.value_or(plan.options.workers));
 }

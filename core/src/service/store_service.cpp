@@ -9,7 +9,7 @@ namespace waybill {
 namespace {
 
 std::unique_ptr<SubscriptionService> subscriptions_of(const StorePlan& plan, ITelemetry& telemetry) {
-  if constexpr (kServesSubscriptions)
+  if constexpr (kWithSubscriptions)
     if (plan.connectors.open_subscription) return serve_subscriptions(plan, telemetry);
   return std::make_unique<SubscriptionService>();
 }
@@ -24,6 +24,7 @@ std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
 
 ListedRelay listed_relay(const StorePlan& plan, const std::string& owner) {
   ListedRelay relay{owner, plan.options.lease};
+  relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
   for (const RouteOptions& route : plan.served.routes)
     relay.routes.push_back({route.name(), route.pattern.to_string(), plan.workers[relay.routes.size()]});
   return relay;

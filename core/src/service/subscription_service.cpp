@@ -7,6 +7,7 @@
 
 #include "running.hpp"
 #include "waybill/detail/route_state.hpp"
+#include "waybill/health.hpp"
 #include "waybill/subscription_runner.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -14,16 +15,6 @@ namespace waybill {
 namespace {
 
 constexpr std::string_view kSubscriptionsRoute = "subscriptions:";
-
-/// A database user who may not read the notes can serve routes all the same.
-bool has_subscriptions(IEventRepository& store) {
-  try {
-    return Subscriptions(store).any();
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
-    return false;
-  }
-}
 
 class SubscriptionThread final : public SubscriptionService {
  public:
@@ -45,7 +36,7 @@ class SubscriptionThread final : public SubscriptionService {
     const Duration now = steady_time();
     if (started_ || now < look_again_.load()) return;
     look_again_ = now + std::chrono::milliseconds{500};
-    if (!has_subscriptions(store)) return;
+    if (!has_readable_subscriptions(store)) return;
     std::unique_ptr<SubscriptionRunner> runner = open_runner();
     const std::lock_guard lock(mutex_);
     if (runner_ != nullptr) return;

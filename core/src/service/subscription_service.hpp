@@ -5,14 +5,9 @@
 #include <vector>
 
 #include "service/store_plan.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 
 namespace waybill {
-
-#ifdef WAYBILL_WITH_SUBSCRIPTIONS
-inline constexpr bool kServesSubscriptions = true;
-#else
-inline constexpr bool kServesSubscriptions = false;
-#endif
 
 /// Runs beside the routes of a store. This base class does nothing, for a service without subscriptions.
 class SubscriptionService {

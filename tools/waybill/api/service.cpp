@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "content_coding.hpp"
-#include "subscriptions/built_in.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/transports/detail/compression.hpp"
 
 namespace waybill::cli::api {

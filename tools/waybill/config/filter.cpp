@@ -4,7 +4,7 @@
 
 #include "config/arguments.hpp"
 #include "session.hpp"
-#include "subscriptions/built_in.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {

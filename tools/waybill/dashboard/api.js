@@ -57,7 +57,8 @@ function exactNumber(key, value, context) {
 export async function ask(path, { query = {}, body, method, signal, patient, bearer = token.get() } = {}) {
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
   const address = `api/v1/${path}` + (given.length ? "?" + new URLSearchParams(given) : "");
-  const headers = bearer ? { Authorization: `Bearer ${bearer}` } : {};
+  // A proxy that asks for a password needs the Authorization header for itself.
+  const headers = bearer ? { "Waybill-Token": bearer } : {};
   if (body) headers["Content-Type"] = "application/json";
   const late = AbortSignal.timeout(body || patient ? kLongestChange : kLongest);
   let response;

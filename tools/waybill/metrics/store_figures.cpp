@@ -10,7 +10,6 @@
 
 #include "metrics/service_metrics.hpp"
 #include "metrics/subscription_figures.hpp"
-#include "waybill/backlog_age.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::server {
@@ -71,12 +70,7 @@ void StoreFigures::look() noexcept {
   try {
     if (store_ == nullptr) store_ = open_();
     if (memory_ == Memory::store && latest() == nullptr) recall();
-    auto figures = std::make_shared<Figures>();
-    figures->time = store_->now();
-    figures->stats = store_->stats({});
-    figures->backlog = aged_backlog(*store_);
-    figures->by_channel = store_->backlog_by_channel();
-    figures->subscriptions = count_subscriptions(*store_);
+    auto figures = std::make_shared<Figures>(Figures{count_store(*store_)});
     if (const auto now = std::chrono::steady_clock::now(); now >= find_again_) {
       findings_ = writer_findings(*store_);
       find_again_ = now + kFindEvery;

@@ -16,17 +16,12 @@
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/event_repository.hpp"
-#include "waybill/subscription.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill::server {
 
 /// The result of one count, which may take long in a large store.
-struct Figures {
-  Timestamp time{};
-  Stats stats{};
-  Backlog backlog{};
-  std::vector<ChannelBacklog> by_channel{};
-  std::vector<SubscriptionStats> subscriptions{};
+struct Figures : StoreCounts {
   std::vector<Finding> findings{};  ///< They say what other writers got wrong, and are renewed once a minute.
   std::vector<SourceLosses> losses{};
   std::vector<RouteState> routes{};

@@ -2,22 +2,7 @@
 
 #include <algorithm>
 
-#include "waybill/subscriptions.hpp"
-
 namespace waybill::server {
-
-bool shows_subscriptions(IEventRepository& store) {
-  try {
-    return Subscriptions{store}.any();
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied) throw;
-    return false;
-  }
-}
-
-std::vector<SubscriptionStats> count_subscriptions(IEventRepository& store) {
-  return shows_subscriptions(store) ? Subscriptions{store}.stats() : std::vector<SubscriptionStats>{};
-}
 
 void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp time, MetricsPage& page) {
   if (all.empty()) return;

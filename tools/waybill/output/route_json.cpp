@@ -86,7 +86,7 @@ std::string json_text(const ordered_json& object) {
   return object.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
 }
 
-ordered_json pause_json(const std::optional<RoutePause>& pause) {
+ordered_json pause_json(const std::optional<Pause>& pause) {
   if (!pause) return nullptr;
   ordered_json object{{"since", format_time(pause->since)}, {"by", pause->by}, {"reason", pause->reason}};
   if (pause->down_since) object["down_since"] = format_time(*pause->down_since);

@@ -16,6 +16,6 @@ namespace waybill::cli {
 [[nodiscard]] nlohmann::ordered_json group_json(const FailureGroup& group);
 /// Returns the object as one line. Invalid UTF-8, which stored texts may hold, is replaced.
 [[nodiscard]] std::string json_text(const nlohmann::ordered_json& object);
-[[nodiscard]] nlohmann::ordered_json pause_json(const std::optional<RoutePause>& pause);
+[[nodiscard]] nlohmann::ordered_json pause_json(const std::optional<Pause>& pause);
 
 }  // namespace waybill::cli

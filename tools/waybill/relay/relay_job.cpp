@@ -16,9 +16,9 @@
 #include "relay/relay_report.hpp"
 #include "relay/relay_watch.hpp"
 #include "store/store_setup.hpp"
-#include "subscriptions/built_in.hpp"
 #include "verb.hpp"
 #include "waybill/detail/choice.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/exec.hpp"
 

@@ -35,12 +35,8 @@ Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
           {"served_by", reported_text(one.served_by)}};
 }
 
-/// Without a store nothing is known about relays.
-std::vector<DestinationHealth> health_of(const std::vector<SubscriptionStats>& all, IEventRepository* store) {
-  if (store != nullptr) return read_health(*store, {.subscriptions = all}).subscriptions;
-  std::vector<DestinationHealth> found(all.size());
-  std::transform(all.begin(), all.end(), found.begin(), destination_of);
-  return found;
+std::vector<DestinationHealth> health_of(const std::vector<SubscriptionStats>& all, IEventRepository& store) {
+  return read_health(store, {.subscriptions = all}).subscriptions;
 }
 
 /// Joins a list with commas, and returns an empty text for null.
@@ -61,8 +57,9 @@ std::string wants_text(const Subscription& subscription) {
 }
 
 bool is_on_its_way(const Delivery& delivery) {
-  using State = Delivery::State;
-  return delivery.state == State::waiting || delivery.state == State::behind || delivery.state == State::retrying;
+  using DeliveryState = Delivery::State;
+  return delivery.state == DeliveryState::waiting || delivery.state == DeliveryState::behind ||
+         delivery.state == DeliveryState::retrying;
 }
 
 /// Counting is costly, and tells nothing about deliveries that have ended.
@@ -190,7 +187,7 @@ void add_deliveries(const EventDeliveries& known, const std::vector<Subscription
   event_json += R"("deliveries":)" + list.dump(-1, ' ', false, Reported::error_handler_t::replace) + '}';
 }
 
-void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository* store) {
+void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository& store) {
   Table table{{{"SUBSCRIPTION", 0},
                {"STATE"},
                {"BACKLOG", 0, true},
@@ -211,7 +208,7 @@ void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventReposi
   table.print();
 }
 
-void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository* store) {
+void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository& store) {
   Reported object = subscription_json(one.subscription, nullptr, now, true);
   object.erase("paused");
   object["state"] = status_text(health_of({one}, store).front());

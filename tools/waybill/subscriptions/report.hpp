@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "subscriptions/built_in.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::cli {
@@ -37,10 +37,10 @@ void add_deliveries(IEventRepository& store, const Event& event, std::string& ev
 /// `all` tells whose destination is down.
 void add_deliveries(const EventDeliveries& known, const std::vector<SubscriptionStats>& all, std::string& event_json);
 
-/// Prints a line for each. The store, if it is given, tells whether a relay runs.
-void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository* store = nullptr);
+/// Prints a line for each. The store tells whether a relay runs.
+void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository& store);
 /// Prints a line for each field.
-void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository* store = nullptr);
+void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository& store);
 void print_subscription_counts(const StoreCounts& counts, const StoreHealth& health);
 /// Prints what happened to each delivery and what comes next, and then the history of attempts.
 void print_deliveries(IEventRepository& store, const Event& event, const Session& session);

@@ -7,8 +7,8 @@
 #include "relay/relay_job.hpp"
 #include "session.hpp"
 #include "store/store_setup.hpp"
-#include "subscriptions/built_in.hpp"
 #include "verb.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {

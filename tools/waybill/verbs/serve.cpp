@@ -15,10 +15,10 @@
 #include "session.hpp"
 #include "store/store_file.hpp"
 #include "store/store_setup.hpp"
-#include "subscriptions/built_in.hpp"
 #include "verb.hpp"
 #include "waybill/detail/background_maintenance.hpp"
 #include "waybill/detail/route_history.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {

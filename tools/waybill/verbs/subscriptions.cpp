@@ -187,9 +187,9 @@ int SubscriptionsJob::list() {
   else if (all.empty())
     session_.tell("subscriptions: there are none; `waybill subscriptions add NAME --to URL` makes one");
   else if (options_.name.empty())
-    print_subscriptions(all);
+    print_subscriptions(all, *store_);
   else
-    print_subscription(all.front(), now);
+    print_subscription(all.front(), now, *store_);
   return kDone;
 }
 

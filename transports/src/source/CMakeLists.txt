@@ -12,16 +12,15 @@ if(NOT (ZLIB_FOUND AND Iconv_FOUND AND WAYBILL_CSV_INCLUDE_DIR AND WAYBILL_CSV_L
   return()
 endif()
 
-set(input_sources byte_source calendar compression encoding event_reader input_file json_framing spelling table_framing
-  table_rows)
-list(TRANSFORM input_sources REPLACE ".+" "../input/\\0.cpp")
-waybill_library(sources SOURCES ${input_sources}
+waybill_library(sources SOURCES
   broker_source.cpp
   message_reader.cpp
   message_sink.cpp
   reread.cpp
   source_health.cpp
   unreadable.cpp)
+waybill_sources_in(waybill_sources ../input byte_source calendar compression encoding event_reader input_file
+  json_framing spelling table_framing table_rows)
 target_include_directories(waybill_sources PRIVATE ..)
 target_include_directories(waybill_sources SYSTEM PRIVATE "${WAYBILL_CSV_INCLUDE_DIR}")
 target_link_libraries(waybill_sources PUBLIC waybill::transports PRIVATE

@@ -30,6 +30,7 @@ struct ListedRelay {
   Duration lease{0};
   std::vector<ListedRoute> routes{};
   std::vector<ListedSource> sources{};
+  bool serves_subscriptions{true};  ///< It is false for a HandlerRelay, and in a build without subscriptions.
   std::uint64_t id{0};
   std::string host{};
   std::uint64_t pid{0};

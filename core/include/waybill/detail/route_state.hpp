@@ -17,7 +17,6 @@ struct Pause : Subscription::Pause {
   std::optional<Timestamp> down_since{};  ///< It is set when the pause is Waybill's own.
   bool operator==(const Pause&) const = default;
 };
-using RoutePause = Pause;
 
 /// A route as a relay has written it down.
 struct RouteState {
