@@ -13,9 +13,9 @@ void check(std::string_view input) {
   must(config->lease >= kShortestLease, "a duration is within its range");
   must(config->order == "none" || config->order == "aggregate", "a choice is one of its words");
   must(config->since.empty() || cli::read_time(config->since, {}), "a time is a time");
-  for (const cli::RouteArgument& route : config->common.routes) {
+  for (const RouteOptions& route : config->common.routes) {
     must(!route.url.empty(), "a route leads somewhere");
-    must(!route.deadline || *route.deadline > Duration{0}, "a route has time to deliver");
+    must(!route.policy.deadline || *route.policy.deadline > Duration{0}, "a route has time to deliver");
     must(!route.workers || (*route.workers >= 1 && *route.workers <= 256), "a route has workers");
   }
   must(config->common.routes.empty() || config->to.empty(), "routes are not given twice");

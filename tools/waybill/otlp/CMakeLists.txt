@@ -10,5 +10,6 @@ add_library(waybill_otlp STATIC
   tracing.cpp)
 add_library(waybill::otlp ALIAS waybill_otlp)
 waybill_target(waybill_otlp)
+waybill_lightly_optimised(waybill_otlp)
 target_compile_definitions(waybill_otlp INTERFACE WAYBILL_WITH_OTLP=1)
 target_link_libraries(waybill_otlp PUBLIC waybill::server PRIVATE CURL::libcurl nlohmann_json::nlohmann_json Threads::Threads)

@@ -8,6 +8,7 @@ add_library(waybill_server STATIC
   service_manager.cpp)
 add_library(waybill::server ALIAS waybill_server)
 waybill_target(waybill_server)
+waybill_lightly_optimised(waybill_server)
 # Included as "server/http_server.hpp".
 target_include_directories(waybill_server PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/..")
 target_link_libraries(waybill_server PUBLIC waybill::core PRIVATE nlohmann_json::nlohmann_json Threads::Threads)
