@@ -13,6 +13,7 @@
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/forwarding_repository.hpp"
+#include "waybill/health.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/transports/connectors.hpp"
@@ -132,6 +133,31 @@ TEST_CASE("a service with only a source leaves the routes of relays as they are"
   CHECK(store.connect()->backlog().depth() == 1);
   CHECK(saved_routes(*store.connect()).value().at(0).name == "*=handler:");
 }
+
+TEST_CASE("a lost relay stays listed until a relay starts, whatever consumes meanwhile") {
+  const Store store = init_store("memory:");
+  store.connect()->set_note(
+      "relays", R"([{"id":1,"owner":"gone","renewed":"2020-01-01T00:00:00Z","routes":[{"route":"*=stdout:"}]}])");
+  const auto listed_after = [&](ServedStore served) {
+    RelayService({.stores = {std::move(served)}}, builtin_connectors()).open();
+    const std::vector<ListedRelay> relays = listed_relays(*store.connect());
+    return relays.front().owner == "gone";
+  };
+  CHECK(listed_after({.store = store, .sources = {one_event_source()}}));
+  CHECK_FALSE(listed_after({.store = store, .routes = {{.url = "stdout:"}}}));
+}
+
+#ifdef WAYBILL_WITH_SUBSCRIPTIONS
+TEST_CASE("subscriptions do not look served while only a handler relay runs") {
+  const Store store = init_store("memory:");
+  const auto connection = store.connect();
+  REQUIRE(Subscriptions(*connection).add({.name = "search", .to = "handler:"}));
+  const std::jthread delivering = HandlerRelay(store).on("*", [](const Event&) {}).start();
+  const StoreHealth health = read_health(*connection, count_store(*connection));
+  CHECK(health.routes.at(0).status == DestinationHealth::Status::up);
+  CHECK(health.subscriptions.at(0).status == DestinationHealth::Status::no_relay);
+}
+#endif
 
 TEST_CASE("a service refuses wrong options before it starts anything") {
   const Store store = init_store("memory:");

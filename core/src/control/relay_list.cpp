@@ -171,7 +171,9 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
     for (const nlohmann::json& entry : entries) {
       const bool is_own = count_at(entry, "id") == relay_.id;
       was_listed = was_listed || is_own;
-      if (is_own || !joins || relay_in(entry, file_, now).running) kept.push_back(is_own ? own : entry);
+      // A process that only consumes is no successor of a relay that was lost.
+      const bool replaces = joins && (!relay_.routes.empty() || member_at(entry, "routes").empty());
+      if (is_own || !replaces || relay_in(entry, file_, now).running) kept.push_back(is_own ? own : entry);
     }
     if (!was_listed) kept.push_back(own);
     entries = std::move(kept);
