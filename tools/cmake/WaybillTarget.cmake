@@ -54,7 +54,7 @@ function(waybill_cold_sources name)
     get_property(values TARGET ${name} PROPERTY ${property})
     set_property(TARGET ${name}_hot PROPERTY ${property} ${values})
   endforeach()
-  get_target_property(folders ${name} INCLUDE_DIRECTORIES)
+  get_property(folders TARGET ${name} PROPERTY INCLUDE_DIRECTORIES)
   foreach(folder IN LISTS folders)
     string(FIND "${folder}" "${PROJECT_SOURCE_DIR}" own)
     if(own EQUAL -1)  # Our warnings are not for the headers of others.

@@ -17,6 +17,7 @@
 #include "session.hpp"
 #include "verb.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/origin.hpp"
 #include "waybill/transports/detail/encoding.hpp"
 #include "waybill/transports/detail/input_file.hpp"
 
