@@ -17,6 +17,7 @@ namespace waybill::brokers {
 struct KafkaApi {
   SharedLibrary library{"librdkafka.so.1", "librdkafka1"};
   WAYBILL_IMPORT(rd_kafka_assign);
+  WAYBILL_IMPORT(rd_kafka_assignment);
   WAYBILL_IMPORT(rd_kafka_clusterid);
   WAYBILL_IMPORT(rd_kafka_commit_queue);
   WAYBILL_IMPORT(rd_kafka_committed);

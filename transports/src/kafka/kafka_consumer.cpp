@@ -99,7 +99,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   /// A member that does not poll loses its partitions, and holds up the others when they are handed out anew.
   void keep_alive() override {
-    if (std::exchange(fetching_, false)) api_.rd_kafka_assign(handle_, PartitionList{}.get());
+    if (std::exchange(fetching_, false)) assign(handle_, PartitionList{}.get());
     while (next_record(Duration{0})) {
     }
     expect_progress();
@@ -197,6 +197,16 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
                                      [](const auto& one) { return one.second.state() == State::stopped; });
   }
 
+  /// librdkafka aborts when an assignment stops a partition that the one before is still stopping. Its main thread
+  /// works in order, so once it has answered one more request, those stops are ahead of the next assignment.
+  static rd_kafka_resp_err_t assign(rd_kafka_t* handle, const rd_kafka_topic_partition_list_t* partitions) {
+    const rd_kafka_resp_err_t code = rdkafka().rd_kafka_assign(handle, partitions);
+    rd_kafka_topic_partition_list_t* unused = nullptr;
+    if (rdkafka().rd_kafka_assignment(handle, &unused) == RD_KAFKA_RESP_ERR_NO_ERROR)
+      rdkafka().rd_kafka_topic_partition_list_destroy(unused);
+    return code;
+  }
+
   /// Starts all partitions together, because with the eager protocol the library can't restart a single one.
   void begin() {
     if (!unplaced_.empty()) find_places();
@@ -205,7 +215,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       const std::int64_t offset = reader.begin();
       assignment.add(name, offset == LogPlace::kOldest ? RD_KAFKA_OFFSET_BEGINNING : offset);
     }
-    if (const auto code = api_.rd_kafka_assign(handle_, assignment.get()))
+    if (const auto code = assign(handle_, assignment.get()))
       throw TransportError(std::string{"can't begin to fetch: "} + api_.rd_kafka_err2str(code));
     fetching_ = true;
     expect_progress();
@@ -391,7 +401,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
                            void* opaque) {
     auto& self = static_cast<KafkaConsumer&>(*static_cast<KafkaClient*>(opaque));
     self.assigned_ = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
-    self.api_.rd_kafka_assign(handle, self.assigned_ ? PartitionList{}.get() : nullptr);
+    assign(handle, self.assigned_ ? PartitionList{}.get() : nullptr);
     self.fetching_ = false;
     self.readers_.clear();
     self.unplaced_.clear();
