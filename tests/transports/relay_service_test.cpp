@@ -134,6 +134,15 @@ TEST_CASE("a service with only a source leaves the routes of relays as they are"
   CHECK(saved_routes(*store.connect()).value().at(0).name == "*=handler:");
 }
 
+TEST_CASE("a service with only a source does not count as a running relay") {
+  const Store store = init_store("memory:");
+  RelayService service({.stores = {{.store = store, .sources = {one_event_source()}}}}, {});
+  service.start();
+  const auto connection = store.connect();
+  REQUIRE(listed_relays(*connection).size() == 1);
+  CHECK(read_health(*connection, count_store(*connection)).relays == 0);
+}
+
 TEST_CASE("a lost relay stays listed until a relay starts, whatever consumes meanwhile") {
   const Store store = init_store("memory:");
   store.connect()->set_note(

@@ -9,6 +9,7 @@
 
 #include "admin/search.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::admin {
@@ -129,7 +130,7 @@ namespace waybill {
 GroupBy GroupBy::parse(std::string_view text) {
   GroupBy by;
   for (const std::string_view part : detail::split_at(',', text)) {
-    const std::string name = admin::folded(part);
+    const std::string name = detail::folded(part);
     if (name != "reason" && name != "type" && name != "destination")
       throw ConfigError("can't group by '" + name + "'; " + name_advice(name, {"reason", "type", "destination"}));
     (name == "reason" ? by.reason : name == "type" ? by.type : by.destination) = true;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 
 #include "waybill/backlog_age.hpp"
 #include "waybill/detail/relay_list.hpp"
@@ -105,8 +106,7 @@ bool is_served(const std::vector<ListedRelay>& relays, const DestinationHealth* 
 void find_unserved(IEventRepository& store, const std::vector<ListedRelay>& relays, const StoreCounts& counts,
                    Timestamp now, StoreHealth& health) {
   const auto is_unserved = [&](const DestinationHealth& route) { return !is_served(relays, &route); };
-  const auto delivers = [](const ListedRelay& relay) { return relay.running && !relay.routes.empty(); };
-  const bool has_none = std::none_of(relays.begin(), relays.end(), delivers);
+  const bool has_none = std::none_of(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers));
   const bool serves_subscriptions = is_served(relays, nullptr);
   if (!has_none && (serves_subscriptions || counts.subscriptions.empty()) &&
       std::none_of(health.routes.begin(), health.routes.end(), is_unserved))
@@ -272,7 +272,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   for (Problem& problem : dead_problems(counts)) health.problems.push_back(std::move(problem));
   for (const ListedRelay& relay : relays) {
     if (!relay.running) continue;
-    ++health.relays;
+    if (relay.delivers()) ++health.relays;
     for (const ListedSource& source : relay.sources) add_problem(source, now, health.problems);
   }
   return health;

@@ -6,6 +6,7 @@
 
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/text.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -24,7 +25,7 @@ class Patterns {
     constexpr std::string_view kEllipsis = "…";  // `list` ends a truncated text with it.
     if (text.size() > kLongestPattern) throw ConfigError("the pattern is longer than any text of an event");
     for (const std::string_view part : anywhere ? std::vector{text} : detail::split_at(',', text)) {
-      std::string& glob = globs_.emplace_back(folded(part));
+      std::string& glob = globs_.emplace_back(detail::folded(part));
       // Otherwise `a,$UNSET` would cancel every event.
       if (glob.empty()) throw ConfigError("a pattern is empty; * stands for any text");
       if (glob.ends_with(kEllipsis)) glob.replace(glob.size() - kEllipsis.size(), kEllipsis.size(), 1, '*');
@@ -214,7 +215,7 @@ Search make_search(IEventRepository& store, const Parameters& conditions, Search
 void Search::set_statuses(std::string_view text) {
   std::set<std::string> names;
   for (const std::string_view part : detail::split_at(',', text)) {
-    std::string name = admin::folded(part);
+    std::string name = detail::folded(part);
     // People paste the spellings of `list` and the dashboard.
     if (name == "in progress" || name == "in-progress") name = "in_progress";
     names.insert(name == "canceled" ? "cancelled" : name == "failed (dead)" ? "dead" : name);

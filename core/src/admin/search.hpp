@@ -1,7 +1,6 @@
 #pragma once
 // The parts of waybill/admin.hpp share these.
 
-#include "ascii.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
@@ -20,7 +19,6 @@ struct SearchTerm::Input {
 namespace admin {
 
 // Code under `if constexpr` keeps a build without subscriptions from linking them.
-[[nodiscard]] inline std::string folded(std::string_view text) { return in_lower_case(detail::trim(text, " \t")); }
 
 /// Works like IEventQueries::query(), also for a subscription. It ignores the search's tests.
 [[nodiscard]] std::vector<Event> query_search(IEventRepository& store, const Search& search, const Page& page);

@@ -1,6 +1,7 @@
 #include "waybill/detail/route_commands.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <nlohmann/json.hpp>
 #include <thread>
 #include <utility>
@@ -167,7 +168,7 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
 
 bool is_relay_listed(IEventRepository& store) {
   const std::vector<ListedRelay> relays = listed_relays(store);
-  return std::any_of(relays.begin(), relays.end(), [](const auto& one) { return one.running && !one.routes.empty(); });
+  return std::any_of(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers));
 }
 
 Pause pause_of(const Outage& outage) {

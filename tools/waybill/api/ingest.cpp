@@ -34,14 +34,14 @@ struct Result {
 /// The media type in lower case, without parameters.
 std::string type_of(const HttpRequest& request) {
   const std::string_view header = request.header("Content-Type");
-  return folded(header.substr(0, header.find_first_of("; \t")));
+  return detail::folded(header.substr(0, header.find_first_of("; \t")));
 }
 
 /// A parameter of the media type, in lower case; empty when it is not there.
 std::string type_parameter(const HttpRequest& request, const char* name) {
   const std::string_view header = request.header("Content-Type");
   if (header.find(';') == std::string_view::npos) return {};
-  std::string all = folded(header);
+  std::string all = detail::folded(header);
   std::erase_if(all, [](char c) { return c == ' ' || c == '\t' || c == '"'; });
   const std::string key = std::string{";"} + name + "=";
   const std::size_t at = all.find(key);
@@ -69,7 +69,7 @@ std::vector<Attribute> attributes_of(const HttpRequest& request) {
   std::vector<Attribute> attributes;
   const std::string_view type = detail::trim(request.header("Content-Type"));
   for (const auto& [header, value] : request.headers) {
-    std::string name = folded(header);
+    std::string name = detail::folded(header);
     if (!name.starts_with("ce-") || (name == "ce-datacontenttype" && !type.empty())) continue;
     name.erase(0, 3);
     attributes.emplace_back(name, attribute_value(name, value));

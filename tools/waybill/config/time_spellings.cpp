@@ -1,6 +1,7 @@
 #include "config/time_spellings.hpp"
 
 #include "output/text.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/transports/detail/calendar.hpp"
 
 namespace waybill::cli {
@@ -10,7 +11,7 @@ std::optional<Timestamp> read_time(const std::string& text, Timestamp now) {
   // A duration keeps its letter case, because 1M hardly means a minute. One that reaches before 1970 ends there.
   if (const auto ago = parse_duration(text.ends_with(" ago") ? text.substr(0, text.size() - 4) : text))
     return *ago > now.time_since_epoch() ? Timestamp{} : now - *ago;
-  const std::string word = folded(text);
+  const std::string word = detail::folded(text);
   if (word == "now") return now;
   if (word == "today") return day_of(now);
   if (word == "yesterday") return day_of(now) - std::chrono::days{1};

@@ -107,9 +107,8 @@ void write_services(const StoreStatus& own, const Figures* figures, MetricsPage&
   std::vector<SourceStatus> sources = own.sources;
   if (figures != nullptr && figures->relays) {
     const std::vector<ListedRelay>& relays = *figures->relays;
-    const auto delivers = [](const ListedRelay& relay) { return relay.running && !relay.routes.empty(); };
     page.metric("waybill_relays_running", kGauge, "The store lists this many running relays, as `waybill who` does.")
-        .sample(static_cast<double>(std::count_if(relays.begin(), relays.end(), delivers)));
+        .sample(static_cast<double>(std::count_if(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers))));
     add_stored_sources(relays, figures->time, sources);
   }
   write_source_states(sources, page);

@@ -48,14 +48,6 @@ void finish_output() {
 
 std::string safe_text(std::string_view text) { return printable_line(without_secrets(text)); }
 
-std::string folded(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-  std::string word{text.substr(0, text.find_last_not_of(" \t") + 1)};
-  for (char& c : word)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return word;
-}
-
 std::string cut_text(std::string_view text, std::size_t width) {
   if (width == 0 || width_of(text) <= width) return std::string{text};
   std::size_t end = 0;

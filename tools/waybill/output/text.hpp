@@ -22,8 +22,6 @@ void finish_output();
 
 /// A message as it may leave the program: one printable line, without the secrets of URLs.
 [[nodiscard]] std::string safe_text(std::string_view text);
-/// In lower case (ASCII), without the blanks around it: a word that people type in many ways.
-[[nodiscard]] std::string folded(std::string_view text);
 /// At most `width` characters; cut text ends in "…".
 [[nodiscard]] std::string cut_text(std::string_view text, std::size_t width);
 

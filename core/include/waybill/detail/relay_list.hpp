@@ -40,6 +40,8 @@ struct ListedRelay {
   bool running{false};  ///< False when it has ended without signing off. It is then listed until another one starts.
 
   [[nodiscard]] std::uint64_t workers() const;
+  /// Returns whether it runs and has routes. A process that only consumes is listed too, but delivers nothing.
+  [[nodiscard]] bool delivers() const noexcept { return running && !routes.empty(); }
 };
 
 /// The events in progress that have the same `locked_by`.

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <charconv>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -27,6 +28,14 @@ inline std::string_view cut_word(std::string_view& text, char separator = ' ') {
 [[nodiscard]] inline std::string_view trim(std::string_view text, std::string_view blanks = " \t\r\n") {
   text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
   return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
+/// Returns the text in lower case (ASCII) and without the blanks around it, for a word that people type in many ways.
+[[nodiscard]] inline std::string folded(std::string_view text) {
+  std::string word{trim(text, " \t")};
+  for (char& c : word)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return word;
 }
 
 /// Returns nullopt unless the whole text is a number that fits the type.
