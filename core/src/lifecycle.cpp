@@ -9,8 +9,8 @@ namespace {
 
 constexpr std::size_t kMaxReason = 1000;  ///< characters: VARCHAR(1000) of `fail_reason`
 
-constexpr std::array<std::string_view, 8> kCommandNames{"claim",   "succeed", "fail",    "reject",
-                                                        "release", "expire",  "requeue", "cancel"};
+constexpr std::array<std::string_view, 9> kCommandNames{"claim",  "succeed", "fail",   "reject",  "release",
+                                                        "expire", "requeue", "cancel", "complete"};
 
 void unlock(DeliveryState& state) {
   state.locked_by.reset();
@@ -21,7 +21,7 @@ bool guard_holds(const DeliveryState& state, const CommandInput& input) {
   const Transition& row = transition(input.command);
   if (!row.from.contains(state.publish_status)) return false;
   if (row.fenced && (state.version != input.version || state.locked_by.value_or("") != input.owner)) return false;
-  if (input.command == Command::claim)
+  if (input.command == Command::claim || input.command == Command::complete)
     return is_claimable(state, input.now) && state.version < std::numeric_limits<std::int32_t>::max();
   if (input.command == Command::expire) return state.lock_until.has_value() && *state.lock_until <= input.now;
   return true;
@@ -52,6 +52,10 @@ bool apply(DeliveryState& state, const CommandInput& input) {
       state.lock_until = input.now + input.lease;
       state.last_publish_time = input.now;
       break;
+    case Command::complete:
+      ++state.version;
+      state.last_publish_time = input.sent;
+      [[fallthrough]];
     case Command::succeed:
       state.published_time = input.now;
       state.fail_reason.reset();

@@ -2,6 +2,7 @@
 
 #include <bit>
 #include <map>
+#include <utility>
 
 #include "waybill/detail/text.hpp"
 #include "waybill/wait.hpp"
@@ -22,8 +23,13 @@ void read_number(std::string_view& line, Number& number) {
   line.remove_prefix(std::min(static_cast<std::size_t>(end - line.data()) + 1, line.size()));
 }
 
+bool is_living(const Holding& one, Timestamp now) {
+  return Timestamp{Duration{one.until}} > now && !is_ahead(Timestamp{Duration{one.since}}, now);
+}
+
 /// Parses lines of the form `SINCE UNTIL BITS OWNER`, and leaves out leases that have run out or began in the future.
-Holdings living_in(std::string_view note, Timestamp now) {
+/// That of the `reader` stays: whoever had taken its partitions would have removed it.
+Holdings living_in(std::string_view note, Timestamp now, std::string_view reader) {
   Holdings holdings;
   while (!note.empty()) {
     std::string_view line = detail::cut_word(note, '\n');
@@ -31,8 +37,7 @@ Holdings living_in(std::string_view note, Timestamp now) {
     read_number(line, one.since);
     read_number(line, one.until);
     read_number(line, one.bits);
-    if (Timestamp{Duration{one.until}} > now && !is_ahead(Timestamp{Duration{one.since}}, now))
-      holdings.emplace(line, one);
+    if (line == reader || is_living(one, now)) holdings.emplace(line, one);
   }
   return holdings;
 }
@@ -75,31 +80,44 @@ PartitionLease::PartitionLease(std::string_view group, std::string owner, Durati
   std::replace(owner_.begin(), owner_.end(), '\n', ' ');
 }
 
-bool PartitionLease::renew(IEventRepository& store) {
+bool PartitionLease::renew(IEventRepository& store, Partitions busy) {
   for (;;) {
     const std::string seen = store.note(note_).value_or("");
     const Timestamp now = store.now();
-    Holdings holdings = living_in(seen, now);
+    Holdings holdings = living_in(seen, now, owner_);
     Holding& own = holdings[owner_];
     std::uint64_t taken = 0;
     for (const auto& [owner, one] : holdings) taken |= one.bits;
     const int share = share_of(holdings, owner_);
-    const std::uint64_t bits = balanced(own.bits, ~taken, share);
-    held_ &= bits & own.bits;  // Stop using partitions before others can see that they are free.
-    if (bits != own.bits || Timestamp{Duration{own.until}} - now < length_ * 3 / 4) {
-      own = {now.time_since_epoch().count(), (now + length_).time_since_epoch().count(), bits};
+    const std::uint64_t before = own.bits;
+    const std::uint64_t bits = balanced(before, ~taken, share);
+    const std::uint64_t kept = bits | (before & busy.bits);
+    held_ &= bits & before;  // Stop using partitions before others can see that they are free.
+    if (kept != before || !is_living(own, now) || Timestamp{Duration{own.until}} - now < length_ * 3 / 4) {
+      own = {now.time_since_epoch().count(), (now + length_).time_since_epoch().count(), kept};
       if (!store.replace_note(note_, seen, note_of(holdings))) continue;
     }
+    // A write whose answer was lost may have brought partitions too, so those that this object never saw count.
+    gained_ = {bits & ~(before & std::exchange(kept_, kept))};
     held_ = bits;
     return std::popcount(bits) == share;
   }
 }
 
+Partitions PartitionLease::own_in(std::string_view note) const {
+  return {living_in(note, Timestamp::max(), owner_)[owner_].bits};
+}
+
+bool PartitionLease::has_others_in(std::string_view note, Timestamp now) const {
+  const Holdings holdings = living_in(note, now, owner_);
+  return holdings.size() > holdings.count(owner_);
+}
+
 void PartitionLease::resign(IEventRepository& store) {
-  held_ = 0;
+  held_ = kept_ = 0;
   for (;;) {
     const std::string seen = store.note(note_).value_or("");
-    Holdings holdings = living_in(seen, store.now());
+    Holdings holdings = living_in(seen, store.now(), owner_);
     if (holdings.erase(owner_) == 0 || store.replace_note(note_, seen, note_of(holdings))) return;
   }
 }

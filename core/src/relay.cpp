@@ -114,6 +114,7 @@ StepResult Relay::step() {
   recover(now, result);
   if (state.dispatcher.is_any_blocked(state.ahead.passes)) give_back_ahead(result);
   if (state.ahead.events.empty()) claim_ahead(result);
+  if (state.ahead.events.empty() && repository_.write_deferred()) result.more = true;
   deliver_ahead(result);
   state.dispatcher.set_next_due(result, last_time_);
   say_when_locked(result);
@@ -305,6 +306,7 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
   result.looked = request.limit > 0;
   result.more = exchanged.claimed.more;
   result.at_rest = exchanged.claimed.at_rest;
+  result.limited = exchanged.claimed.limited;
   result.rescan_in = exchanged.claimed.rescan_in;
   result.next_due = exchanged.claimed.next_due;
 }

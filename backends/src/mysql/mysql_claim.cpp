@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "common/event_row.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -73,6 +74,18 @@ void ClaimScanner::begin(const ClaimRequest& request) {
 ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
   begin(request);
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
+  if (scope_of(request) == ClaimRestriction::Scope::listed) {
+    budget_ = ClaimBudget();
+    backends::in_parts(request.restriction->ids, [&](std::span<const std::int64_t> ids) {
+      std::vector<Event> locked =
+          read_locked(statements_.get_list(texts::lock_rows, ids.size()).add_list(ids).add(ids.size()));
+      std::erase_if(locked, [](const Event& event) { return !is_new_event(event); });
+      take(std::move(locked), claimed_at_);
+    });
+    return std::move(result_);
+  }
+  const bool takes_new = scope_of(request) == ClaimRestriction::Scope::all;
+  if (!takes_new) constrained_ = looking_ = true;
   const std::vector<Candidate> fresh = constrained_ ? std::vector<Candidate>{} : look_fresh();
   if (!request.partitions.all() && fresh.size() < request.limit) constrained_ = true;
   if (constrained_ || looking_ || !timed_empty_) {
@@ -83,7 +96,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
     timed_empty_ = result_.events.empty();
   }
   if (constrained_) {
-    take_in_order();
+    if (takes_new) take_in_order();
     take_timed_but(0);
   } else {
     // New events are locked last, in one order by all relays.

@@ -7,6 +7,7 @@
 #include "common/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "sqlite/sqlite_units.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -71,12 +72,21 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool
   units_unsure_ = units_unsure_ && statements_.texts().is_outbox() && !put_due_times_in_units(statements_, now);
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
   const auto left = [&] { return request.limit - result_.events.size(); };
+  if (scope_of(request) == ClaimRestriction::Scope::listed) {
+    std::vector<Event> found;
+    for (const std::int64_t id : request.restriction->ids)
+      if (const Query row(statements_.get(texts::find_by_id).add(id));
+          found.size() < request.limit && row->next() && is_new_event(backends::read_event(*row)))
+        found.push_back(read(*row));
+    take(std::move(found));
+    return std::move(result_);
+  }
   budget_.begin_share(shares.retries);
   take_timed(Source::retries, std::min(shares.retries, left()));
   budget_.begin_share(shares.scheduled);
   take_timed(Source::scheduled, std::min(shares.scheduled, left()));
   budget_.begin_new();
-  take_new(left());
+  if (scope_of(request) == ClaimRestriction::Scope::all) take_new(left());
   budget_.begin_lending();
   take_timed(Source::retries, left());
   take_timed(Source::scheduled, left());

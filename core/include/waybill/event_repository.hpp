@@ -50,6 +50,8 @@ enum class Ordering {
 /// What a dead event at the head of its aggregate does to those behind it.
 enum class DeadHead { block, skip };
 
+struct ClaimRestriction;
+
 struct ClaimRequest {
   std::string owner;       ///< 1..128 characters; names the claimer in `locked_by`
   std::size_t limit{100};  ///< at most so many events; from 1
@@ -65,6 +67,8 @@ struct ClaimRequest {
   /// A number other than in the claim before asks for a full scan: the store puts nothing off (see
   /// ClaimResult::rescan_in), and says `more` until it has seen every event.
   std::uint64_t full_scan{0};
+  /// It is set only for a store that has a write_once_table(), and must outlive the call.
+  const ClaimRestriction* restriction{nullptr};
 };
 
 /// How many places of a claim are kept for due retries and for due scheduled events. A claim looks at retries up to
@@ -85,6 +89,7 @@ struct ClaimResult {
   bool at_rest{false};  ///< no event is leased or waits for a time, and wait_for_work() will tell of any change
   /// The store has put off a costly scan that may find events: claim again after so long, even if nothing else happens.
   std::optional<Duration> rescan_in{};
+  bool limited{false};  ///< There may be work that must wait for `rescan_in`, so a drain is not over.
 };
 
 /// The outcome of a claimed event.
@@ -146,6 +151,8 @@ class IDeliveryStore {
   /// Leaves out those whose rows are locked, or were a moment ago: their holders could not renew them.
   /// Also starts again, from now, leases and retry times that began in the future (wait.hpp).
   [[nodiscard]] virtual std::vector<ExpiredLease> expired(std::size_t limit) = 0;
+  /// Writes some of the outcomes that settle() has put off (write_once.hpp). Returns false when it had none to write.
+  virtual bool write_deferred() { return false; }
 
   /// The store's clock: leases and due times come from here and nowhere else.
   [[nodiscard]] virtual Timestamp now() = 0;
@@ -189,6 +196,7 @@ class IEventQueries {
 
 class IStoreCare;
 class ISubscriptionTables;
+class IWriteOnceTable;
 
 /// What an operator does. Every call is one bounded transaction; repeat until it returns 0 (rollup: while there is
 /// more).
@@ -210,6 +218,8 @@ class IEventUpkeep {
   [[nodiscard]] virtual IStoreCare* care() { return nullptr; }
   /// For Subscriptions (subscriptions.hpp); it lives as long as the store. nullptr: the store can keep none.
   [[nodiscard]] virtual ISubscriptionTables* subscription_tables() { return nullptr; }
+  /// For WriteOnce (write_once.hpp); it lives as long as the store. nullptr: the store's events must be claimed.
+  [[nodiscard]] virtual IWriteOnceTable* write_once_table() { return nullptr; }
 };
 
 class IEventRepository : public IDeliveryStore, public IEventQueries, public IEventUpkeep {};

@@ -27,6 +27,7 @@ class ForwardingRepository : public IEventRepository {
     return inner_->extend(tokens, lease);
   }
   std::vector<ExpiredLease> expired(std::size_t limit) override { return inner_->expired(limit); }
+  bool write_deferred() override { return inner_->write_deferred(); }
   Timestamp now() override { return inner_->now(); }
   bool wait_for_work(Duration timeout) override { return inner_->wait_for_work(timeout); }
   void wake() noexcept override { inner_->wake(); }
@@ -60,6 +61,7 @@ class ForwardingRepository : public IEventRepository {
   RollupResult rollup(std::size_t limit) override { return inner_->rollup(limit); }
   IStoreCare* care() override { return inner_->care(); }
   ISubscriptionTables* subscription_tables() override { return inner_->subscription_tables(); }
+  IWriteOnceTable* write_once_table() override { return inner_->write_once_table(); }
 
  protected:
   std::unique_ptr<IEventRepository> inner_;

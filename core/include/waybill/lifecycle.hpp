@@ -12,11 +12,11 @@
 
 namespace waybill {
 
-enum class Command : std::uint8_t { claim, succeed, fail, reject, release, expire, requeue, cancel };
+enum class Command : std::uint8_t { claim, succeed, fail, reject, release, expire, requeue, cancel, complete };
 
-inline constexpr std::array<Command, 8> kAllCommands{Command::claim,   Command::succeed, Command::fail,
+inline constexpr std::array<Command, 9> kAllCommands{Command::claim,   Command::succeed, Command::fail,
                                                      Command::reject,  Command::release, Command::expire,
-                                                     Command::requeue, Command::cancel};
+                                                     Command::requeue, Command::cancel,  Command::complete};
 
 [[nodiscard]] std::string_view to_string(Command command) noexcept;
 /// A failure counts an attempt: fail, reject, expire.
@@ -49,7 +49,7 @@ struct Transition {
   bool fenced;  ///< applies only to the holder of the claim's version
 };
 
-inline constexpr std::array<Transition, 8> kTransitions{{
+inline constexpr std::array<Transition, 9> kTransitions{{
     {Command::claim, {Status::pending, Status::failed}, Status::in_progress, false},
     {Command::succeed, {Status::in_progress}, Status::succeeded, true},
     {Command::fail, {Status::in_progress}, Status::failed, true},
@@ -58,6 +58,8 @@ inline constexpr std::array<Transition, 8> kTransitions{{
     {Command::expire, {Status::in_progress}, Status::failed, true},
     {Command::requeue, {Status::failed}, Status::pending, false},
     {Command::cancel, {Status::pending, Status::failed}, Status::cancelled, false},
+    // A claim and its success in one step, for an event that was delivered without a claim: see write_once.hpp.
+    {Command::complete, {Status::pending}, Status::succeeded, false},
 }};
 
 [[nodiscard]] constexpr const Transition& transition(Command command) noexcept {
@@ -95,6 +97,7 @@ struct CommandInput {
   std::optional<Timestamp>
       next_retry_time;  ///< fail, expire: when again (nullopt: dead); release: due (nullopt: at once)
   std::string reason;   ///< fail, reject, expire, cancel; kept to 1000 characters
+  Timestamp sent{};     ///< complete: when the delivery began; `now` is when it ended
 };
 
 /// Applies one command. False, and nothing changed, when the state, the guard or the fencing token forbids it.

@@ -20,8 +20,17 @@ class PartitionLease {
   PartitionLease(std::string_view group, std::string owner, Duration length);
 
   /// Call it several times per `length`; it writes only if needed. Returns whether the relay holds its whole share.
-  bool renew(IEventRepository& store);
+  /// Partitions that are `busy` leave held() like others, but no other relay gets them until a later call.
+  bool renew(IEventRepository& store, Partitions busy = Partitions{0});
   void resign(IEventRepository& store);
+
+  /// Returns the partitions that the last renew() has taken and that others may have held since this relay did.
+  [[nodiscard]] Partitions gained() const noexcept { return gained_; }
+  /// Returns the name of the note. The next two functions interpret its text.
+  [[nodiscard]] const std::string& note_name() const noexcept { return note_; }
+  /// Returns the partitions that no other relay has taken from this one, even if the lease has run out.
+  [[nodiscard]] Partitions own_in(std::string_view note) const;
+  [[nodiscard]] bool has_others_in(std::string_view note, Timestamp now) const;
 
   /// The result is valid for half of `length` from the start of the last renew() that succeeded.
   [[nodiscard]] Partitions held() const noexcept { return {held_.load()}; }
@@ -31,6 +40,8 @@ class PartitionLease {
   std::string owner_;
   Duration length_;
   std::atomic<std::uint64_t> held_{0};
+  std::uint64_t kept_{0};  ///< The partitions in the note after the last renew().
+  Partitions gained_{0};
 };
 
 }  // namespace waybill

@@ -78,6 +78,8 @@ struct ServiceOptions {
   bool partitions{false};                  ///< Shares the aggregates with other relays that have the same routes.
   std::string owner{};                     ///< The name in leases and in `waybill who`; by default a unique one.
   bool warn_of_unroutable{true};           ///< Turn it off where other relays have the other routes.
+  /// Writes each event's row once, after its delivery, instead of claiming it first. See write_once.hpp.
+  bool write_once{false};
 
   // All of these may be empty, and must be thread-safe.
   LogSink log{};

@@ -31,6 +31,7 @@ struct ListedRelay {
   std::vector<ListedRoute> routes{};
   std::vector<ListedSource> sources{};
   bool serves_subscriptions{true};  ///< It is false for a HandlerRelay, and in a build without subscriptions.
+  bool write_once{false};
   std::uint64_t id{0};
   std::string host{};
   std::uint64_t pid{0};

@@ -1,0 +1,115 @@
+#pragma once
+// What a store supplies for write-once delivery. All rules are in core/src/write_once/. This header is internal.
+
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "waybill/detail/hash.hpp"
+#include "waybill/event_repository.hpp"
+
+namespace waybill {
+
+/// Narrows a claim, so that it takes no event that is being delivered without one.
+struct ClaimRestriction {
+  enum class Scope : std::uint8_t {
+    all,
+    timed,   ///< Only retries and delayed events.
+    listed,  ///< Only the new events among `ids`, whatever the request says of order, routes, partitions and bytes.
+  };
+
+  Scope scope{Scope::all};
+  std::vector<std::int64_t> ids{};  ///< They ascend, and are no more than the request's limit.
+  /// Unless it is empty, the claim takes nothing if `allows` refuses this note, which can't change until it has ended.
+  std::string note{};
+  std::function<bool(std::string_view)> allows{};
+};
+
+[[nodiscard]] inline ClaimRestriction::Scope scope_of(const ClaimRequest& request) noexcept {
+  return request.restriction != nullptr ? request.restriction->scope : ClaimRestriction::Scope::all;
+}
+
+/// A new event is pending and has no due time.
+[[nodiscard]] inline bool is_new_event(const Event& event) noexcept {
+  return event.publish_status == Status::pending && !event.next_retry_time && !event.deleted;
+}
+
+struct NewEventsRequest {
+  Partitions partitions{};
+  std::size_t limit{0};
+  /// The ids from `skip_first` to `skip_last` are known, and are left out.
+  std::int64_t skip_first{1};
+  std::int64_t skip_last{0};
+  std::size_t most_blockers{0};  ///< With 0, none are looked for.
+  DeadHead dead_head{DeadHead::block};
+};
+
+/// An unfinished event that is not new, which the later events of its aggregate must wait for.
+struct Blocker {
+  std::int64_t id{0};
+  std::string aggregate_type{};
+  std::string aggregate_id{};
+};
+
+struct NewEvents {
+  std::vector<std::int64_t> ids{};       ///< The smallest ids of new events, ascending. Some may be marked deleted.
+  std::vector<Blocker> blockers{};       ///< They are from the same snapshot as the ids, and may be of any partition.
+  std::optional<Timestamp> first_due{};  ///< The earliest time of a retry or a delayed event, past or future.
+  /// The list can't be relied on: there are too many blockers, or rows that only a claim finds in their order.
+  bool incomplete{false};
+};
+
+struct UnclaimedEvents {
+  std::vector<Event> events{};  ///< They ascend, and have any status. Rows that are gone are missing.
+  std::size_t looked_at{0};     ///< For so many of the ids; the limit of bytes kept it from the others.
+  bool needs_claim{false};      ///< One of the rows has something that a claim would repair or set aside.
+};
+
+/// Tells an event from a later one that has its id. It is stored, so it must never change.
+[[nodiscard]] constexpr std::uint32_t fingerprint_of_number(std::string_view event_no) noexcept {
+  const std::uint64_t hash = detail::fnv1a(event_no);
+  return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
+}
+
+/// Events of one claim that were delivered.
+struct DeliveredBatch {
+  struct Entry {
+    std::int64_t id{0};
+    std::uint32_t fingerprint{0};
+    bool operator==(const Entry&) const = default;
+  };
+
+  Timestamp sent{};
+  Timestamp delivered{};
+  std::vector<Entry> events{};  ///< They ascend.
+  bool operator==(const DeliveredBatch&) const = default;
+};
+
+struct CompleteOptions {
+  bool purge{false};       ///< See WriteOnceOptions::purge.
+  bool skip_locked{true};  ///< See Settlement::skip_locked.
+};
+
+/// It belongs to one connection and is thread-confined. Each call has its own transaction, and throws StorageError.
+class IWriteOnceTable {
+ public:
+  virtual ~IWriteOnceTable() = default;
+
+  /// Locks and writes nothing. For wait_for_work() it counts as a claim.
+  [[nodiscard]] virtual NewEvents list_new(const NewEventsRequest& request) = 0;
+  /// Reads rows by ascending ids without locking them, up to the one that reaches `max_bytes`; 0 is no limit.
+  [[nodiscard]] virtual UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) = 0;
+  /// Applies Command::complete to the new events that have these ids and fingerprints, and returns a status for each
+  /// entry in order. One that has succeeded already counts as applied, so that the call can be repeated.
+  [[nodiscard]] virtual std::vector<SettleStatus> complete(std::span<const DeliveredBatch> batches,
+                                                           CompleteOptions options) = 0;
+  /// Returns the time of the last replay position (published.hpp), or nullopt if the store was never replayed.
+  [[nodiscard]] virtual std::optional<Timestamp> last_position() = 0;
+
+  /// Returns the names of the notes that begin with `prefix`, in ascending order.
+  [[nodiscard]] virtual std::vector<std::string> note_names(std::string_view prefix) = 0;
+  virtual void erase_notes(std::span<const std::string> names) = 0;
+};
+
+}  // namespace waybill

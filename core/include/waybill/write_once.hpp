@@ -1,0 +1,61 @@
+#pragma once
+// Write-once delivery: a new event is read without a claim, and its row is written once, from pending to succeeded
+// (docs/write-once.md). ServiceOptions::write_once turns it on; WriteOnce is for those who run a Relay themselves.
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "waybill/event_repository.hpp"
+#include "waybill/telemetry.hpp"
+
+namespace waybill {
+
+struct WriteOnceOptions {
+  std::string group{};  ///< Relays of one group share the partitions, and must have the same routes.
+  std::string owner{};  ///< It must differ among the relays of a group; by default it is a unique name.
+  Duration lease{std::chrono::seconds{30}};  ///< How long a crashed relay holds its partitions.
+  /// How many delivered events may wait in delivery records for their rows to be written. By default it is 500,000, and
+  /// 0 for a store in a file, where writing the rows costs little more than writing a record.
+  std::optional<std::size_t> most_unwritten{};
+  bool purge{false};  ///< A delivered event is purged at once, unless a subscription may need it.
+  LogSink log{};
+};
+
+/// What the connections of one relay share: its partitions, the events in flight, and the rows still to be written.
+/// Thread-safe. It has no thread or clock of its own.
+class WriteOnce {
+ public:
+  explicit WriteOnce(WriteOnceOptions options);
+
+  /// Returns a connection whose claims, settlements and heartbeats work in this way. Give one to each Relay of the
+  /// process, to its heartbeat, and to a transport that replays. A store without a write_once_table() is returned as it
+  /// is. The result may outlive this object.
+  [[nodiscard]] std::unique_ptr<IEventRepository> wrap(std::unique_ptr<IEventRepository> store) const;
+  /// Lets other relays take the partitions at once. Call it after the last settlement. Throws StorageError.
+  void resign(IEventRepository& store) const;
+
+  class Shared;
+
+ private:
+  std::shared_ptr<Shared> shared_;
+};
+
+/// The events that are delivered and recorded, but whose rows still say pending.
+struct Unwritten {
+  std::uint64_t events{0};
+  std::optional<Timestamp> oldest{};  ///< When the first of them was sent.
+};
+
+// These three work on any connection, and throw StorageError.
+[[nodiscard]] Unwritten count_unwritten(IEventRepository& store);
+/// Returns when the event was delivered, if only a delivery record says so.
+[[nodiscard]] std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event& event);
+/// Writes the rows of all delivery records, except those that others have locked. It ends early when `go_on` is given
+/// and returns false. Returns how many records it has left.
+std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on = {});
+
+}  // namespace waybill
