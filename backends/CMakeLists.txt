@@ -38,9 +38,11 @@ waybill_library(backends SOURCES
   src/common/table_shape.cpp
   src/common/time_zone.cpp
   src/common/unoffered.cpp
+  src/common/write_once_rows.cpp
   src/common/zone_watch.cpp
   src/memory/memory_repository.cpp
-  src/memory/memory_subscriptions.cpp)
+  src/memory/memory_subscriptions.cpp
+  src/memory/memory_write_once.cpp)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)
 # Archive and purge heed the subscriptions of a store in every build. Tests need them all.
@@ -81,6 +83,7 @@ if(WAYBILL_WITH_SQLITE)
     src/sqlite/sqlite_units.cpp
     src/sqlite/sqlite_upkeep.cpp
     src/sqlite/sqlite_wakeup.cpp
+    src/sqlite/sqlite_write_once.cpp
     src/sqlite/sqlite_writer.cpp)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_SQLITE=1)
   target_link_libraries(waybill_backends PRIVATE SQLiteCpp $<BUILD_INTERFACE:waybill::sql>)
@@ -117,6 +120,7 @@ if(WAYBILL_WITH_MYSQL)
     src/mysql/mysql_times.cpp
     src/mysql/mysql_tls.cpp
     src/mysql/mysql_upkeep.cpp
+    src/mysql/mysql_write_once.cpp
     src/mysql/mysql_writer.cpp
     src/mysql/mysql_zone.cpp)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)

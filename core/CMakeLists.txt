@@ -53,6 +53,8 @@ waybill_sources_in(waybill_core src/service background_maintenance periodic_task
   shared_destination source_threads status_writer store_plan store_service store_supervisor)
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history queue records scans
   subscription subscription_relay subscription_runner subscriptions transaction worker)
+waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
+  write_once)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_sources(waybill_core PRIVATE src/service/subscription_service.cpp)
   target_compile_definitions(waybill_core PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)

@@ -5,6 +5,7 @@
 #include "common/positions.hpp"
 #include "common/repetitions.hpp"
 #include "common/table.hpp"
+#include "common/write_once_rows.hpp"
 
 namespace waybill::backends {
 
@@ -24,7 +25,10 @@ class OwnTable : public Table {
   Statements& view(View /*which*/) final { return statements_; }
   Statements& upkeep() final { return statements_; }
   ClaimResult claim(const ClaimRequest& request, const Scan& scan) final {
-    ClaimResult result = scan();
+    ClaimResult result;
+    result.more = !is_allowed(statements_, request);
+    if (result.more) return result;
+    result = scan();
     set_repetitions_aside(*this, result);
     if (!request.probe) positions_.lift(result.events);  // A probe may not have written its row.
     return result;

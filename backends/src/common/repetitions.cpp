@@ -77,6 +77,8 @@ void set_repetitions_aside(Table& table, ClaimResult& claimed) {
   claimed.more = true;
 }
 
+bool has_repetitions(Table& table, std::span<const Event> events) { return !archived_among(table, events).empty(); }
+
 std::vector<Event> with_repetitions_withdrawn(Table& table, std::vector<Event> events) {
   const std::set<std::string> archived = archived_among(table, events);
   for (Event& event : events)

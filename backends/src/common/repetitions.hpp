@@ -10,6 +10,9 @@ namespace waybill::backends {
 /// a conflict becomes dead. While the archive is empty, this costs one query.
 void set_repetitions_aside(Table& table, ClaimResult& claimed);
 
+/// Returns whether set_repetitions_aside() would remove one of these.
+[[nodiscard]] bool has_repetitions(Table& table, std::span<const Event> events);
+
 /// Marks pending repetitions in `events` as cancelled, for subscriptions that see them before a claim does.
 [[nodiscard]] std::vector<Event> with_repetitions_withdrawn(Table& table, std::vector<Event> events);
 

@@ -33,12 +33,13 @@ std::vector<StatChange> changes_of(Statements& statements, DaySearch& search, Da
   return changes;
 }
 
-void book_purged(Statements& statements, const char* table, std::int64_t cursor, std::span<const std::int64_t> ids) {
+void book_purged(Statements& statements, const char* table, std::int64_t cursor, std::span<const std::int64_t> ids,
+                 std::optional<Status> as = std::nullopt) {
   Statement& groups = statements.get_list(statements.text("purge_counts"), ids.size(), table).add_list(ids);
   const auto read = [](const Statement& row) { return std::pair{count_at(row), row.integer(4)}; };
   for (const auto& [group, highest_id] : rows_of(groups, read)) {
     const auto& [day, type, status, events] = group;
-    statements.named("book_purged").add(day_number(day), type, status, events).add_now().run();
+    statements.named("book_purged").add(day_number(day), type, as.value_or(status), events).add_now().run();
     // A day that has events from behind the cursor was perhaps not counted yet.
     if (statements.driver().id_before(cursor, highest_id)) statements.named("queue_day").add(day_number(day)).run();
   }
@@ -121,6 +122,15 @@ void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, s
     if (!archived) note_gone(statements, part);
     book_purged(statements, archived ? kArchiveTable : kMainTable, cursor, part);
     statements.remove(statements.text(archived ? "purge_archived" : "delete_rows"), part);
+  });
+}
+
+void purge_delivered_rows(Statements& statements, std::int64_t cursor, std::span<const std::int64_t> ids,
+                          const Position& last) {
+  statements.named("note_gone_at").add(last.time.time_since_epoch().count()).add_id(last.id).run();
+  in_parts(ids, [&](std::span<const std::int64_t> part) {
+    book_purged(statements, kMainTable, cursor, part, Status::succeeded);
+    statements.remove(statements.text("delete_rows"), part);
   });
 }
 

@@ -8,6 +8,7 @@
 
 #include "common/statements.hpp"
 #include "waybill/daily_stats.hpp"
+#include "waybill/published.hpp"
 
 namespace waybill::backends {
 
@@ -90,5 +91,8 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan);
 void note_gone(Statements& statements, std::span<const std::int64_t> ids);
 /// Removes finished events for good; they stay in their days' numbers. `cursor` is the rollup's.
 void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, std::span<const std::int64_t> ids);
+/// Does the same for delivered events whose rows still say pending. `last` is the latest of their replay positions.
+void purge_delivered_rows(Statements& statements, std::int64_t cursor, std::span<const std::int64_t> ids,
+                          const Position& last);
 
 }  // namespace waybill::backends

@@ -12,11 +12,13 @@
 #include "common/saved_cursor.hpp"
 #include "common/stored_ages.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/write_once_rows.hpp"
 #include "common/zone_watch.hpp"
 #include "waybill/consuming_store.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/registry.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::backends {
 
@@ -140,6 +142,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     return change(filter, Command::requeue, {}, limit);
   }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
+    write_recorded(*this);  // An event that is delivered must not be cancelled.
     ages_.before_cancel();
     return change(filter, Command::cancel, reason, limit);
   }
@@ -168,6 +171,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   ISubscriptionTables* subscription_tables() override { return &subscription_tables_; }
 #endif
+  IWriteOnceTable* write_once_table() override { return store_.options().table ? nullptr : &write_once_table_; }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
     return ages_.count_due(removal, before, most);
   }
@@ -243,6 +247,25 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     StoreTimes& times_;
   };
 
+  class Unclaimed final : public SqlWriteOnceTable {
+   public:
+    Unclaimed(Store& store, StoredAges& ages) : SqlWriteOnceTable(store), store_(store), ages_(ages) {}
+    NewEvents list_new(const NewEventsRequest& request) override { return list_new_events(store_, request); }
+    UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) override {
+      return read_unclaimed_events(store_, ids, max_bytes);
+    }
+    std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) override {
+      if (events.empty()) return {};
+      const Settlement success{{events.front().id, 0, {}}, Command::succeed, std::nullopt, {}};
+      ages_.before_settling("settle", {&success, 1});
+      return complete_events(store_, events, purge);
+    }
+
+   private:
+    Store& store_;
+    StoredAges& ages_;
+  };
+
   Store store_;
   std::unique_ptr<StoreTimes> times_;
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
@@ -252,6 +275,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};
   StoredAges ages_{store_, *this};
+  Unclaimed write_once_table_{store_, ages_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
   AuditSchedule audits_;
   Priority priority_{Priority::foreground};

@@ -71,6 +71,11 @@ Statement& Statements::get_list(std::string_view text, std::size_t count, const 
   });
 }
 
+Statement& Statements::get_range(std::string_view text) {
+  return cached({text.data(), nullptr, SIZE_MAX},
+                [&] { return prepare(replaced_everywhere(std::string(text), "IN ({list})", "BETWEEN ? AND ?")); });
+}
+
 Statement& Statements::get_rows(std::string_view text, std::size_t count, std::string_view row) {
   return cached({text.data(), nullptr, count}, [&] { return prepare(text, {{"rows", repeated(row, count)}}); });
 }

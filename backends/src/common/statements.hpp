@@ -75,6 +75,8 @@ class Statements {
                                std::size_t form = 0);
   /// Returns a statement for Statement::add_list() of `count` items, one at least. `table` must be a constant.
   [[nodiscard]] Statement& get_list(std::string_view text, std::size_t count, const char* table = nullptr);
+  /// Returns the same with `BETWEEN ? AND ?` in place of `IN ({list})`, which costs a server far less for each id.
+  [[nodiscard]] Statement& get_range(std::string_view text);
   /// Returns a statement with {rows} replaced by `count` copies of `row`.
   [[nodiscard]] Statement& get_rows(std::string_view text, std::size_t count, std::string_view row);
   /// Prepares a statement without caching it, for replacements that are made at run time.

@@ -16,6 +16,7 @@
 #include "memory_stats.hpp"
 #include "memory_subscription_rows.hpp"
 #include "waybill/backends/memory.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/wait.hpp"
 
@@ -87,9 +88,18 @@ class MemoryTable {
   [[nodiscard]] const IdsByTime& scheduled() const { return scheduled_; }
   [[nodiscard]] const IdsByTime& retries() const { return retries_; }
   [[nodiscard]] const IdsByTime& leases() const { return leases_; }
+  [[nodiscard]] const Ids& dead() const { return dead_; }
   [[nodiscard]] const Ids& waiting() const { return waiting_; }
   [[nodiscard]] const Ids& unsettled_of(const AggregateKey& key) const { return unsettled_.at(key); }
   [[nodiscard]] std::size_t unsettled() const { return waiting_.size() + leases_.size(); }
+  /// Returns the earliest time of a retry or a delayed event that is later than `time`.
+  [[nodiscard]] std::optional<Timestamp> first_due_after(Timestamp time) const {
+    std::optional<Timestamp> first;
+    for (const IdsByTime* times : {&retries_, &scheduled_})
+      if (const auto found = times->upper_bound({time, INT64_MAX}); found != times->end())
+        first = std::min(first.value_or(found->first), found->first);
+    return first;
+  }
 
   [[nodiscard]] static AggregateKey aggregate_of(const Event& event) {
     return {event.aggregate_type, event.aggregate_id};
@@ -115,7 +125,10 @@ class MemoryTable {
         put(waiting_, event.id, present);
         break;
       case Status::failed:
-        if (!is_dead(event)) put(retries_, {*event.next_retry_time, event.id}, present);
+        if (is_dead(event))
+          put(dead_, event.id, present);
+        else
+          put(retries_, {*event.next_retry_time, event.id}, present);
         put(waiting_, event.id, present);
         break;
       case Status::in_progress:
@@ -142,6 +155,7 @@ class MemoryTable {
 
   std::map<std::int64_t, Event> rows_;
   Ids fresh_;  ///< pending, no time set
+  Ids dead_;
   Ids fresh_heads_;
   Ids fresh_behind_dead_;
   IdsByTime scheduled_;                    ///< pending, by the time set
@@ -164,6 +178,26 @@ class MemoryDatabase {
     if (found == ids.end()) return nullptr;
     const auto row = table.rows().find(found->second);
     return row != table.rows().end() ? &row->second : &archive.at(found->second);
+  }
+
+  /// Before a finished event leaves the table.
+  void note_gone(const Event& event) {
+    if (event.publish_status == Status::succeeded) last_gone = std::max(last_gone, position_of(event));
+  }
+
+  /// Removes a finished event from the table for good. The caller counts it.
+  void purge_row(std::int64_t id) {
+    stats.add_purged(table.at(id));
+    note_gone(table.at(id));
+    ids.erase(table.at(id).event_no);
+    table.erase(id);
+  }
+
+  /// Returns false if the claim depends on a note that refuses it: see ClaimRestriction.
+  [[nodiscard]] bool allows(const ClaimRequest& request) const {
+    if (request.restriction == nullptr || request.restriction->note.empty()) return true;
+    const auto found = notes.find(request.restriction->note);
+    return request.restriction->allows(found == notes.end() ? std::string_view{} : found->second);
   }
 
   /// The time of a claim's positions: see common/positions.hpp.

@@ -10,8 +10,10 @@
 #include "memory_selection.hpp"
 #include "memory_subscriptions.hpp"
 #include "memory_waits.hpp"
+#include "memory_write_once.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/subscriptions.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill {
 namespace {
@@ -32,18 +34,6 @@ constexpr Duration kLongestWait = std::chrono::hours{24};
   event.create_time = from.create_time.value_or(now);
   event.update_time = now;
   return event;
-}
-
-/// The first time after now, if any.
-[[nodiscard]] std::optional<Timestamp> first_after(const IdsByTime& times, Timestamp now) {
-  const auto found = times.upper_bound({now, std::numeric_limits<std::int64_t>::max()});
-  if (found == times.end()) return std::nullopt;
-  return found->first;
-}
-
-[[nodiscard]] std::optional<Timestamp> earliest(std::optional<Timestamp> a, std::optional<Timestamp> b) {
-  if (a && b) return std::min(*a, *b);
-  return a ? a : b;
 }
 
 class MemoryRepository final : public IEventRepository {
@@ -86,16 +76,13 @@ class MemoryRepository final : public IEventRepository {
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   ISubscriptionTables* subscription_tables() override { return subscription_tables_.get(); }
 #endif
+  IWriteOnceTable* write_once_table() override { return write_once_table_.get(); }
 
  private:
   std::vector<AppendResult> add(std::span<const NewEvent> events, bool may_drop);
   void insert(std::vector<Event> rows, bool may_drop);
   bool settle_one(const Settlement& settlement, Timestamp now);
   std::size_t run_on(const EventFilter& filter, const CommandInput& input, std::size_t limit);
-  /// Before a finished event leaves the table.
-  void note_gone(const Event& event) {
-    if (event.publish_status == Status::succeeded) db_->last_gone = std::max(db_->last_gone, position_of(event));
-  }
   void start_ages() { wrong_times_.start_ages(now(), std::bind_front(&MemoryDatabase::redate, db_.get())); }
   std::shared_ptr<MemoryDatabase> db_;
   backends::WrongTimesLog wrong_times_{*this};
@@ -103,6 +90,7 @@ class MemoryRepository final : public IEventRepository {
   std::uint64_t turn_{0};  ///< claims made
   std::uint64_t seen_{0};  ///< the database's `changes` as of the last claim
   bool woken_{false};      ///< guarded by the database's mutex
+  std::unique_ptr<IWriteOnceTable> write_once_table_{write_once_table_of(*db_, seen_, wrong_times_)};
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   std::unique_ptr<ISubscriptionTables> subscription_tables_{subscription_tables_of(*db_, woken_)};
 #endif
@@ -164,13 +152,9 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
   MemoryTable& table = db_->table;
-  const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
+  const bool is_allowed = db_->allows(request);
   Selection selection(table, request, at);
-  selection.take_due(table.retries(), shares.retries);
-  selection.take_due(table.scheduled(), shares.scheduled);
-  selection.take_new();
-  selection.take_due(table.retries(), request.limit);
-  selection.take_due(table.scheduled(), request.limit);
+  if (is_allowed) selection.take_all(claim_shares(request.limit, request.retry_percent, turn_++));
 
   ClaimResult result;
   CommandInput input;
@@ -184,8 +168,8 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
   if (!result.events.empty() && db_->position_time(at) != at)
     for (Event& event : result.events) table.set_claim_time(event.id, event.last_publish_time.emplace(db_->last_claim));
   seen_ = db_->changes;
-  result.more = selection.full();
-  if (!result.more) result.next_due = earliest(first_after(table.retries(), at), first_after(table.scheduled(), at));
+  result.more = selection.full() || !is_allowed;
+  if (!result.more) result.next_due = table.first_due_after(at);
   return result;
 }
 
@@ -406,6 +390,7 @@ std::size_t MemoryRepository::cancel(const EventFilter& filter, std::string_view
   CommandInput input;
   input.command = Command::cancel;
   input.reason = std::string(reason);
+  write_recorded(*this);  // An event that is delivered must not be cancelled.
   wrong_times_.note(now());
   return run_on(filter, input, limit);
 }
@@ -434,7 +419,7 @@ std::size_t MemoryRepository::archive(Timestamp before, std::size_t limit) {
   for (const std::int64_t id : ids) {
     Event event = db_->table.at(id);
     event.archived = true;
-    note_gone(event);
+    db_->note_gone(event);
     db_->table.erase(id);
     db_->archive.emplace(id, std::move(event));
   }
@@ -455,10 +440,7 @@ std::size_t MemoryRepository::purge(Timestamp before, std::size_t limit) {
     db_->archive.erase(next->second);
   }
   for (const std::int64_t id : old_ids(*db_, before, limit - count)) {
-    db_->stats.add_purged(db_->table.at(id));
-    note_gone(db_->table.at(id));
-    db_->ids.erase(db_->table.at(id).event_no);
-    db_->table.erase(id);
+    db_->purge_row(id);
     ++count;
   }
   db_->purged += count;

@@ -17,6 +17,25 @@ class Selection {
   Selection(const MemoryTable& table, const ClaimRequest& request, Timestamp now)
       : table_(table), request_(request), now_(now), endpoints_(request.routes), budget_(request) {}
 
+  void take_all(const ClaimShares& shares) {
+    const ClaimRestriction::Scope scope = scope_of(request_);
+    if (scope == ClaimRestriction::Scope::listed) {
+      for (const std::int64_t id : request_.restriction->ids)
+        if (table_.fresh().contains(id)) taken_.insert(id);
+      return;
+    }
+    take_due(table_.retries(), shares.retries);
+    take_due(table_.scheduled(), shares.scheduled);
+    if (scope == ClaimRestriction::Scope::all) take_new();
+    lending_ = true;
+    take_due(table_.retries(), request_.limit);
+    take_due(table_.scheduled(), request_.limit);
+  }
+
+  [[nodiscard]] bool full() const { return taken_.size() >= request_.limit || budget_.pass().spent(); }
+  [[nodiscard]] const MemoryTable::Ids& taken() const { return taken_; }
+
+ private:
   /// Before take_new() `quota` is their share; after it they are lent what is left.
   void take_due(const IdsByTime& candidates, std::size_t quota) {
     lending_ ? budget_.begin_lending() : budget_.begin_share(quota);
@@ -28,7 +47,6 @@ class Selection {
 
   void take_new() {
     budget_.begin_new();
-    lending_ = true;
     if (Ordering::aggregate == request_.ordering) return take_in_order();
     for (const std::int64_t id : table_.fresh()) {
       if (full()) return;
@@ -36,10 +54,6 @@ class Selection {
     }
   }
 
-  [[nodiscard]] bool full() const { return taken_.size() >= request_.limit || budget_.pass().spent(); }
-  [[nodiscard]] const MemoryTable::Ids& taken() const { return taken_; }
-
- private:
   /// What a walk over all new events would take, without meeting those that are blocked.
   void take_in_order() {
     MemoryTable::Ids followers;

@@ -8,6 +8,7 @@
 #include "common/event_row.hpp"
 #include "common/settling.hpp"
 #include "common/subscription_changes.hpp"
+#include "common/write_once_rows.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_types.hpp"
@@ -337,6 +338,22 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   }
   store.session().changed = false;
   return result;
+}
+
+std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
+  const auto rollup_cursor = [&] {
+    add_to_counter(store.rows(), "rollup_turn", 1);
+    return counter(store.rows(), "rollup_cursor");
+  };
+  return all_fitting(store, events, [&](std::span<const Completion> part) {
+    // When to sync depends only on whether this is one success, and of which event.
+    const std::vector<Settlement> successes(std::min<std::size_t>(part.size(), 2),
+                                            {{part.front().id, 0, {}}, Command::succeed, std::nullopt, {}});
+    return write_delivery(store, Purpose::settle, "settle", successes, [&] {
+      store.reserve().expect_rows(part.size());
+      return backends::complete_rows(store.table(), part, purge ? backends::RollupCursor(rollup_cursor) : nullptr);
+    });
+  });
 }
 
 std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease) {

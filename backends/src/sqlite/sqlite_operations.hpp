@@ -4,6 +4,7 @@
 #include "common/clock_watch.hpp"
 #include "common/store_times.hpp"
 #include "sqlite/sqlite_store.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/glance.hpp"
 
 namespace waybill::sqlite {
@@ -15,6 +16,10 @@ namespace waybill::sqlite {
 [[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
                                              const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease);
+[[nodiscard]] NewEvents list_new_events(Store& store, const NewEventsRequest& request);
+[[nodiscard]] UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t> ids,
+                                                    std::size_t max_bytes);
+[[nodiscard]] std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge);
 [[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
 [[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
 

@@ -35,10 +35,18 @@ void sql_hash(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
   sqlite3_result_int64(call, backends::hash_of_text(blob_of(values[0])));
 }
 
+void sql_partition(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
+  const auto* text = static_cast<const char*>(static_cast<const void*>(sqlite3_value_text(values[0])));
+  const std::string_view aggregate_id{text, static_cast<std::size_t>(sqlite3_value_bytes(values[0]))};
+  sqlite3_result_int64(call, Partitions::hash_of(aggregate_id) % Partitions::kCount);
+}
+
 /// SQLite accepts any bytes as text. Only waybill's statements call these functions; the file never names them.
 void add_byte_functions(sqlite3* db) {
-  for (const auto& [name, function] :
-       {std::pair{"waybill_is_utf8", &sql_is_utf8}, {"waybill_text", &sql_text}, {"waybill_hash", &sql_hash}})
+  for (const auto& [name, function] : {std::pair{"waybill_is_utf8", &sql_is_utf8},
+                                       {"waybill_text", &sql_text},
+                                       {"waybill_hash", &sql_hash},
+                                       {"waybill_partition", &sql_partition}})
     if (sqlite3_create_function(db, name, 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, nullptr, function, nullptr, nullptr) !=
         SQLITE_OK)
       throw_last_error(db, "open");
@@ -93,8 +101,8 @@ class Adopted final : public backends::AdoptedStore {
 }  // namespace
 
 std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options) {
-  if (!options.table) return std::make_unique<Own>(connection.statements(), options);
   add_byte_functions(connection.handle());
+  if (!options.table) return std::make_unique<Own>(connection.statements(), options);
   return std::make_unique<Adopted>(connection, *options.table, options);
 }
 

@@ -26,6 +26,8 @@ class PartitionLease {
 
   /// Returns the partitions that the last renew() has taken and that others may have held since this relay did.
   [[nodiscard]] Partitions gained() const noexcept { return gained_; }
+  /// Returns held() and the busy partitions that it has kept.
+  [[nodiscard]] Partitions kept() const noexcept { return {kept_}; }
   /// Returns the name of the note. The next two functions interpret its text.
   [[nodiscard]] const std::string& note_name() const noexcept { return note_; }
   /// Returns the partitions that no other relay has taken from this one, even if the lease has run out.

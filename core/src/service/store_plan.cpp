@@ -84,6 +84,12 @@ void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestin
   }
 }
 
+std::string partition_group(const ServedStore& served) {
+  std::string patterns;
+  for (const RouteOptions& route : served.routes) patterns += route.pattern.to_string() + '\n';
+  return std::to_string(Partitions::hash_of(patterns));
+}
+
 void require_distinct_names(const std::vector<ServedStore>& stores) {
   if (stores.empty()) throw ConfigError("a service needs a store");
   for (auto one = stores.begin(); one != stores.end(); ++one)
@@ -98,18 +104,14 @@ bool StorePlan::shares_a_route() const {
   return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
 }
 
-RunnerOptions StorePlan::runner_options() const {
+RunnerOptions StorePlan::runner_options(bool writes_once) const {
   RunnerOptions runner;
   runner.workers = workers;
   runner.poll = options.poll;
   runner.shutdown_deadline = options.shutdown_deadline;
   runner.overlap = options.overlap;
   runner.on_stuck = options.on_stuck;
-  if (options.partitions) {
-    std::string patterns;
-    for (const RouteOptions& route : served.routes) patterns += route.pattern.to_string() + '\n';
-    runner.partition_group = std::to_string(Partitions::hash_of(patterns));
-  }
+  if (options.partitions && !writes_once) runner.partition_group = partition_group(served);
   RelayOptions& relay = runner.relay;
   relay.claim.owner = options.owner.empty() ? unique_owner() : options.owner;
   relay.claim.limit = options.batch;
@@ -136,8 +138,17 @@ std::unique_ptr<ITransport> StorePlan::wrapped(const std::string& name, std::uni
   return options.wrap_transport ? options.wrap_transport(name, std::move(inner)) : std::move(inner);
 }
 
-std::vector<Route> StorePlan::open_routes(std::size_t only) const {
+std::optional<WriteOnce> StorePlan::write_once() const {
+  if (!options.write_once || served.routes.empty()) return std::nullopt;
+  const auto [archive_after, purge_after] = options.maintenance.retention;
+  const bool purges = !archive_after && purge_after && *purge_after <= std::chrono::seconds{1};
+  return WriteOnce({.group = partition_group(served), .lease = options.lease, .purge = purges, .log = log});
+}
+
+std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<WriteOnce>& write_once) const {
   OpenContext context = transport_context();
+  if (write_once)
+    context.open_store = [mode = *write_once, store = served.store] { return mode.wrap(store.connect()); };
   std::vector<Route> routes;
   for (const RouteOptions& given : served.routes) {
     if (!context.routes.empty()) context.routes.back().take = false;  // An earlier route takes those events.

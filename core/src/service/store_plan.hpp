@@ -7,6 +7,7 @@
 
 #include "service/shared_destination.hpp"
 #include "waybill/relay_service.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill {
 
@@ -25,13 +26,15 @@ struct StorePlan {
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
   /// Whether another store has one of its destinations too.
   [[nodiscard]] bool shares_a_route() const;
-  [[nodiscard]] RunnerOptions runner_options() const;
+  [[nodiscard]] RunnerOptions runner_options(bool writes_once = false) const;
   /// Returns what the transports of this store are opened with.
   [[nodiscard]] OpenContext transport_context() const;
   /// Adds the debug log and ServiceOptions::wrap_transport.
   [[nodiscard]] std::unique_ptr<ITransport> wrapped(const std::string& name, std::unique_ptr<ITransport> inner) const;
   /// Serves as RelayRunner::OpenRoutes.
-  [[nodiscard]] std::vector<Route> open_routes(std::size_t only) const;
+  /// Transports that read the store do so through `write_once`, if it is given.
+  [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const std::optional<WriteOnce>& write_once = {}) const;
+  [[nodiscard]] std::optional<WriteOnce> write_once() const;
 };
 
 /// Both arguments must outlive the plans. Throws ConfigError.

@@ -22,8 +22,9 @@ std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
   return watched;
 }
 
-ListedRelay listed_relay(const StorePlan& plan, const std::string& owner) {
+ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool writes_once) {
   ListedRelay relay{owner, plan.options.lease};
+  relay.write_once = writes_once;
   relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
   for (const RouteOptions& route : plan.served.routes)
     relay.routes.push_back({route.name(), route.pattern.to_string(), plan.workers[relay.routes.size()]});
@@ -37,18 +38,23 @@ StoreService::StoreService(const StorePlan& plan, bool drain)
       drain_(drain),
       store_(plan.served.store.connect()),
       traits_(store_->store_traits()),
-      options_(plan.runner_options()),
+      write_once_(store_->write_once_table() != nullptr ? plan.write_once() : std::nullopt),
+      options_(plan.runner_options(write_once_.has_value())),
       routes_(states_of(plan.served.routes)),
       sampler_(routes_, *plan.served.telemetry),
       commands_(routes_, plan.gates, plan.log),
       outages_(watched_routes(plan), plan.log),
       share_(plan),
-      registration_(listed_relay(plan, options_.relay.claim.owner), traits_.file),
+      registration_(listed_relay(plan, options_.relay.claim.owner, write_once_.has_value()), traits_.file),
       sources_(plan, drain),
       writer_({plan, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
   subscriptions_ = subscriptions_of(plan, sampler_);
   warn_of_clock();
+  if (plan.options.write_once && runner_ && !write_once_)
+    plan.log(LogLevel::warning,
+             "write-once works on Waybill's own table only; the events of this one are claimed as usual");
+  has_left_records_ = runner_ && !write_once_ && count_unwritten(*store_).events != 0;
   maintenance_.emplace(plan.options.maintenance, plan.served.store, traits_, plan.log, drain);
   writer_.open(*store_);  // It comes last, so that a service that can't begin writes nothing.
   writing_.start([this](bool woken) { return writer_.look(*store_, woken); });
@@ -68,10 +74,12 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   options.on_activity = [this] { writing_.wake(); };
   const auto connect = [this] {
     std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
+    if (write_once_) store = write_once_->wrap(std::move(store));
     return share_.watch(plan_.options.wrap_store ? plan_.options.wrap_store(std::move(store)) : std::move(store));
   };
   auto runner = std::make_unique<RelayRunner>(
-      connect, [this](std::size_t only) { return plan_.open_routes(only); }, std::move(options), sampler_, plan_.log);
+      connect, [this](std::size_t only) { return plan_.open_routes(only, write_once_); }, std::move(options), sampler_,
+      plan_.log);
   runner->open();
   return runner;
 }
@@ -87,6 +95,30 @@ void StoreService::warn_of_clock() {
                   "; the rates and breakers that it shares with other stores need clocks that agree");
 }
 
+// Usual claims go by the rows, and would repeat the events that a write-once relay has only recorded.
+void StoreService::write_left_records() {
+  try {
+    plan_.log(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");
+    write_recorded(*plan_.served.store.connect(), [this] { return !stopped_; });
+  } catch (const StorageError& error) {
+    plan_.log(LogLevel::warning, std::string(error.what()) + "; events in delivery records may be delivered again");
+  }
+}
+
+// After a burst, writing all rows would outlast a service manager's patience. The records keep until the next start.
+void StoreService::end_write_once() {
+  constexpr Duration kLongest = std::chrono::seconds{3};
+  const Duration until = steady_time() + std::min(kLongest, plan_.options.shutdown_deadline);
+  try {
+    write_once_->resign(*store_);
+    if (write_recorded(*store_, [&] { return steady_time() < until; }) == 0) return;
+    plan_.log(LogLevel::info,
+              "the next relay will write the rows of " + counted(count_unwritten(*store_).events, "delivered event"));
+  } catch (const StorageError& error) {
+    plan_.log(LogLevel::warning, std::string(error.what()) + "; the next relay will write what is left");
+  }
+}
+
 StoreReport StoreService::run() {
   StoreReport report;
   // A drain goes on without a source that fails, or one broker that is down would keep the others from being read.
@@ -95,6 +127,7 @@ StoreReport StoreService::run() {
   });
   if (drain_ || !runner_) sources_.wait();
   if (runner_) {
+    if (has_left_records_) write_left_records();
     subscriptions_->begin();
     report.summary = runner_->run();
     report.dead_deliveries = subscriptions_->end(report.summary, drain_);
@@ -109,17 +142,20 @@ StoreReport StoreService::run() {
 std::optional<std::uint64_t> StoreService::close() {
   writing_.end();
   maintenance_->end();
+  if (write_once_) end_write_once();
   if (runner_) outages_.last_look(*store_);
   writer_.close(*store_);
   if (!runner_) return std::nullopt;
   try {
-    return store_->backlog().depth();
+    const std::uint64_t depth = store_->backlog().depth();
+    return depth - std::min(depth, count_unwritten(*store_).events);
   } catch (const std::exception&) {
     return std::nullopt;
   }
 }
 
 void StoreService::stop(bool now) {
+  stopped_ = true;
   maintenance_->stop();  // It comes first, or a drain that is stopped might still begin its pass.
   sources_.stop();
   subscriptions_->stop(now);

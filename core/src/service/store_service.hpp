@@ -1,6 +1,7 @@
 #pragma once
 // The work on one store: the runner of its routes, and all that goes on beside it.
 
+#include <atomic>
 #include <exception>
 #include <memory>
 #include <optional>
@@ -37,11 +38,14 @@ class StoreService {
  private:
   [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
   void warn_of_clock();
+  void write_left_records();
+  void end_write_once();
 
   const StorePlan& plan_;
   const bool drain_;
   const std::unique_ptr<IEventRepository> store_;  ///< The connection of the status writer.
   const StoreTraits traits_;
+  const std::optional<WriteOnce> write_once_;
   const RunnerOptions options_;
   const std::vector<RouteState> routes_;
   RouteSampler sampler_;
@@ -56,6 +60,8 @@ class StoreService {
   std::unique_ptr<RelayRunner> runner_;  ///< It is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
   std::exception_ptr error_;
+  bool has_left_records_{false};
+  std::atomic<bool> stopped_{false};
 };
 
 }  // namespace waybill

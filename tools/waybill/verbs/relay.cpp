@@ -107,6 +107,8 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
                "settle and claim while delivering; a crash then repeats up to two batches");
   app.add_flag("--partitions", arguments.service.partitions,
                "share the aggregates with other relays that have this flag and the same routes");
+  app.add_flag("--write-once", arguments.service.write_once,
+               "write each row once, after its delivery, instead of claiming it first");
   if constexpr (kWithSubscriptions)
     add_list(app, "--allow-destination", arguments.allowed,
              "where the store's subscriptions may go, such as 'https://*'")

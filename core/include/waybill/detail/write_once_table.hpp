@@ -72,23 +72,13 @@ struct UnclaimedEvents {
   return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
 }
 
-/// Events of one claim that were delivered.
-struct DeliveredBatch {
-  struct Entry {
-    std::int64_t id{0};
-    std::uint32_t fingerprint{0};
-    bool operator==(const Entry&) const = default;
-  };
-
+/// An event that was delivered without a claim.
+struct Completion {
+  std::int64_t id{0};
+  std::uint32_t fingerprint{0};
   Timestamp sent{};
   Timestamp delivered{};
-  std::vector<Entry> events{};  ///< They ascend.
-  bool operator==(const DeliveredBatch&) const = default;
-};
-
-struct CompleteOptions {
-  bool purge{false};       ///< See WriteOnceOptions::purge.
-  bool skip_locked{true};  ///< See Settlement::skip_locked.
+  bool operator==(const Completion&) const = default;
 };
 
 /// It belongs to one connection and is thread-confined. Each call has its own transaction, and throws StorageError.
@@ -101,9 +91,9 @@ class IWriteOnceTable {
   /// Reads rows by ascending ids without locking them, up to the one that reaches `max_bytes`; 0 is no limit.
   [[nodiscard]] virtual UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) = 0;
   /// Applies Command::complete to the new events that have these ids and fingerprints, and returns a status for each
-  /// entry in order. One that has succeeded already counts as applied, so that the call can be repeated.
-  [[nodiscard]] virtual std::vector<SettleStatus> complete(std::span<const DeliveredBatch> batches,
-                                                           CompleteOptions options) = 0;
+  /// in order. One that has succeeded already counts as applied, so that the call can be repeated. It waits for no row
+  /// that others have locked. For `purge` see WriteOnceOptions.
+  [[nodiscard]] virtual std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) = 0;
   /// Returns the time of the last replay position (published.hpp), or nullopt if the store was never replayed.
   [[nodiscard]] virtual std::optional<Timestamp> last_position() = 0;
 

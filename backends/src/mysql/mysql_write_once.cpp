@@ -1,0 +1,41 @@
+// Write-once delivery from MySQL: see common/write_once_rows.hpp.
+
+#include <limits>
+
+#include "common/write_once_rows.hpp"
+#include "mysql/mysql_operations.hpp"
+#include "waybill_sql_mysql.hpp"
+
+namespace waybill::mysql {
+
+NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
+  return store.read("claim", [&] {
+    const bool has_all = request.partitions.all();
+    // Without a condition on the aggregate, the index alone answers.
+    const std::string_view ours = has_all ? "" : sql::mysql::in_partitions;
+    Statement& list =
+        store.rows().get(sql::mysql::new_events, nullptr,
+                         {{"fresh", store.seed_index() ? "AND retry_count = 0" : ""}, {"ours", ours}}, has_all ? 0 : 1);
+    list.add_id(request.skip_first).add_id(request.skip_last);
+    if (!has_all) list.add_id(static_cast<std::int64_t>(request.partitions.bits));
+    list.add(request.limit, request.dead_head == DeadHead::block, request.dead_head == DeadHead::block);
+    list.add(request.most_blockers == 0 ? 0 : request.most_blockers + 1, store.seed_index());
+    return backends::read_new_events(list, request);
+  });
+}
+
+UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t> ids, std::size_t max_bytes) {
+  const auto needs_repair = [](const Statement& /*row*/, const Event& event) {
+    return event.retry_count == std::numeric_limits<std::int32_t>::max();
+  };
+  return store.read("claim", [&] { return backends::read_rows(store.table(), ids, max_bytes, needs_repair); });
+}
+
+std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
+  const backends::RollupCursor cursor = [&] { return lock_rollup_cursor(store.rows()); };
+  store.memory().signs.reset();
+  return store.write_repeatable(
+      "settle", [&] { return backends::complete_rows(store.table(), events, purge ? cursor : nullptr); });
+}
+
+}  // namespace waybill::mysql

@@ -1,0 +1,42 @@
+// Write-once delivery from SQLite: see common/write_once_rows.hpp. Its write is with the others in sqlite_delivery.cpp.
+
+#include "common/write_once_rows.hpp"
+#include "sqlite/sqlite_operations.hpp"
+#include "sqlite/sqlite_types.hpp"
+#include "sqlite/sqlite_units.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+
+NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
+  // The version is read before the snapshot begins, so that a commit in between counts as news.
+  const std::int64_t version = store.guarded("claim", [&] { return store.connection().data_version(); });
+  return store.read("claim", [&] {
+    const bool has_all = request.partitions.all();
+    const std::string_view ours = has_all ? "" : sql::sqlite::in_partitions;
+    Statement& list = store.rows().get(sql::sqlite::new_events, nullptr, {{"ours", ours}}, has_all ? 0 : 1);
+    list.add(request.skip_first, request.skip_last, request.partitions.bits, request.limit);
+    list.add(request.dead_head == DeadHead::block, request.most_blockers == 0 ? 0 : request.most_blockers + 1);
+    NewEvents found = backends::read_new_events(list, request);
+    if (std::exchange(store.session().seen_version, version) != version) {
+      store.scanner().note_commit();
+      store.scanner().note_change();
+    }
+    store.session().changed = false;
+    return found;
+  });
+}
+
+UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t> ids, std::size_t max_bytes) {
+  const Timestamp now = store.now();
+  const auto needs_repair = [&](const Statement& row, Event& event) {
+    return has_invalid_token_columns(row) || put_in_units(event, now);
+  };
+  return store.read("claim", [&] {
+    UnclaimedEvents read = backends::read_rows(store.table(), ids, max_bytes, needs_repair);
+    read.needs_claim = read.needs_claim || has_byte_numbers(store.rows());
+    return read;
+  });
+}
+
+}  // namespace waybill::sqlite

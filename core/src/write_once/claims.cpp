@@ -1,0 +1,251 @@
+// The claims of a write-once connection.
+
+#include <algorithm>
+
+#include "running.hpp"
+#include "write_once/connection.hpp"
+
+namespace waybill::write_once {
+namespace {
+
+using Scope = ClaimRestriction::Scope;
+
+constexpr Duration kShortWait = std::chrono::milliseconds{50};
+
+void rescan_within(ClaimResult& result, Duration wait) {
+  result.rescan_in = std::min(result.rescan_in.value_or(wait), wait);
+  result.at_rest = false;
+}
+
+}  // namespace
+
+ClaimResult Connection::claim(const ClaimRequest& request) {
+  if (std::optional<ExchangeResult> usual = exchange_as_usual({}, request)) return std::move(usual->claimed);
+  return claim_in_share(request);
+}
+
+ExchangeResult Connection::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
+  if (!is_any_chosen(settlements))
+    if (std::optional<ExchangeResult> usual = exchange_as_usual(settlements, request)) return std::move(*usual);
+  ExchangeResult result{settle(settlements), {}};
+  try {
+    result.claimed = claim(request);
+  } catch (const StorageError&) {
+    result.claimed.more = true;  // The caller must learn what was settled. Its next claim reports the error.
+  }
+  return result;
+}
+
+Flight* Connection::flight_of(const Token& token) const {
+  const auto found = underway_.flights.find(token.id);
+  return found != underway_.flights.end() && found->second.token == token ? &found->second : nullptr;
+}
+
+bool Connection::is_any_chosen(std::span<const Settlement> settlements) const {
+  const auto locked = lock();
+  return std::any_of(settlements.begin(), settlements.end(), [&](const Settlement& one) {
+    return flight_of(one.token) != nullptr || answers_.contains(one.token.id);
+  });
+}
+
+// A usual claim goes by the rows, and would take those that are delivered or in flight without their saying so.
+bool Connection::may_claim_as_usual(const ClaimRequest& request) const {
+  return !underway_.unwritten.oldest() &&
+         std::none_of(underway_.flights.begin(), underway_.flights.end(), [&](const auto& one) {
+           const EventKeys& keys = one.second.keys;
+           return !one.second.claimed && accepts(request.routes, keys.publish_channel, keys.topic);
+         });
+}
+
+/// Returns nullopt, and has done nothing but keep the lease, if new events are to be taken without a claim.
+std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Settlement> settlements,
+                                                            ClaimRequest request) {
+  auto locked = lock();
+  const Timestamp time = now();
+  ClaimRestriction restriction{.note = shared_->lease.note_name()};
+  const std::optional<std::string> unheld = shared_->keep_lease(*inner_, time);
+  if (unheld) {
+    restriction.allows = [&unheld](std::string_view note) { return note == *unheld; };
+  } else {
+    request.partitions.bits &= shared_->lease.held().bits;
+    if (!is_recent(crowded_at_, time, kCrowdedFor) || request.partitions.bits == 0 || !may_claim_as_usual(request))
+      return std::nullopt;
+    restriction = shared_->fenced(Scope::all, request.partitions);
+  }
+  request.restriction = &restriction;
+  underway_.usual_claims.push_back(&request.routes);
+  const auto end_claim = [&] {
+    locked.lock();
+    std::erase(underway_.usual_claims, &request.routes);
+    shared_->queue.outdate();
+  };
+  locked.unlock();
+  ExchangeResult result;
+  try {
+    result = settlements.empty() ? ExchangeResult{{}, inner_->claim(request)} : inner_->exchange(settlements, request);
+  } catch (...) {
+    end_claim();
+    throw;
+  }
+  end_claim();
+  shared_->note_taken(request, result.claimed, time);
+  if (!unheld && !shared_->lease.held().all()) rescan_within(result.claimed, WriteOnce::Shared::kLeaseLook);
+  result.claimed.limited = !unheld && !shared_->has_whole_share;
+  return result;
+}
+
+// Timed and new events take turns, and never share a batch: its events must have one replay position.
+ClaimResult Connection::claim_in_share(ClaimRequest request) {
+  auto locked = lock();
+  request.partitions.bits &= shared_->lease.held().bits;
+  const Timestamp time = now();
+  const std::optional<Timestamp> due = shared_->queue.first_due();
+  const bool is_timed_turn = !std::exchange(took_timed_, false) && due &&
+                             (*due <= time || !is_recent(timed_at_, time, std::chrono::seconds{1}));
+  locked.unlock();
+  ClaimResult timed = is_timed_turn ? claim_timed(request) : ClaimResult{};
+  if (took_timed_) return timed;
+
+  bool has_looked = is_timed_turn;
+  ClaimResult result = choose(request, has_looked);
+  locked.lock();
+  const bool has_timed = shared_->queue.first_due().has_value();
+  if (!shared_->lease.held().all()) rescan_within(result, WriteOnce::Shared::kLeaseLook);
+  if (underway_.unwritten.has_locked()) rescan_within(result, kLongestLockedPause);
+  result.limited = result.limited || !shared_->has_whole_share;
+  locked.unlock();
+  if (!result.events.empty() || !result.dead.empty()) return result;
+  if (has_timed && !is_timed_turn) timed = claim_timed(request);
+  if (took_timed_) return timed;
+  // Without a look at the store, wait_for_work() would report the same commits again and again.
+  if (!has_looked) (void)table_.list_new({.limit = 1});
+  result.more = result.more || timed.more;
+  result.next_due = timed.next_due;
+  if (timed.rescan_in) rescan_within(result, *timed.rescan_in);
+  return result;
+}
+
+ClaimResult Connection::claim_timed(ClaimRequest request) {
+  if (request.partitions.bits == 0) return {};
+  const ClaimRestriction restriction{.scope = Scope::timed};
+  request.restriction = &restriction;
+  auto locked = lock();
+  // Taking turns with full batches of new events, this gives retries and delayed events about their usual share.
+  if (shared_->is_behind)
+    request.limit = std::clamp<std::size_t>(request.limit * request.retry_percent / 50, 1, request.limit);
+  locked.unlock();
+  ClaimResult result = inner_->claim(request);
+  timed_at_ = now();
+  took_timed_ = !result.events.empty() || !result.dead.empty();
+  result.more = result.more || took_timed_;
+  result.at_rest = false;
+  locked.lock();
+  shared_->note_taken(request, result, *timed_at_);
+  return result;
+}
+
+ClaimResult Connection::choose(const ClaimRequest& request, bool& has_looked) {
+  ClaimResult result;
+  auto locked = lock();
+  // The lease may have changed since the request was narrowed to it.
+  if (request.partitions.bits == 0 || (request.partitions.bits & ~shared_->lease.held().bits) != 0) return result;
+  const Timestamp time = now();
+  const Timestamp sent = shared_->position_time(table_, time);
+  if (std::exchange(full_scan_, request.full_scan) != request.full_scan) shared_->queue.forget();
+  Choice choice = is_recent(crowded_at_, time, kCrowdedFor) ? Choice{.waits = true}
+                                                            : shared_->queue.choose(table_, request, underway_, time);
+  has_looked = has_looked || choice.listed;
+  if (choice.crowded) shared_->crowded_at = crowded_at_ = time;
+  const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
+  for (Event& event : choice.events) {
+    if (!apply(event, input)) choice.needs_claim = true;
+    event.update_time = sent;
+    const Completion completion{event.id, fingerprint_of_number(event.event_no), sent};
+    underway_.flights.emplace(event.id, Flight{EventKeys(event), token_of(event), completion});
+  }
+  result.events = std::move(choice.events);
+  result.more = choice.more;
+  result.limited = choice.waits;
+  if (choice.waits) result.rescan_in = kShortWait;
+  shared_->is_behind = result.events.size() == request.limit || choice.more || (choice.waits && !choice.crowded);
+  shared_->note_taken(request, result, time);
+  if (result.events.empty()) return result;
+  // An event that kills its relay must use up its attempts, which only a lease that runs out counts.
+  const bool follows_crash = std::exchange(takeovers_, shared_->takeovers) != shared_->takeovers;
+  locked.unlock();
+  if (follows_crash || choice.needs_claim) claim_chosen(request, result);
+  return result;
+}
+
+/// Replaces the chosen events by the same ones with a claim in their rows.
+void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) {
+  std::vector<std::int64_t> ids;
+  ids.reserve(result.events.size());
+  for (const Event& event : result.events) ids.push_back(event.id);
+  const auto drop_unclaimed = [&] {
+    const auto locked = lock();
+    std::map<std::uint64_t, std::int64_t> gaps;
+    std::vector<Settlement> behind_gaps;
+    for (const std::int64_t id : ids) {
+      Flight& flight = underway_.flights.at(id);
+      if (flight.claimed) {
+        flight.token = *flight.claimed;
+        flight.replaced = false;
+        if (request.ordering == Ordering::aggregate && gaps.contains(flight.keys.aggregate))
+          behind_gaps.push_back({flight.token, Command::release, std::nullopt, {}});
+        continue;
+      }
+      gaps.emplace(flight.keys.aggregate, id);
+      shared_->queue.give_back(id, flight.keys);
+      underway_.flights.erase(id);
+    }
+    return behind_gaps;
+  };
+  ClaimResult claimed;
+  try {
+    claimed = claim_listed(ids, request.owner);
+  } catch (...) {
+    drop_unclaimed();
+    throw;
+  }
+  const std::vector<Settlement> releases = drop_unclaimed();
+  for (const Settlement& release : releases)
+    std::erase_if(claimed.events, [&](const Event& event) { return event.id == release.token.id; });
+  result.more = result.more || claimed.more || (claimed.events.size() < ids.size() && !claimed.events.empty());
+  result.events = std::move(claimed.events);
+  result.dead = std::move(claimed.dead);
+  try {
+    if (!releases.empty()) (void)settle(releases);
+  } catch (const StorageError&) {
+    // Their leases will run out, and the caller must learn of the other events.
+    const auto locked = lock();
+    for (const Settlement& release : releases) answer(release, SettleStatus::fenced);
+  }
+  for (const Settlement& release : releases) answers_.erase(release.token.id);
+}
+
+/// Claims the rows of events in flight, and marks the flights of those that it gets.
+ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::string& owner) {
+  auto locked = lock();
+  Partitions partitions{0};
+  for (const std::int64_t id : ids)
+    partitions.bits |= std::uint64_t{1} << (underway_.flights.at(id).keys.partition_hash % Partitions::kCount);
+  ClaimRestriction restriction = shared_->fenced(Scope::listed, partitions);
+  locked.unlock();
+  restriction.ids = std::move(ids);
+  ClaimRequest request;
+  request.owner = owner;
+  request.limit = restriction.ids.size();
+  request.lease = shared_->options.lease;
+  request.restriction = &restriction;
+  ClaimResult result = inner_->claim(request);
+  locked.lock();
+  for (const Event& event : result.events) {
+    Flight& flight = underway_.flights.at(event.id);
+    flight.claimed = token_of(event);
+    flight.replaced = flight.completion.fingerprint != fingerprint_of_number(event.event_no);
+  }
+  return result;
+}
+
+}  // namespace waybill::write_once

@@ -1,0 +1,160 @@
+#include "write_once/delivery_record.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <deque>
+
+#include "waybill/detail/text.hpp"
+#include "waybill/write_once.hpp"
+
+namespace waybill::write_once {
+namespace {
+
+constexpr std::string_view kRecordPrefix = "delivered ";
+constexpr std::string_view kRecordFormat = "1";
+constexpr int kRecordBase = 36;
+
+void append_short(std::string& text, std::int64_t number) {
+  std::array<char, 16> digits{};
+  text.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number, kRecordBase).ptr);
+}
+
+template <class Number>
+bool read_whole(std::string_view text, Number& number, int base) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return error == std::errc{} && end == text.data() + text.size();
+}
+
+Record parse_record(const RecordName& name, std::string_view text) {
+  std::int64_t delivered = 0;
+  if (detail::cut_word(text, ' ') != kRecordFormat || !read_whole(detail::cut_word(text, ' '), delivered, 10))
+    return {};
+  Record record;
+  for (std::int64_t id = 0; !text.empty();) {
+    std::string_view word = detail::cut_word(text, ' ');
+    std::int64_t distance = 1;
+    std::uint32_t fingerprint = 0;
+    if (word.find(':') != std::string_view::npos && !read_whole(detail::cut_word(word, ':'), distance, kRecordBase))
+      return {};
+    if (distance < 1 || distance > INT64_MAX - id || !read_whole(word, fingerprint, kRecordBase)) return {};
+    record.push_back({id += distance, fingerprint, name.first.time, Timestamp{Duration{delivered}}});
+  }
+  return !record.empty() && name_of(record) == name.text ? record : Record{};
+}
+
+}  // namespace
+
+std::string name_of(const Record& record) {
+  return std::string(kRecordPrefix) + std::to_string(record.front().sent.time_since_epoch().count()) + '.' +
+         std::to_string(record.front().id) + ' ' + std::to_string(record.size());
+}
+
+void save_record(IEventRepository& store, const Record& record) {
+  std::string text =
+      std::string(kRecordFormat) + ' ' + std::to_string(record.front().delivered.time_since_epoch().count());
+  std::int64_t last = 0;
+  for (const Completion& event : record) {
+    text += ' ';
+    if (event.id - last != 1) {
+      append_short(text, event.id - last);
+      text += ':';
+    }
+    append_short(text, event.fingerprint);
+    last = event.id;
+  }
+  store.set_note(name_of(record), text);
+}
+
+std::vector<RecordName> record_names(IEventRepository& store) {
+  IWriteOnceTable* table = store.write_once_table();
+  std::vector<std::string> notes;
+  try {
+    if (table != nullptr) notes = table->note_names(kRecordPrefix);
+  } catch (const StorageError& error) {
+    // A database user with privileges on the events alone goes by the rows.
+    if (error.code() != ErrorCode::denied) throw;
+  }
+  std::vector<RecordName> names;
+  for (const std::string& note : notes) {
+    std::string_view rest = std::string_view(note).substr(kRecordPrefix.size());
+    RecordName name{note, {}};
+    std::int64_t sent = 0;
+    if (!read_whole(detail::cut_word(rest, '.'), sent, 10) ||
+        !read_whole(detail::cut_word(rest, ' '), name.first.id, 10) || !read_whole(rest, name.events, 10))
+      continue;
+    name.first.time = Timestamp{Duration{sent}};
+    names.push_back(std::move(name));
+  }
+  std::sort(names.begin(), names.end(), [](const RecordName& a, const RecordName& b) { return a.first < b.first; });
+  return names;
+}
+
+Record load_record(IEventRepository& store, const RecordName& name) {
+  const std::optional<std::string> text = store.note(name.text);
+  Record record = parse_record(name, text.value_or(""));
+  if (text && record.empty()) store.write_once_table()->erase_notes({&name.text, 1});
+  return record;
+}
+
+Written write_records(IEventRepository& store, std::span<const Record* const> records, bool purge) {
+  Record all;
+  for (const Record* record : records) all.insert(all.end(), record->begin(), record->end());
+  const std::vector<SettleStatus> statuses = store.write_once_table()->complete(all, purge);
+  Written written{.changed =
+                      static_cast<std::size_t>(std::count(statuses.begin(), statuses.end(), SettleStatus::fenced))};
+  std::vector<std::string> ended;
+  auto status = statuses.begin();
+  for (const Record* record : records) {
+    Record left;
+    for (const Completion& event : *record)
+      if (*status++ == SettleStatus::locked) left.push_back(event);
+    if (left.size() != record->size()) ended.push_back(name_of(*record));
+    if (left.empty()) continue;
+    if (left.size() != record->size()) save_record(store, left);
+    written.locked.push_back(std::move(left));
+  }
+  if (!ended.empty()) store.write_once_table()->erase_notes(ended);
+  return written;
+}
+
+}  // namespace waybill::write_once
+
+namespace waybill {
+
+Unwritten count_unwritten(IEventRepository& store) {
+  Unwritten unwritten;
+  for (const write_once::RecordName& name : write_once::record_names(store)) {
+    unwritten.events += name.events;
+    if (!unwritten.oldest) unwritten.oldest = name.first.time;
+  }
+  return unwritten;
+}
+
+std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event& event) {
+  if (!is_new_event(event)) return std::nullopt;
+  for (const write_once::RecordName& name : write_once::record_names(store)) {
+    if (name.first.id > event.id) continue;
+    for (const Completion& one : write_once::parse_record(name, store.note(name.text).value_or("")))
+      if (one.id == event.id && one.fingerprint == fingerprint_of_number(event.event_no)) return one.delivered;
+  }
+  return std::nullopt;
+}
+
+std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on) {
+  const std::vector<write_once::RecordName> names = write_once::record_names(store);
+  std::size_t locked = 0;
+  auto next = names.begin();
+  while (next != names.end() && (!go_on || go_on())) {
+    std::deque<write_once::Record> loaded;
+    std::vector<const write_once::Record*> step;
+    for (std::size_t rows = 0; next != names.end() && rows < write_once::kRowsPerWrite; ++next) {
+      rows += loaded.emplace_back(write_once::load_record(store, *next)).size();
+      if (!loaded.back().empty()) step.push_back(&loaded.back());
+    }
+    if (!step.empty()) locked += write_once::write_records(store, step, false).locked.size();
+  }
+  return locked + static_cast<std::size_t>(names.end() - next);
+}
+
+}  // namespace waybill

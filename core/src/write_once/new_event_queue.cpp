@@ -1,0 +1,244 @@
+#include "write_once/new_event_queue.hpp"
+
+#include <algorithm>
+
+#include "waybill/byte_budget.hpp"
+#include "waybill/endpoint.hpp"
+
+namespace waybill::write_once {
+namespace {
+
+/// A choice passes over so many small events at most. A large one weighs more, because it was read whole.
+constexpr std::size_t kMostPassed = 10'000;
+constexpr std::size_t kBytesPerWeight = 4096;
+/// Each list reads all blockers.
+constexpr std::size_t kMostListedBlockers = 2000;
+constexpr std::size_t kShortestList = 1000;
+constexpr std::size_t kBatchesPerList = 16;
+/// Rows that are delivered and not written are listed again each time. So many of them are read for each event that
+/// was chosen or written since the last list, which keeps the cost of an event independent of the backlog.
+constexpr std::size_t kRelistedPerEvent = 8;
+constexpr Duration kListLife = std::chrono::seconds{1};
+/// Even without progress a list is renewed after so long. Keys are read again then, as plain SQL may change them.
+constexpr Duration kLongestListLife = std::chrono::seconds{5};
+/// A delivery that takes longer than this is taken to be stuck, and other events should get past its followers.
+constexpr Duration kBriefFlight = std::chrono::seconds{1};
+
+std::uint64_t aggregate_hash(std::string_view type, std::string_view id) {
+  return detail::fnv1a(id, detail::fnv1a({"\0", 1}, detail::fnv1a(type)));
+}
+
+/// Removes the longest run of consecutive ids, and has the request skip it: no late commit can fall between them.
+void skip_longest_run(std::vector<std::int64_t>& ids, NewEventsRequest& request) {
+  auto best = ids.begin();
+  auto best_end = best;
+  for (auto first = ids.begin(), end = first; first != ids.end(); first = end) {
+    for (++end; end != ids.end() && *end - *(end - 1) <= 1;) ++end;
+    if (end - first > best_end - best) std::tie(best, best_end) = std::pair{first, end};
+  }
+  if (best == best_end) return;
+  request.skip_first = *best;
+  request.skip_last = *(best_end - 1);
+  ids.erase(best, best_end);
+}
+
+}  // namespace
+
+EventKeys::EventKeys(const Event& event)
+    : aggregate(aggregate_hash(event.aggregate_type, event.aggregate_id)),
+      partition_hash(Partitions::hash_of(event.aggregate_id)),
+      publish_channel(event.publish_channel),
+      topic(event.topic) {}
+
+/// One pass over the queue. It reads a page of the events that it may be able to take, and then decides on each.
+class NewEventQueue::Walk {
+ public:
+  Walk(NewEventQueue& queue, const ClaimRequest& request, const Underway& underway, Timestamp now)
+      : queue_(queue), request_(request), underway_(underway), quota_(request.routes), budget_(request.max_bytes) {
+    if (request.ordering == Ordering::none) return;
+    for (const auto& [id, flight] : underway.flights)
+      holds_.try_emplace(flight.keys.aggregate, id, std::chrono::abs(now - flight.completion.sent) < kBriefFlight);
+  }
+
+  void run(IWriteOnceTable& table, Choice& choice) {
+    std::deque<Entry>& entries = queue_.entries_;
+    std::size_t next = 0;
+    while (next < entries.size() && !is_full(choice) && !is_exhausted()) {
+      const std::size_t room =
+          std::min(std::max(request_.limit - choice.events.size(), std::min(passed_, kShortestList)),
+                   budget_.room_for(queue_.event_bytes_));
+      std::vector<std::size_t> places;
+      std::vector<std::int64_t> ids;
+      for (; next < entries.size() && ids.size() < room && !is_exhausted(); ++next)
+        if (const Entry& entry = entries[next]; !entry.passed || !passes(entry.id, *entry.passed)) {
+          places.push_back(next);
+          ids.push_back(entry.id);
+        }
+      if (ids.empty()) break;
+      UnclaimedEvents read = table.read_unclaimed(ids, request_.max_bytes == 0 ? 0 : budget_.left());
+      choice.needs_claim = choice.needs_claim || read.needs_claim;
+      if (read.looked_at < ids.size()) next = places[read.looked_at];
+      decide(std::span(places).first(read.looked_at), read.events, choice);
+    }
+    const auto end = entries.begin() + static_cast<std::ptrdiff_t>(next);
+    entries.erase(std::remove_if(entries.begin(), end, [](const Entry& entry) { return entry.gone; }), end);
+  }
+
+  [[nodiscard]] bool is_full(const Choice& choice) const {
+    return choice.events.size() == request_.limit || budget_.spent();
+  }
+  [[nodiscard]] bool is_exhausted() const { return passed_ >= kMostPassed; }
+  /// Returns whether most of what it has passed over will soon be free without anybody's help.
+  [[nodiscard]] bool has_passed_briefly() const { return passed_briefly_ > passed_ / 2; }
+
+ private:
+  struct Hold {
+    Hold(std::int64_t first, bool is_brief) : id(first), brief(is_brief) {}
+    std::int64_t id;
+    bool brief;
+  };
+
+  void decide(std::span<const std::size_t> places, std::vector<Event>& events, Choice& choice) {
+    std::size_t bytes = 0;
+    for (const Event& event : events) bytes += content_bytes(event);
+    if (!events.empty()) queue_.event_bytes_ = bytes / events.size();
+    auto event = events.begin();
+    for (const std::size_t place : places) {
+      if (is_full(choice)) return;
+      Entry& entry = queue_.entries_[place];
+      entry.gone = true;
+      if (event == events.end() || event->id != entry.id) continue;
+      Event& row = *event++;
+      if (is_final(row.publish_status)) continue;
+      Passed keys{EventKeys(row), row.event_type, row.routing_key.value_or(""),
+                  1 + content_bytes(row) / kBytesPerWeight, row.deleted};
+      if (!row.deleted && !is_new_event(row)) {
+        queue_.give_back(row.id, keys.keys);
+      } else if (passes(row.id, keys)) {
+        entry = {row.id, std::make_unique<Passed>(std::move(keys))};
+      } else {
+        quota_.take();
+        budget_.take(row);
+        choice.events.push_back(std::move(row));
+      }
+    }
+  }
+
+  /// Returns true, and takes note, if the event must be passed over.
+  bool passes(std::int64_t id, const Passed& event) {
+    const EventKeys& keys = event.keys;
+    const auto covers = [&](const RouteFilter* routes) { return accepts(*routes, keys.publish_channel, keys.topic); };
+    const bool is_ours = !event.deleted && covers(&request_.routes) &&
+                         quota_.allows(keys.publish_channel, keys.topic, event.event_type, event.routing_key);
+    bool brief = is_ours && std::any_of(underway_.usual_claims.begin(), underway_.usual_claims.end(), covers);
+    bool is_open = is_ours && !brief;
+    if (request_.ordering == Ordering::aggregate && !event.deleted) {
+      const auto hold = holds_.find(keys.aggregate);
+      const auto blocker = queue_.blockers_.find(keys.aggregate);
+      if (hold != holds_.end() && hold->second.id < id) {
+        brief = is_ours && hold->second.brief;
+        is_open = false;
+      } else if (!is_open || (blocker != queue_.blockers_.end() && blocker->second < id)) {
+        holds_.insert_or_assign(keys.aggregate, Hold(id, brief));
+        is_open = false;
+      }
+    }
+    if (is_open) return false;
+    passed_ += event.weight;
+    if (brief) passed_briefly_ += event.weight;
+    return true;
+  }
+
+  NewEventQueue& queue_;
+  const ClaimRequest& request_;
+  const Underway& underway_;
+  EndpointQuota quota_;
+  ByteBudget budget_;
+  std::unordered_map<std::uint64_t, Hold> holds_;  ///< The first event of each aggregate that is in flight or passed.
+  std::size_t passed_{0};
+  std::size_t passed_briefly_{0};
+};
+
+Choice NewEventQueue::choose(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway,
+                             Timestamp now) {
+  if (std::exchange(partitions_, request.partitions) != request.partitions) forget();
+  Choice choice;
+  choice.listed = !listed_at_ || (may_list(underway, now) && (outdated_ || entries_.size() < request.limit ||
+                                                              std::chrono::abs(now - *listed_at_) >= kListLife));
+  try {
+    if (choice.listed) list(table, request, underway, now);
+    Walk walk(*this, request, underway, now);
+    if (!incomplete_) walk.run(table, choice);
+    chosen_ += choice.events.size();
+    if (walk.is_full(choice)) {
+      choice.more = choice.events.size() < request.limit;
+    } else if (walk.is_exhausted() && walk.has_passed_briefly()) {
+      choice.waits = true;
+    } else {
+      outdated_ = true;
+      choice.crowded = choice.listed && (incomplete_ || walk.is_exhausted());
+      if (!choice.listed || truncated_ || choice.crowded) (may_list(underway, now) ? choice.more : choice.waits) = true;
+    }
+  } catch (...) {
+    forget();  // Events may have left the queue.
+    throw;
+  }
+  return choice;
+}
+
+bool NewEventQueue::may_list(const Underway& underway, Timestamp now) const {
+  const std::uint64_t progress = chosen_ + underway.unwritten.written() - progress_at_list_;
+  return std::min(relisted_, underway.unwritten.size()) <= kMostPassed + progress * kRelistedPerEvent ||
+         std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kLongestListLife;
+}
+
+void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway, Timestamp now) {
+  NewEventsRequest asked{.partitions = request.partitions,
+                         .most_blockers = request.ordering == Ordering::aggregate ? kMostListedBlockers : 0,
+                         .dead_head = request.dead_head};
+  std::vector<std::int64_t> unwritten = underway.unwritten.ids();
+  skip_longest_run(unwritten, asked);
+  relisted_ = unwritten.size();
+  // Lists of an eighth of the unwritten rows are long enough for may_list(), and make sorting their ids cheap.
+  asked.limit =
+      relisted_ + underway.flights.size() + std::min(entries_.size(), kMostPassed) +
+      std::max({kShortestList, kBatchesPerList * request.limit, underway.unwritten.size() / kRelistedPerEvent});
+  const NewEvents found = table.list_new(asked);
+
+  std::deque<Entry> before = std::exchange(entries_, {});
+  if (std::chrono::abs(now - keys_since_) >= kLongestListLife) before.clear();
+  if (before.empty()) keys_since_ = now;
+  auto old = before.begin();
+  auto done = unwritten.begin();
+  for (const std::int64_t id : found.ids) {
+    while (done != unwritten.end() && *done < id) ++done;
+    while (old != before.end() && old->id < id) ++old;
+    if ((done != unwritten.end() && *done == id) || underway.flights.contains(id)) continue;
+    entries_.push_back(old != before.end() && old->id == id ? std::move(*old) : Entry{id});
+  }
+  blockers_.clear();
+  for (const Blocker& one : found.blockers) block(aggregate_hash(one.aggregate_type, one.aggregate_id), one.id);
+  first_due_ = found.first_due;
+  listed_at_ = now;
+  outdated_ = false;
+  truncated_ = found.ids.size() >= asked.limit;
+  incomplete_ = found.incomplete;
+  progress_at_list_ = chosen_ + underway.unwritten.written();
+}
+
+void NewEventQueue::block(std::uint64_t aggregate, std::int64_t id) {
+  std::int64_t& first = blockers_.try_emplace(aggregate, id).first->second;
+  first = std::min(first, id);
+}
+
+void NewEventQueue::give_back(std::int64_t id, const EventKeys& keys) {
+  block(keys.aggregate, id);
+  outdated_ = true;
+}
+
+void NewEventQueue::forget() noexcept {
+  entries_.clear();
+  listed_at_.reset();
+}
+
+}  // namespace waybill::write_once

@@ -1,0 +1,74 @@
+#include "write_once/unwritten_rows.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "running.hpp"
+
+namespace waybill::write_once {
+
+void UnwrittenRows::add(Record record, std::optional<Timestamp> found_locked) {
+  events_ += record.size();
+  entries_.push_back({std::move(record), false, found_locked});
+}
+
+void UnwrittenRows::load(IEventRepository& store) {
+  std::set<std::string> known;
+  for (const Entry& entry : entries_) known.insert(name_of(entry.record));
+  // A record that is gone may have been replaced by a shorter one, which only another listing shows.
+  for (bool again = true; std::exchange(again, false);)
+    for (const RecordName& name : record_names(store)) {
+      if (!known.insert(name.text).second) continue;
+      Record record = load_record(store, name);
+      again = again || record.empty();
+      if (!record.empty()) add(std::move(record));
+    }
+}
+
+std::vector<std::int64_t> UnwrittenRows::ids() const {
+  std::vector<std::int64_t> ids;
+  ids.reserve(events_);
+  for (const Entry& entry : entries_)
+    for (const Completion& event : entry.record) ids.push_back(event.id);
+  if (!std::is_sorted(ids.begin(), ids.end())) std::stable_sort(ids.begin(), ids.end());
+  return ids;
+}
+
+std::optional<Timestamp> UnwrittenRows::oldest() const {
+  for (const Entry& entry : entries_)
+    if (!entry.found_locked) return entry.record.front().delivered;
+  return std::nullopt;
+}
+
+bool UnwrittenRows::has_locked() const {
+  return std::any_of(entries_.begin(), entries_.end(), [](const Entry& one) { return one.found_locked.has_value(); });
+}
+
+std::vector<const Record*> UnwrittenRows::begin_write(Timestamp now) {
+  std::vector<const Record*> records;
+  std::size_t rows = 0;
+  for (auto entry = entries_.begin(); entry != entries_.end() && rows < kRowsPerWrite; ++entry) {
+    if (entry->reserved) continue;
+    if (entry->found_locked && std::chrono::abs(now - *entry->found_locked) < kLongestLockedPause) continue;
+    entry->reserved = true;
+    rows += entry->record.size();
+    records.push_back(&entry->record);
+  }
+  return records;
+}
+
+void UnwrittenRows::end_write(std::span<const Record* const> records, std::vector<Record>* locked, Timestamp now) {
+  auto entry = entries_.begin();
+  for (const Record* record : records) {
+    while (&entry->record != record) ++entry;
+    entry->reserved = false;
+    if (locked == nullptr) continue;
+    events_ -= record->size();
+    written_ += record->size();
+    entry = entries_.erase(entry);
+  }
+  if (locked == nullptr) return;
+  for (Record& left : *locked) add(std::move(left), now);
+}
+
+}  // namespace waybill::write_once

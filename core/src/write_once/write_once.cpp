@@ -1,0 +1,22 @@
+#include "waybill/write_once.hpp"
+
+#include "write_once/connection.hpp"
+
+namespace waybill {
+
+WriteOnce::WriteOnce(WriteOnceOptions options) {
+  if (options.lease <= Duration{0}) throw ConfigError("the lease must be longer than 0");
+  shared_ = std::make_shared<Shared>(std::move(options));
+}
+
+std::unique_ptr<IEventRepository> WriteOnce::wrap(std::unique_ptr<IEventRepository> store) const {
+  if (store->write_once_table() == nullptr) return store;
+  return std::make_unique<write_once::Connection>(std::move(store), shared_);
+}
+
+void WriteOnce::resign(IEventRepository& store) const {
+  const std::lock_guard lock(shared_->mutex);
+  shared_->resign(store);
+}
+
+}  // namespace waybill
