@@ -36,7 +36,8 @@ waybill_test(contract LIBS waybill::backends nlohmann_json::nlohmann_json SOURCE
   subscription_test.cpp
   twins.cpp
   upkeep_test.cpp
-  wakeup_test.cpp)
+  wakeup_test.cpp
+  write_once_test.cpp)
 if(WAYBILL_WITH_SQLITE)
   target_compile_definitions(waybill_contract_tests PRIVATE WAYBILL_WITH_SQLITE=1)
 endif()

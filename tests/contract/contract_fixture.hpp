@@ -31,6 +31,7 @@ class Contract {
   /// Closes the repository and opens the database anew.
   void reopen();
   [[nodiscard]] bool has_archive() const { return kind_->has_archive; }
+  [[nodiscard]] int share_percent() const { return kind_->share_percent; }
   [[nodiscard]] ManualClock& clock() { return database->clock(); }
   [[nodiscard]] Timestamp now() { return database->clock().now(); }
 

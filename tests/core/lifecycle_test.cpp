@@ -22,6 +22,7 @@ const std::map<Command, std::pair<std::vector<Status>, Status>> kExpected{
     {Command::expire, {{Status::in_progress}, Status::failed}},
     {Command::requeue, {{Status::failed}, Status::pending}},
     {Command::cancel, {{Status::pending, Status::failed}, Status::cancelled}},
+    {Command::complete, {{Status::pending}, Status::succeeded}},
 };
 
 /// A state of that status that every guard but the status lets through.
@@ -244,7 +245,8 @@ void check_step(const DeliveryState& before, const CommandInput& input, const De
   if (!applied) RC_ASSERT(after == before);
   if (is_final(before.publish_status)) RC_ASSERT(!applied);
   if (applied) RC_ASSERT(after.publish_status == transition(input.command).to);
-  RC_ASSERT(after.version == before.version + (applied && input.command == Command::claim ? 1 : 0));
+  const bool claims = input.command == Command::claim || input.command == Command::complete;
+  RC_ASSERT(after.version == before.version + (applied && claims ? 1 : 0));
   if (applied && input.command == Command::requeue)
     RC_ASSERT(after.retry_count == 0);
   else
@@ -277,6 +279,26 @@ TEST_CASE("no sequence of commands breaks the rules of a life") {
         RC_CLASSIFY(applied_steps > 5, "more than five steps");
       },
       10);
+}
+
+TEST_CASE("to complete a pending event is to claim it and succeed") {
+  check_property("complete leaves what a claim and its success leave, wherever a life has led", [] {
+    DeliveryState once;
+    for (int step = *rc::gen::inRange(0, 8); step > 0; --step) {
+      const CommandInput input = any_command(once, kNow);
+      if (!is_final(transition(input.command).to)) (void)apply(once, input);
+    }
+    DeliveryState twice = once;
+    CommandInput input = command(Command::complete);
+    input.sent = kNow + Duration{*rc::gen::inRange(50, 100)};
+    input.now = input.sent + Duration{*rc::gen::inRange(0, 100)};
+    const bool is_pending = once.publish_status == Status::pending;
+    RC_ASSERT(apply(once, input) == is_pending);
+    if (!is_pending) return;
+    RC_ASSERT(apply(twice, CommandInput{Command::claim, input.sent, "me", 0, 30s, {}, {}}));
+    RC_ASSERT(apply(twice, CommandInput{Command::succeed, input.now, "me", twice.version, {}, {}, {}}));
+    RC_ASSERT(once == twice);
+  });
 }
 
 TEST_CASE("a zero budget never sticks") {

@@ -49,6 +49,7 @@ class Connection final : public ForwardingRepository {
   [[nodiscard]] bool may_run_ahead(std::size_t events, Timestamp time) const;
   std::vector<SettleStatus> settle_as_usual(std::span<const Settlement> settlements, const Sorted& sorted);
   void claim_failed(std::span<const Settlement> settlements, Sorted& sorted);
+  void log_changed(std::size_t events) const;
   /// Ends the settlement's flight, unless its row is locked. Call it with the lock.
   void answer(const Settlement& settlement, SettleStatus status);
 

@@ -49,7 +49,7 @@ void Connection::answer(const Settlement& settlement, SettleStatus status) {
   answers_[settlement.token.id] = status;
   const Flight* flight = flight_of(settlement.token);
   if (flight == nullptr || status == SettleStatus::locked) return;
-  if (settlement.command != Command::succeed || status != SettleStatus::applied)
+  if (settlement.command != Command::succeed || status == SettleStatus::fenced)
     shared_->queue.give_back(settlement.token.id, flight->keys);
   underway_.flights.erase(settlement.token.id);
 }
@@ -74,17 +74,16 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
     record.reserve(static_cast<std::size_t>(sorted.delivered.end() - first));
     for (; next != sorted.delivered.end() && next->first.sent == first->first.sent; ++next)
       record.emplace_back(next->first).delivered = time;
-    std::vector<SettleStatus> statuses(record.size(), SettleStatus::applied);
-    if (!runs_ahead) statuses = table_.complete(record, shared_->options.purge);
+    const std::vector<SettleStatus> statuses =
+        runs_ahead ? std::vector(record.size(), SettleStatus::locked) : table_.complete(record, shared_->options.purge);
     // A row that another transaction has locked waits in a record, and so holds up not even its own aggregate.
     auto status = statuses.begin();
-    if (!runs_ahead) std::erase_if(record, [&](const Completion&) { return *status++ != SettleStatus::locked; });
+    std::erase_if(record, [&](const Completion&) { return *status++ != SettleStatus::locked; });
     if (!record.empty()) save_record(*inner_, record);
-    std::replace(statuses.begin(), statuses.end(), SettleStatus::locked, SettleStatus::applied);
+    log_changed(static_cast<std::size_t>(std::count(statuses.begin(), statuses.end(), SettleStatus::fenced)));
     locked.lock();
     if (!record.empty()) underway_.unwritten.add(std::move(record), runs_ahead ? std::nullopt : std::optional(time));
-    status = statuses.begin();
-    for (auto one = first; one != next; ++one) answer(settlements[one->second], *status++);
+    for (auto one = first; one != next; ++one) answer(settlements[one->second], SettleStatus::applied);
     locked.unlock();
   }
 }
@@ -160,11 +159,14 @@ bool Connection::write_deferred() {
   underway_.unwritten.end_write(records, &written.locked, time);
   shared_->queue.outdate();
   locked.unlock();
-  if (written.changed != 0 && shared_->options.log)
-    shared_->options.log(LogLevel::info,
-                         "the rows of " + counted(written.changed, "delivered event") +
-                             " were changed by others before they were written, and are left as they are");
+  log_changed(written.changed);
   return true;
+}
+
+void Connection::log_changed(std::size_t events) const {
+  if (events == 0 || !shared_->options.log) return;
+  shared_->options.log(LogLevel::info, "others have cancelled, claimed or removed " +
+                                           counted(events, "delivered event") + " before the delivery was written");
 }
 
 std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Duration lease) {
