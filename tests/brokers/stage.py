@@ -21,6 +21,10 @@ def peak_megabytes(process):
     return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text())[1]) * 1024 / 1e6
 
 
+def state_of(process):
+    return "still running" if process.poll() is None else f"ended with status {process.returncode}"
+
+
 class Stage(World):
     def run(self, verb, *words, store="sqlite:events.db", **more):
         """Starts the command in the background. With store=None, it gets no --store."""
@@ -68,7 +72,8 @@ class Stage(World):
         try:
             eventually(condition, seconds)
         except AssertionError:
-            raise AssertionError(f"waited in vain; the log ends with:\n{self.log()[-3000:]}") from None
+            states = "".join(f"{' '.join(one.args[1:2])}: {state_of(one)}\n" for one in self.running)
+            raise AssertionError(f"waited in vain.\n{states}The log ends with:\n{self.log()[-3000:]}") from None
 
     def wait_for_delivery(self, but=0):
         self.wait(lambda: self.count("publish_status <> ?", SUCCEEDED) == but)

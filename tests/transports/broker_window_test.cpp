@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <future>
 #include <map>
 #include <random>
 #include <set>
@@ -190,6 +191,38 @@ TEST_CASE("the missing topic of one aggregate does not pause the others") {
   const auto outcomes = whimsical("{aggregate_id}?timeout=1m&in_flight=1")->deliver(events, kAmple);
   CHECK(outcomes[0].kind == Outcome::Kind::retry);
   CHECK(outcomes[1].kind == Outcome::Kind::delivered);
+}
+
+/// Loses its connection at once, and then does not close until it is let go.
+class StuckConsumer final : public brokers::IConsumer {
+ public:
+  explicit StuckConsumer(std::shared_future<void> let_go) : let_go_(std::move(let_go)) {}
+  ~StuckConsumer() override { let_go_.wait(); }
+  std::vector<Message> receive(Duration /*wait*/) override { throw TransportError("lost"); }
+  void acknowledge() override {}
+
+ private:
+  std::shared_future<void> let_go_;
+};
+
+TEST_CASE("a consumer that hangs while it closes hides no error, and is replaced") {
+  static std::shared_future<void> let_go;
+  std::promise<void> end;
+  let_go = end.get_future();
+  const auto connect = [](const brokers::Settings&) -> std::unique_ptr<brokers::IConsumer> {
+    return std::make_unique<StuckConsumer>(let_go);
+  };
+  static const brokers::Broker broker{.name = "Whim", .scheme = "whim", .port = 1, .consumer = {"", {}, connect}};
+  const auto consumer = make_consumer(broker, Url::parse("whim://localhost/a?timeout=10ms&connect_timeout=10ms"));
+  for (int lost = 0; lost < 2;) {
+    try {
+      (void)consumer->receive(Duration{0});
+    } catch (const TransportError& error) {  // On a busy machine, connecting may be late too.
+      lost += std::string_view{error.what()}.ends_with("lost") ? 1 : 0;
+    }
+  }
+  CHECK_FALSE(consumer->ready());
+  end.set_value();
 }
 
 TEST_CASE("each broker's binding gives back the event that went in") {

@@ -1,5 +1,5 @@
 #pragma once
-// A Connector puts a time limit on connecting, which name resolution and some libraries' handshakes do not offer.
+// A Connector puts a time limit on connecting and on closing, which name resolution and some libraries do not offer.
 
 #include <algorithm>
 #include <future>
@@ -75,9 +75,29 @@ class Connector {
     return attempt_->ended.wait_for(wait) == std::future_status::ready;
   }
 
+  [[nodiscard]] Duration longest_attempt() const { return 5 * settings_.connect_timeout; }
+
   void drop() {
-    if (thread_.joinable()) ends_within(Duration{0}) ? thread_.join() : thread_.detach();
+    if (thread_.joinable() && ends_within(Duration{0})) thread_.join();
+    if (kRole == Role::consumer && client() != nullptr) close_in_time();
+    if (thread_.joinable()) thread_.detach();
     attempt_.reset();
+  }
+
+  /// A consumer that closes talks to its broker, and librdkafka can wait for ever in that. One that is late is left
+  /// behind. That would not do for a producer, which must be gone before the messages that it refers to.
+  void close_in_time() {
+    try {
+      attempt_->end = {};
+      attempt_->ended = attempt_->end.get_future();
+      std::thread closer{[attempt = attempt_] {
+        attempt->client.reset();
+        attempt->end.set_value();
+      }};
+      ends_within(settings_.timeout + longest_attempt()) ? closer.join() : closer.detach();
+    } catch (const std::exception&) {
+      attempt_->client.reset();  // The system has no thread to spare.
+    }
   }
 
   void begin() {
@@ -91,7 +111,7 @@ class Connector {
     attempt_->settings.checkpoint = settings_.checkpoint;
     std::vector<Host>& hosts = attempt_->settings.hosts;  // one that hangs must not always be the first
     std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempts_++ % hosts.size()), hosts.end());
-    patience_ = Countdown{5 * settings_.connect_timeout};
+    patience_ = Countdown{longest_attempt()};
     thread_ = std::thread([attempt = attempt_, open = connect_] {
       try {
         attempt->client = open(attempt->settings);

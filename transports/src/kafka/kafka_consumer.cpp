@@ -56,6 +56,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   /// Leaves the group, so that the next member need not wait for this one's session to run out.
   ~KafkaConsumer() override {
+    closing_ = true;
     const KafkaOwned<rd_kafka_queue_t> queue{api_.rd_kafka_queue_new(handle_), api_.rd_kafka_queue_destroy};
     const KafkaOwned<rd_kafka_error_t> failed{api_.rd_kafka_consumer_close_queue(handle_, queue.get()),
                                               api_.rd_kafka_error_destroy};
@@ -99,7 +100,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   /// A member that does not poll loses its partitions, and holds up the others when they are handed out anew.
   void keep_alive() override {
-    if (std::exchange(fetching_, false)) assign(handle_, PartitionList{}.get());
+    if (std::exchange(fetching_, false)) assign(PartitionList{}.get());
     while (next_record(Duration{0})) {
     }
     expect_progress();
@@ -199,11 +200,13 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   /// librdkafka aborts when an assignment stops a partition that the one before is still stopping. Its main thread
   /// works in order, so once it has answered one more request, those stops are ahead of the next assignment.
-  static rd_kafka_resp_err_t assign(rd_kafka_t* handle, const rd_kafka_topic_partition_list_t* partitions) {
-    const rd_kafka_resp_err_t code = rdkafka().rd_kafka_assign(handle, partitions);
+  /// A consumer that is closing must not ask: giving up its partitions lets the library leave the group, which drops
+  /// all requests without an answer, and this one has no time limit.
+  rd_kafka_resp_err_t assign(const rd_kafka_topic_partition_list_t* partitions) {
+    const rd_kafka_resp_err_t code = api_.rd_kafka_assign(handle_, partitions);
     rd_kafka_topic_partition_list_t* unused = nullptr;
-    if (rdkafka().rd_kafka_assignment(handle, &unused) == RD_KAFKA_RESP_ERR_NO_ERROR)
-      rdkafka().rd_kafka_topic_partition_list_destroy(unused);
+    if (!closing_ && api_.rd_kafka_assignment(handle_, &unused) == RD_KAFKA_RESP_ERR_NO_ERROR)
+      api_.rd_kafka_topic_partition_list_destroy(unused);
     return code;
   }
 
@@ -215,7 +218,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       const std::int64_t offset = reader.begin();
       assignment.add(name, offset == LogPlace::kOldest ? RD_KAFKA_OFFSET_BEGINNING : offset);
     }
-    if (const auto code = assign(handle_, assignment.get()))
+    if (const auto code = assign(assignment.get()))
       throw TransportError(std::string{"can't begin to fetch: "} + api_.rd_kafka_err2str(code));
     fetching_ = true;
     expect_progress();
@@ -401,7 +404,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
                            void* opaque) {
     auto& self = static_cast<KafkaConsumer&>(*static_cast<KafkaClient*>(opaque));
     self.assigned_ = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
-    assign(handle, self.assigned_ ? PartitionList{}.get() : nullptr);
+    self.assign(self.assigned_ ? PartitionList{}.get() : nullptr);
     self.fetching_ = false;
     self.readers_.clear();
     self.unplaced_.clear();
@@ -425,6 +428,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   std::map<std::string, std::string> sick_;   ///< It says what is wrong with each topic.
   Countdown next_survey_{Duration{0}};
 
+  bool closing_{false};
   bool assigned_{false};
   std::vector<PartitionName> unplaced_;  ///< These are assigned but have no reader yet.
   Readers readers_;

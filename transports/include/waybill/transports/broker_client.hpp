@@ -70,7 +70,8 @@ class IProducer {
 };
 
 /// One connection that receives. Thread-compatible; destroyed after a TransportError. What was not acknowledged goes
-/// to the next one, in order.
+/// to the next one, in order. The destructor runs on another thread, and is waited for during Settings::timeout and
+/// five times Settings::connect_timeout.
 class IConsumer {
  public:
   virtual ~IConsumer() = default;
