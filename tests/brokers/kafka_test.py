@@ -12,6 +12,7 @@ from pathlib import Path
 import kafka_peer
 from contract import PATIENT, Contract, Partitioned
 from kafka_login import KafkaLogin
+from kafka_pipeline import KafkaPipeline
 from kafka_source import KafkaSource
 from peer import until
 from source_contract import SourceContract
@@ -22,7 +23,7 @@ DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a
                    ("<a>no json</a>", b"<a>no json</a>", b'"<a>no json</a>"'), ("", b"", b'""'), (None, None, b"null")]
 
 
-class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, unittest.TestCase):
+class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, KafkaPipeline, unittest.TestCase):
     peer_class = kafka_peer.Kafka
     says_missing, says_wrong_password, says_forbidden = "Unknown topic", "Invalid username or password", "authorization"
     says_source_missing, only_new = says_missing, {"from": "latest"}

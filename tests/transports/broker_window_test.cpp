@@ -24,6 +24,7 @@ struct Scene {
   std::mt19937 chance{};
   std::size_t collects_until_lost{SIZE_MAX};
   bool silent{false};
+  bool keeps_order{false};  ///< The broker takes nothing of a key behind a message that it has not taken.
   std::size_t connections{0};
   std::size_t widest{0};
   bool two_of_an_aggregate{false};
@@ -40,6 +41,7 @@ class WhimsicalProducer final : public brokers::IProducer {
   void send(std::size_t tag, const Message& message) override {
     for (const auto& other : held_) scene().two_of_an_aggregate |= other.second->key == message.key;
     held_.emplace_back(tag, &message);
+    behind_gap_.erase(tag);
     scene().widest = std::max(scene().widest, held_.size());
   }
 
@@ -52,17 +54,32 @@ class WhimsicalProducer final : public brokers::IProducer {
       std::erase_if(held_, std::not_fn(is_mute));
       return;
     }
-    std::shuffle(held_.begin(), held_.end(), scene().chance);
+    if (!scene().keeps_order) std::shuffle(held_.begin(), held_.end(), scene().chance);
     const bool spoilt = std::any_of(held_.begin(), held_.end(), [](auto& one) { return one.second->type == "poison"; });
     if (scene().collects_until_lost-- == 0) throw TransportError("lost");
+    if (scene().keeps_order && !spoilt) return answer_in_order(receipts);
     for (std::size_t keep = spoilt ? 0 : scene().chance() % (held_.size() + 1); held_.size() > keep; held_.pop_back())
       receipts.push_back({held_.back().first, spoilt ? Receipt::Kind::suspect : answer(*held_.back().second), "so"});
     if (spoilt && scene().chance() % 2 == 0) throw TransportError("closed over it");
   }
 
   [[nodiscard]] std::string trouble() const override { return "it sulks"; }
+  [[nodiscard]] bool keeps_order_behind(const Message& /*sent*/) const override { return scene().keeps_order; }
 
  private:
+  /// Takes the oldest few messages in their order, but tells of them in any.
+  void answer_in_order(std::vector<Receipt>& receipts) {
+    const std::size_t count = scene().chance() % (held_.size() + 1);
+    for (const auto& [tag, message] : std::span{held_}.first(count)) {
+      const Receipt::Kind kind = behind_gap_.erase(tag) > 0 ? Receipt::Kind::again : answer(*message);
+      receipts.push_back({tag, kind, "so"});
+      for (const auto& [later, other] : held_)
+        if (kind != Receipt::Kind::confirmed && later > tag && other->key == message->key) behind_gap_.insert(later);
+    }
+    held_.erase(held_.begin(), held_.begin() + static_cast<std::ptrdiff_t>(count));
+    std::shuffle(receipts.begin(), receipts.end(), scene().chance);
+  }
+
   static Receipt::Kind answer(const Message& message) {
     if (scene().chance() % 10 == 0) return Receipt::Kind::again;
     if (message.type == "bad") return Receipt::Kind::rejected;
@@ -72,6 +89,7 @@ class WhimsicalProducer final : public brokers::IProducer {
   }
 
   std::vector<std::pair<std::size_t, const Message*>> held_;
+  std::set<std::size_t> behind_gap_;
 };
 
 std::unique_ptr<ITransport> whimsical(const std::string& rest) {
@@ -121,12 +139,15 @@ void check_fates(std::span<const Event> events, std::span<const Outcome> outcome
 }
 
 TEST_CASE("whatever a broker answers, aggregates keep their order and only the guilty pay") {
+  const bool keeps_order = GENERATE(false, true);
+  bool two_of_an_aggregate = false;
   for (unsigned seed = 0; seed < 300; ++seed) {
-    CAPTURE(seed);
+    CAPTURE(keeps_order, seed);
     const std::size_t width = 1 + seed % 7;
     const auto transport = whimsical("{event_type}?timeout=1m&in_flight=" + std::to_string(width));
     std::mt19937& chance = scene().chance;
     chance.seed(seed);
+    scene().keeps_order = keeps_order;
     const bool holds = seed % 3 != 0;
     if (!holds) scene().collects_until_lost = chance() % 20;
     std::vector<Event> events;
@@ -136,9 +157,10 @@ TEST_CASE("whatever a broker answers, aggregates keep their order and only the g
       events.push_back(destined(at, *aggregates.insert(chance() % (1 + seed % 11)).first, fate));
     }
     check_fates(events, transport->deliver(events, kAmple), holds);
-    REQUIRE_FALSE(scene().two_of_an_aggregate);
-    REQUIRE(scene().widest == std::min(width, aggregates.size()));
+    two_of_an_aggregate |= scene().two_of_an_aggregate;
+    REQUIRE((keeps_order ? scene().widest <= width : scene().widest == std::min(width, aggregates.size())));
   }
+  CHECK(two_of_an_aggregate == keeps_order);
 }
 
 TEST_CASE("a silent broker costs no attempt, and its connection is not used again") {

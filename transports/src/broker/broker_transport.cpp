@@ -73,14 +73,34 @@ class Dispatch {
 
   void send(std::size_t at) {
     try {
-      const Message& message = flying_.emplace(at, writer_.write(events_[at], origin_)).first->second;
-      bytes_ += message.body.size();
-      IProducer& producer = connector_.connect(budget_.left());
-      if (flying_.size() == 1) silence_ = Countdown{timeout_};
-      producer.send(at, message);
+      hand_over(at, writer_.write(events_[at], origin_));
     } catch (const InvalidEvent& error) {
-      end(at, Outcome::rejected(error.what()));
+      return end(at, Outcome::rejected(error.what()));
     }
+    for (std::optional last = at; last;) last = send_follower_of(*last);
+  }
+
+  /// Sends the next event of the aggregate without waiting, if the client keeps it behind the last one, and returns it.
+  std::optional<std::size_t> send_follower_of(std::size_t last) try {
+    const auto at = window_.follower_of(last);
+    if (!at || bytes_ >= kMostBytesInFlight) return std::nullopt;
+    const Message& before = flying_.at(last);
+    if (!connector_.client()->keeps_order_behind(before)) return std::nullopt;
+    Message message = writer_.write(events_[*at], origin_);
+    if (message.topic != before.topic || message.key != before.key) return std::nullopt;
+    window_.join(last);
+    hand_over(*at, std::move(message));
+    return at;
+  } catch (const InvalidEvent&) {
+    return std::nullopt;  // It is rejected when its turn has come.
+  }
+
+  void hand_over(std::size_t at, Message written) {
+    const Message& message = flying_.emplace(at, std::move(written)).first->second;
+    bytes_ += message.body.size();
+    IProducer& producer = connector_.connect(budget_.left());
+    if (flying_.size() == 1) silence_ = Countdown{timeout_};
+    producer.send(at, message);
   }
 
   void await_receipts() {

@@ -16,7 +16,7 @@ constexpr std::array<OptionSpec, 2> kSendingOptions{{
     {"mode", OptionType::choice, "binary",
      "binary: attributes as headers; structured: one JSON object; the others: as Debezium's outbox router sends",
      "binary|structured|debezium|debezium-json"},
-    {"in_flight", OptionType::integer, "1000", "unconfirmed messages of a worker; never two of an aggregate",
+    {"in_flight", OptionType::integer, "1000", "unconfirmed messages of a worker; by default one of an aggregate",
      "1..10000"},
 }};
 constexpr std::array<OptionSpec, 6> kReceivingOptions{{

@@ -27,10 +27,11 @@ constexpr auto with_client_options(const std::array<OptionSpec, Count>& own) {
   return all;
 }
 
-constexpr auto kKafkaProducerOptions = with_client_options<3>({{
+constexpr auto kKafkaProducerOptions = with_client_options<4>({{
     {"key", OptionType::text, "{aggregate_id}", "the record's key, which chooses the partition; empty: none"},
     {"compression", OptionType::choice, "none", "of record batches", "none|gzip|snappy|lz4|zstd"},
     {"tombstones", OptionType::boolean, "no", "the payload null is sent as a record without a value"},
+    {"pipeline", OptionType::boolean, "no", "several records of one key may be unconfirmed at once, still in order"},
 }});
 
 constexpr auto kKafkaConsumerOptions = with_client_options<2>({{

@@ -2,11 +2,19 @@
 //
 // The library tries a partition without a leader or enough replicas for ever, and says nothing. So the producer looks
 // at a topic before it hands over a message: a refusal costs the other topics a moment, and silence a whole timeout.
+//
+// With `pipeline`, several records of a key are in flight. Two things keep one from being stored behind a refused one:
+// - The broker refuses a batch whose sequence number does not follow the last. It checks that only for a producer that
+//   the partition knows, so a key's records wait for each other unless one of them has just been confirmed.
+// - By default the library would number the later batches anew and send them again. With enable.gapless.guarantee it
+//   stops for good instead, and they go through the next producer if their turn still comes.
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <map>
 #include <set>
+#include <unordered_set>
 
 #include "broker/client_support.hpp"
 #include "kafka/kafka_client.hpp"
@@ -16,6 +24,14 @@ namespace {
 
 constexpr std::chrono::milliseconds kBetweenLookUps{50};
 constexpr std::chrono::seconds kLongestCreation{5};
+/// A partition forgets a producer when that is idle for long, or with its records. This time is too short for either.
+constexpr std::chrono::seconds kSurelyRemembered{1};
+constexpr std::size_t kMostKnownKeys = 10'000;
+
+/// No topic's name has a space in it.
+std::string topic_and_key(std::string_view topic, std::string_view key) {
+  return std::string{topic}.append(" ").append(key);
+}
 
 Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
   switch (code) {
@@ -60,6 +76,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     const std::string partitioner = property(conf.get(), "partitioner");
     if (partitioner.starts_with("consistent")) partition_of_ = api_.rd_kafka_msg_partitioner_consistent;
     if (partitioner.starts_with("fnv1a")) partition_of_ = api_.rd_kafka_msg_partitioner_fnv1a;
+    pipeline_ = settings_.options.boolean("pipeline") && property(conf.get(), "enable.gapless.guarantee") == "true";
     connect(RD_KAFKA_PRODUCER, std::move(conf));
   }
 
@@ -68,6 +85,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   void send(std::size_t tag, const Message& message) override {
+    accepted_ = false;
     // By itself the library asks for a new topic only at its next tick, up to a second later, and it remembers for
     // minutes that a topic was missing or forbidden.
     const auto [found, is_new] = topics_.try_emplace(message.topic);
@@ -76,7 +94,13 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     if (health.is_being_created()) return held_.push_back({tag, &message});
     if (const std::string reason = obstacle(health, message); !reason.empty())
       return reports_.push_back({tag, Receipt::Kind::no_topic, "topic '" + message.topic + "': " + reason});
-    if (const auto code = produce(tag, message)) refuse(tag, code, message.topic);
+    if (const auto code = produce(tag, message)) return refuse(tag, code, message.topic);
+    accepted_ = true;
+  }
+
+  [[nodiscard]] bool keeps_order_behind(const Message& sent) const override {
+    return accepted_ && !known_keys_.empty() && !keys_known_.over() &&
+           known_keys_.contains(topic_and_key(sent.topic, sent.key));
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
@@ -90,8 +114,11 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     const int moment = std::min(10, whole_milliseconds(wait));
     api_.rd_kafka_flush(handle_, moment);
     if (reports_.empty() && !held_.empty()) api_.rd_kafka_poll(handle_, moment);
-    for (Receipt& receipt : std::exchange(reports_, {})) receipts.push_back(std::move(receipt));
-    require_alive();
+    const bool stopped = fatal_error() != RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (stopped_at_gap()) collect_last_reports(wait);
+    receipts.insert(receipts.end(), std::move_iterator{reports_.begin()}, std::move_iterator{reports_.end()});
+    reports_.clear();
+    if (stopped) require_alive();
   }
 
   [[nodiscard]] std::string trouble() const override {
@@ -99,6 +126,29 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
  private:
+  [[nodiscard]] rd_kafka_resp_err_t fatal_error() const { return api_.rd_kafka_fatal_error(handle_, nullptr, 0); }
+  [[nodiscard]] bool stopped_at_gap() const { return fatal_error() == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE; }
+
+  /// Waits for the requests that are under way, so that a refusal in one partition repeats nothing in the others.
+  /// Records that come back to the library's queue would stay there without a report.
+  void collect_last_reports(Duration wait) {
+    for (const Unconfirmed& one : std::exchange(held_, {})) reports_.push_back({one.tag, Receipt::Kind::again});
+    for (const Countdown time{wait}; !time.over();) {
+      api_.rd_kafka_purge(handle_, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING);
+      if (api_.rd_kafka_flush(handle_, 10) == RD_KAFKA_RESP_ERR_NO_ERROR) return;
+    }
+  }
+
+  void remember_key(const rd_kafka_message_t& confirmed) {
+    if (keys_known_.over()) {
+      known_keys_.clear();
+      keys_known_ = Countdown{kSurelyRemembered};
+    }
+    if (confirmed.key_len > 0 && known_keys_.size() < kMostKnownKeys)
+      known_keys_.insert(topic_and_key(api_.rd_kafka_topic_name(confirmed.rkt),
+                                       {static_cast<const char*>(confirmed.key), confirmed.key_len}));
+  }
+
   /// Returns why the message can't be sent, or "". One without a key goes to whichever partition has a leader.
   [[nodiscard]] std::string obstacle(const TopicHealth& health, const Message& message) const {
     if (health.error != RD_KAFKA_RESP_ERR_NO_ERROR) return api_.rd_kafka_err2str(health.error);
@@ -167,8 +217,11 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   void refuse(std::size_t tag, rd_kafka_resp_err_t code, const std::string& topic) {
-    // These follow a fatal error, and collect() throws its reason.
-    if (code == RD_KAFKA_RESP_ERR__FATAL || code == RD_KAFKA_RESP_ERR__PURGE_QUEUE) return;
+    // These follow a fatal error. If that is a gap, the records that made it tell why; otherwise collect() throws it.
+    if (code == RD_KAFKA_RESP_ERR__FATAL || code == RD_KAFKA_RESP_ERR__PURGE_QUEUE) {
+      if (stopped_at_gap()) reports_.push_back({tag, Receipt::Kind::again});
+      return;
+    }
     if (code == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC || code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION)
       code = RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
     Receipt::Kind kind = kind_of_report(code);
@@ -187,6 +240,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
       return self.refuse(tag, report->err, self.api_.rd_kafka_topic_name(report->rkt));
     self.trouble_.clear();
     self.reports_.push_back({tag});
+    if (self.pipeline_) self.remember_key(*report);
   }
 
   /// Debezium, too, sends a payload that is NULL as a record without a value.
@@ -198,12 +252,19 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   std::optional<bool> creates_topics_;  ///< It is also true if the broker does not say.
   std::vector<Unconfirmed> held_;       ///< These wait until their topic is created.
   Countdown next_look_up_{Duration{0}};
+  bool pipeline_{false};
+  bool accepted_{false};                        ///< The library has taken the message of the last send().
+  std::unordered_set<std::string> known_keys_;  ///< Their partitions have confirmed a record of this producer.
+  Countdown keys_known_{Duration{0}};           ///< When it is over, they count no longer.
 };
 
 }  // namespace
 
 KafkaProperties kafka_producer_properties(const Settings& settings) {
+  const bool pipeline = settings.options.boolean("pipeline");
   return {{"enable.idempotence", "true"},
+          {"enable.gapless.guarantee", pipeline ? "true" : ""},
+          {"message.timeout.ms", pipeline ? "0" : ""},  // the guarantee does not cover a record that times out
           {"acks", "all"},
           {"partitioner", "murmur2_random"},  // as Java's client
           {"compression.type", settings.options.text("compression")},

@@ -67,6 +67,10 @@ class IProducer {
   virtual void collect(Duration wait, std::vector<Receipt>& receipts) = 0;
   /// What it knows of why receipts don't come; may be empty.
   [[nodiscard]] virtual std::string trouble() const { return {}; }
+  /// Asked right after send(), with the same message. Returns true if further messages with its topic and key may be
+  /// sent before its receipt, because the broker will store none of them unless it has stored all before it. By
+  /// default they wait, since a broker that refuses one message may well take the next.
+  [[nodiscard]] virtual bool keeps_order_behind(const Message& /*sent*/) const { return false; }
 };
 
 /// One connection that receives. Thread-compatible; destroyed after a TransportError. What was not acknowledged goes
