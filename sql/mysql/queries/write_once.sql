@@ -2,8 +2,8 @@
 -- follow each other, `IN ({list})` becomes a range.
 
 -- name: new_events
--- One statement, so one snapshot, with rows of four kinds: the id of a new event; a blocker with its aggregate; the id 0
--- if some new event is not where the index has the others; and the first due times.
+-- One statement, so one snapshot, with rows of four kinds: the id of a new event; a blocker with its aggregate; the
+-- id 0 if some new event is not where the index has the others; and the first due times.
 -- ? ? the ids to skip; {ours}; ? limit; ? ? whether dead events block; ? limit; ? whether the index has retry_count.
 (SELECT id, NULL, NULL, CAST(NULL AS DATETIME(6)) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} AND (id < ? OR id > ?) {ours}
@@ -47,7 +47,8 @@ WHERE id IN ({list}) AND {from:complete}
 
 -- name: offered_keys
 -- ids…: what subscriptions know an event by.
-SELECT id, event_no, create_time, aggregate_id, event_type FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})
+SELECT id, event_no, create_time, aggregate_id, event_type
+FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})
 
 -- name: note_gone_at
 -- ? microseconds, ? id: as note_gone, for a position that no row has.

@@ -46,7 +46,7 @@ FROM biz_outbox_event WHERE id IN (SELECT value FROM json_each(?1))
 SELECT id FROM biz_outbox_event WHERE id IN (SELECT value FROM json_each(?1))
 
 -- name: complete_rows
--- ?1 when they were sent, ?2 when they were delivered, ?3 now, ?4 ids as JSON of rows that lock_unclaimed has found new.
+-- ?1 when they were sent, ?2 when they were delivered, ?3 now, ?4 ids as JSON of rows that are still new.
 UPDATE biz_outbox_event
 SET publish_status = {to:complete}, last_publish_time = ?1, published_time = ?2, update_time = ?3,
     version = version + 1, fail_reason = NULL, locked_by = NULL, lock_until = NULL
@@ -54,7 +54,8 @@ WHERE id IN (SELECT value FROM json_each(?4)) AND {from:complete}
 
 -- name: offered_keys
 -- ?1 ids as JSON: what subscriptions know an event by.
-SELECT id, event_no, create_time, aggregate_id, event_type FROM biz_outbox_event WHERE id IN (SELECT value FROM json_each(?1))
+SELECT id, event_no, create_time, aggregate_id, event_type
+FROM biz_outbox_event WHERE id IN (SELECT value FROM json_each(?1))
 
 -- name: note_gone_at
 -- ?1 microseconds, ?2 id: as note_gone, for a position that no row has.
