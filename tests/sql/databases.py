@@ -8,6 +8,7 @@ import re
 import sqlite3
 import subprocess
 import tempfile
+import zlib
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -40,6 +41,7 @@ class Sqlite:
 
     def __init__(self, path):
         self.connection = sqlite3.connect(path, isolation_level=None, cached_statements=2000)
+        self.connection.create_function("waybill_partition", 1, lambda text: zlib.crc32(text.encode()) % 64)
 
     def run(self, text, values=()):
         steps = itertools.count()

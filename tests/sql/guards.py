@@ -4,7 +4,8 @@ import re
 
 TOKEN = re.compile(r"/\*.*?\*/|'[^']*'|\{[^}]*\}|[\w.?]+|<>|<<|>>|<=>|[<>]=|\S")
 CLAUSES = {"WHERE", "ON", "HAVING", "WHEN"}
-ENDS = CLAUSES | {"ORDER", "GROUP", "LIMIT", "UNION", "FOR", "THEN", "SET", "JOIN", "LEFT", "RETURNING", ")", ";"}
+ENDS = CLAUSES | {"ORDER", "GROUP", "LIMIT", "UNION", "FOR", "LOCK", "THEN", "SET", "JOIN", "LEFT", "RETURNING", ")",
+                  ";"}
 OFF_BY_ONE = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}
 
 

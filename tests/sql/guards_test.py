@@ -14,6 +14,7 @@ import schema_models  # noqa: F401  (it adds cases)
 import subscription_models  # noqa: F401  (it adds cases)
 import time_models  # noqa: F401  (it adds cases)
 import world
+import write_once_models  # noqa: F401  (it adds cases)
 from cases import CASES, NAMES
 
 # Every statement meets all of them: a guard that is lost has no mutant that could ask for more.
