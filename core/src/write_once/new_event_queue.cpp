@@ -1,6 +1,7 @@
 #include "write_once/new_event_queue.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
