@@ -25,9 +25,15 @@ ClaimResult Connection::claim(const ClaimRequest& request) {
 }
 
 ExchangeResult Connection::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
-  if (!is_any_chosen(settlements))
+  const bool has_chosen = is_any_chosen(settlements);
+  if (!has_chosen)
     if (std::optional<ExchangeResult> usual = exchange_as_usual(settlements, request)) return std::move(*usual);
   ExchangeResult result{settle(settlements), {}};
+  // An event whose row is unchanged would come again with the same token, and the caller would take that for settled.
+  for (std::size_t at = 0; has_chosen && at < settlements.size(); ++at)
+    if (settlements[at].command == Command::release || result.settled[at] == SettleStatus::fenced)
+      result.claimed.more = true;
+  if (result.claimed.more) return result;
   try {
     result.claimed = claim(request);
   } catch (const StorageError&) {
