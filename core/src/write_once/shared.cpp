@@ -61,8 +61,11 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
     if (!follows_own_claims_) ++takeovers;
   }
   follows_own_claims_ = false;
-  if (must_load_) underway.unwritten.load(store);
+  if (!must_load_ && std::chrono::abs(now - loaded_at_) < options.lease) return;
+  // An old record may be known to nobody: the answer to its write was lost, or its relay died without partitions.
+  underway.unwritten.load(store, now, must_load_ ? Duration{0} : options.lease * 2);
   must_load_ = false;
+  loaded_at_ = now;
 }
 
 void WriteOnce::Shared::resign(IEventRepository& store) {

@@ -51,6 +51,7 @@ class WriteOnce::Shared {
 
   std::optional<Timestamp> renewed_at_;
   bool must_load_{false};
+  Timestamp loaded_at_{};
   bool follows_own_claims_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
   std::optional<Timestamp> last_taken_;
   std::optional<Timestamp> taken_before_;

@@ -12,13 +12,13 @@ void UnwrittenRows::add(Record record, std::optional<Timestamp> found_locked) {
   entries_.push_back({std::move(record), false, found_locked});
 }
 
-void UnwrittenRows::load(IEventRepository& store) {
+void UnwrittenRows::load(IEventRepository& store, Timestamp now, Duration least_age) {
   std::set<std::string> known;
   for (const Entry& entry : entries_) known.insert(name_of(entry.record));
   // A record that is gone may have been replaced by a shorter one, which only another listing shows.
   for (bool again = true; std::exchange(again, false);)
     for (const RecordName& name : record_names(store)) {
-      if (!known.insert(name.text).second) continue;
+      if (std::chrono::abs(now - name.first.time) < least_age || !known.insert(name.text).second) continue;
       Record record = load_record(store, name);
       again = again || record.empty();
       if (!record.empty()) add(std::move(record));

@@ -11,8 +11,8 @@ class UnwrittenRows {
  public:
   /// `found_locked` is when others were found to have locked its rows.
   void add(Record record, std::optional<Timestamp> found_locked = std::nullopt);
-  /// Adds the store's records that it does not know yet.
-  void load(IEventRepository& store);
+  /// Adds the store's records that it does not know yet, except those sent less than `least_age` from `now`.
+  void load(IEventRepository& store, Timestamp now, Duration least_age);
 
   [[nodiscard]] std::size_t size() const noexcept { return events_; }
   /// Returns how many events have left since the start.
