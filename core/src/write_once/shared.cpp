@@ -26,6 +26,7 @@ std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store
   }
   // The records are read after the note, because only a relay that changes the note can add one.
   std::string note = store.note(lease.note_name()).value_or("");
+  now = store.now();  // By an earlier time, a lease that was renewed meanwhile would seem to lie in the future.
   const auto is_alone = [&] {
     return !lease.has_others_in(note, now) && underway.flights.empty() && underway.unwritten.size() == 0 &&
            write_once::record_names(store).empty();
