@@ -15,7 +15,8 @@ add_library(waybill_simulation STATIC
   store_audit.cpp
   stores.cpp
   upkeep_audit.cpp
-  workload.cpp)
+  workload.cpp
+  write_once_audit.cpp)
 waybill_target(waybill_simulation)
 target_include_directories(waybill_simulation PUBLIC ..)
 target_link_libraries(waybill_simulation PUBLIC waybill::backends)
@@ -33,7 +34,8 @@ target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 waybill_test(simulation LIBS waybill_simulation SOURCES simulation_test.cpp)
 
 # The same simulation on an engine with deliberate faults: copies of these sources, linked in front of the libraries.
-set(core_sources breaker.cpp dispatcher.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp)
+set(core_sources breaker.cpp dispatcher.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp
+  write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
   sqlite/sqlite_writer.cpp memory/memory_filter.hpp)

@@ -32,6 +32,11 @@ struct Account {
   bool reached{false};  ///< its destination has had it
   bool excused{false};  ///< later ones of its aggregate did not have to wait for it at some time
 
+  // The rest is for write-once, where the row does not tell who has an event or whether it was delivered.
+  bool acknowledged{false};     ///< Its destination has told a relay that it is delivered.
+  std::uint64_t secured_at{0};  ///< At this moment a relay whose lease was sound heard that its success is stored.
+  std::uint64_t ended_at{0};    ///< At this moment its row became final.
+
   [[nodiscard]] bool dead() const { return status == Status::failed && (failures >= given.max_retry_count || !due); }
   [[nodiscard]] bool settled() const { return status == Status::succeeded || status == Status::cancelled; }
   [[nodiscard]] bool waiting() const { return status == Status::pending || (status == Status::failed && !dead()); }

@@ -12,6 +12,7 @@
 #include "simulation/accounts.hpp"
 #include "simulation/scenario.hpp"
 #include "simulation/timeline.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill::simulation {
@@ -25,7 +26,8 @@ struct Violation {
 /// Who asks the store. A restarted process is another life.
 struct Caller {
   std::string name;
-  int life{0};  ///< from 1
+  int life{0};            ///< from 1
+  std::string program{};  ///< With write-once, it is the name under which the caller's program holds partitions.
 };
 
 class Auditor {
@@ -44,7 +46,8 @@ class Auditor {
   void expired(std::span<const ExpiredLease> leases, std::size_t limit, Timestamp now) const;
   /// `filter` names an event or asks for dead ones, no more.
   void requeued(const EventFilter& filter, std::size_t count, Timestamp now);
-  void cancelled(const EventFilter& filter, std::size_t count, Timestamp now);
+  /// The store is asked which delivery records it has written first.
+  void cancelled(const EventFilter& filter, std::size_t count, IEventRepository& store, Timestamp now);
   /// The store is asked which ones went when it did not move all.
   void archived(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store);
   void purged(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store);
@@ -59,6 +62,21 @@ class Auditor {
   // What a relay does beside steps.
   void heartbeat(const Caller& caller, std::span<const Token> tokens) const;
   void shut_down(const Caller& caller) const;
+
+  // What the store answered to a write-once connection.
+  void completed(std::span<const Completion> events, std::span<const SettleStatus> statuses, bool purges,
+                 Timestamp now);
+  void read_leases(std::string_view note, const Caller& caller, Timestamp now);
+  void wrote_leases(std::string_view before, std::string_view after, const Caller& caller);
+  // What passed between a relay and its write-once connection. Others act during a call, so its beginning counts.
+  /// Returns the next of the numbers that order all moments of a history.
+  [[nodiscard]] std::uint64_t moment() { return ++moments_; }
+  void handed_out(const ClaimRequest& request, const ClaimResult& result, const Caller& caller, std::uint64_t begun);
+  void handing_back(std::span<const Settlement> settlements, Timestamp now);
+  void handed_back(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
+  /// A heartbeat was answered.
+  void kept(std::span<const Token> tokens, std::span<const SettleStatus> statuses, Timestamp now) const;
+  void gone(const Caller& caller);
 
   // When faults are over.
   /// Can still be delivered without anybody's help.
@@ -80,8 +98,31 @@ class Auditor {
     std::optional<Outcome> outcome;
     std::uint64_t disturbances{0};  ///< of the clock, when the outcome was known
     Timestamp at{};
-    int offers{0};  ///< after the first with less than the whole time
+    int offers{0};    ///< after the first with less than the whole time
+    int failures{0};  ///< It had so many before. This is only kept for write-once.
   };
+  using Claim = std::tuple<std::int64_t, std::int32_t, std::string>;  ///< It is the id, the version and the owner.
+  /// An event that a relay has got without a claim, and has not settled.
+  struct Unclaimed {
+    Caller caller;
+    std::uint64_t since{0};
+    bool settling{false};  ///< The relay has begun to store its success.
+  };
+  /// What is known of one program's lease on partitions.
+  struct Lease {
+    Timestamp until{};
+    std::uint64_t partitions{0};
+    std::uint64_t doubtful_until{0};  ///< Others saw that it had run out, and up to this moment it was not renewed.
+  };
+
+  [[nodiscard]] static Claim key_of(const Token& token) { return {token.id, token.version, token.owner}; }
+  [[nodiscard]] bool is_sound_since(const Caller& caller, std::uint64_t moment) const;
+  void check_holds_partitions(const ClaimResult& result, const Caller& caller) const;
+  void check_handed_out(const Account& account, const std::set<std::int64_t>& taken, const Caller& caller,
+                        std::uint64_t begun) const;
+  void complete(Account& account, Timestamp now);
+  void note_written(IEventRepository& store, Timestamp now);
+  void purge(std::int64_t id);
 
   [[nodiscard]] bool is_blocked(const Account& account, const std::set<std::int64_t>& taken) const;
   void check_claimed(const ClaimRequest& request, const Event& event, Timestamp now);
@@ -101,7 +142,10 @@ class Auditor {
   const Scenario& scenario_;
   const StoreClock& clock_;
   Accounts accounts_;
-  std::map<std::pair<std::int64_t, std::int32_t>, Attempt> attempts_;  ///< by id and version
+  std::map<Claim, Attempt> attempts_;
+  std::map<Claim, Unclaimed> unclaimed_;
+  std::map<std::string, Lease, std::less<>> leases_;  ///< The key is the program.
+  std::uint64_t moments_{0};
   std::int64_t last_id_{0};
   std::map<std::tuple<Day, std::string, Status>, std::uint64_t> purged_by_day_;
   std::size_t purged_{0};

@@ -30,7 +30,7 @@ void Auditor::offered(std::size_t destination, std::span<const Event> events, Du
   for (const Event& event : events) {
     demand(destination_of(event.topic.value_or("")) == destination, "delivery",
            [&] { return event.event_no + " came to the wrong destination"; });
-    ++attempts_.at({event.id, event.version}).offers;
+    ++attempts_.at(key_of(token_of(event))).offers;
     const Account* account = accounts_.find(event.id);
     demand(account == nullptr || same_content(event, account->given), "content",
            [&] { return event.event_no + " was delivered, and is not what was appended"; });
@@ -48,7 +48,7 @@ void Auditor::reached(const Event& event) {
 }
 
 void Auditor::answered(const Event& event, const Outcome& outcome, Timestamp now) {
-  Attempt& attempt = attempts_.at({event.id, event.version});
+  Attempt& attempt = attempts_.at(key_of(token_of(event)));
   attempt.outcome = outcome;
   attempt.disturbances = clock_.disturbances();
   attempt.at = now;
@@ -57,11 +57,12 @@ void Auditor::answered(const Event& event, const Outcome& outcome, Timestamp now
                      (outcome.kind == Outcome::Kind::retry && event.retry_count + 1 >= event.max_retry_count);
   Account* account = accounts_.find(event.id);
   if (account != nullptr && fatal && scenario_.dead_head == DeadHead::skip) account->excused = true;
+  if (account != nullptr && outcome.kind == Outcome::Kind::delivered) account->acknowledged = true;
 }
 
 void Auditor::check_outcome(const Settlement& settlement, const Account* account, Timestamp now) const {
   if (settlement.command != Command::expire) {
-    const auto found = attempts_.find({settlement.token.id, settlement.token.version});
+    const auto found = attempts_.find(key_of(settlement.token));
     demand(found != attempts_.end(), "outcome", [] { return "a relay settles what it never claimed"; });
     const Attempt& attempt = found->second;
     const Command due = command_for(attempt.outcome);
@@ -101,6 +102,11 @@ void Auditor::heartbeat(const Caller& caller, std::span<const Token> tokens) con
     const bool beats =
         std::any_of(tokens.begin(), tokens.end(), [wanted = id](const Token& token) { return token.id == wanted; });
     demand(beats, "heartbeat", about(account, ": its holder lives and lets the lease run out"));
+  }
+  for (const auto& [claim, one] : unclaimed_) {
+    const auto is_it = [&wanted = claim](const Token& token) { return key_of(token) == wanted; };
+    demand(one.caller.life != caller.life || std::any_of(tokens.begin(), tokens.end(), is_it), "heartbeat",
+           [] { return "an event without a claim is missing from the heartbeat"; });
   }
 }
 

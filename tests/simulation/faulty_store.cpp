@@ -1,5 +1,7 @@
 #include "simulation/faulty_store.hpp"
 
+#include <algorithm>
+
 namespace waybill::simulation {
 namespace {
 
@@ -9,6 +11,7 @@ using std::chrono::seconds;
 constexpr const char* kBefore = "before the commit";
 constexpr const char* kWithin = "within the transaction";
 constexpr const char* kAfter = "after the commit";
+constexpr std::string_view kLeaseNote = "partitions ";
 
 }  // namespace
 
@@ -71,6 +74,23 @@ auto FaultyStore::meddle(const char* what, Call call, Watch watch, int readings)
     throw;
   }
   leave(what, dies, kAfter);
+}
+
+template <class Call, class Watch>
+auto FaultyStore::meddle_stalling(const char* what, Call call, Watch watch) -> decltype(call()) {
+  struct Stall {
+    bool& stalled;
+    ~Stall() { stalled = false; }
+  } const stall{process_.program->stalled = true};
+  return meddle(what, call, watch, 0);
+}
+
+template <class Call>
+auto FaultyStore::read(const char* what, Call call) -> decltype(call()) {
+  if (world_.timeline.now() < world_.store_away_until || world_.chance.permille(100))
+    return meddle_stalling(what, call, [](const auto&, Timestamp, bool) {});
+  const StoreClock::Reader reader(*world_.clock, process_.skew, 0);
+  return call();
 }
 
 Timestamp FaultyStore::now() {
@@ -200,8 +220,9 @@ std::size_t FaultyStore::cancel(const EventFilter& filter, std::string_view reas
       "cancel", [&] { return inner_->cancel(filter, reason, limit); },
       [&](std::size_t count, Timestamp now, bool) {
         world_.tell(process_.caller.name, [&] { return "cancels " + std::to_string(count) + " events"; });
-        world_.auditor.cancelled(filter, count, now);
-      });
+        world_.auditor.cancelled(filter, count, *inner_, now);
+      },
+      world_.scenario.write_once ? 0 : 1);  // The delivery records are written in transactions of their own.
 }
 
 std::size_t FaultyStore::archive(Timestamp before, std::size_t limit) {
@@ -227,6 +248,83 @@ std::size_t FaultyStore::purge(Timestamp before, std::size_t limit) {
         world_.auditor.purged(before, limit, count, *inner_);
       },
       0);
+}
+
+// Only write-once makes the following calls.
+
+std::optional<std::string> FaultyStore::note(std::string_view name) {
+  return read("note", [&] {
+    std::optional<std::string> text = inner_->note(name);
+    if (text && name.starts_with(kLeaseNote)) world_.auditor.read_leases(*text, process_.caller, world_.clock->now());
+    return text;
+  });
+}
+
+bool FaultyStore::replace_note(std::string_view name, std::string_view expected, std::string_view value) {
+  return meddle_stalling(
+      "lease", [&] { return inner_->replace_note(name, expected, value); },
+      [&](bool replaced, Timestamp, bool) {
+        if (!replaced) return;
+        world_.tell(process_.caller.name, [&] {
+          std::string line = "writes the leases " + std::string(value);
+          std::replace(line.begin(), line.end(), '\n', ';');
+          return line;
+        });
+        world_.auditor.wrote_leases(expected, value, process_.caller);
+      });
+}
+
+void FaultyStore::set_note(std::string_view name, std::string_view value) {
+  const auto call = [&] {
+    inner_->set_note(name, value);
+    return true;
+  };
+  const auto watch = [&](bool, Timestamp, bool heard) {
+    world_.history.count(heard ? "record saved" : "record saved, answer lost");
+    world_.tell(process_.caller.name, [&] { return "saves the record " + std::string(name); });
+  };
+  meddle("record", call, watch, 0);
+}
+
+NewEvents FaultyStore::list_new(const NewEventsRequest& request) {
+  return read("list", [&] { return table().list_new(request); });
+}
+
+UnclaimedEvents FaultyStore::read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) {
+  return read("read", [&] { return table().read_unclaimed(ids, max_bytes); });
+}
+
+std::optional<Timestamp> FaultyStore::last_position() {
+  return read("position", [&] { return table().last_position(); });
+}
+
+std::vector<std::string> FaultyStore::note_names(std::string_view prefix) {
+  return read("records", [&] { return table().note_names(prefix); });
+}
+
+std::vector<SettleStatus> FaultyStore::complete(std::span<const Completion> events, bool purge) {
+  return meddle(
+      "complete", [&] { return table().complete(events, purge); },
+      [&](const std::vector<SettleStatus>& statuses, Timestamp now, bool heard) {
+        world_.history.count(!heard ? "rows written, answer lost" : purge ? "purged at once" : "rows written once");
+        world_.tell(process_.caller.name, [&] {
+          std::string line = "completes";
+          for (const Completion& one : events) line += ' ' + world_.auditor.name_of(one.id);
+          return line;
+        });
+        world_.auditor.completed(events, statuses, purge, now);
+      });
+}
+
+void FaultyStore::erase_notes(std::span<const std::string> names) {
+  const auto call = [&] {
+    table().erase_notes(names);
+    return true;
+  };
+  const auto watch = [&](bool, Timestamp, bool) {
+    for (const std::string& name : names) world_.tell(process_.caller.name, [&] { return "erases " + name; });
+  };
+  meddle("erase", call, watch, 0);
 }
 
 }  // namespace waybill::simulation

@@ -11,7 +11,7 @@
 namespace waybill::simulation {
 
 /// The process must outlive it.
-class FaultyStore final : public ForwardingRepository {
+class FaultyStore final : public ForwardingRepository, private IWriteOnceTable {
  public:
   /// `can_wait`: others may act while a call is on its way, and none of them ends this connection.
   FaultyStore(World& world, Process& process, bool can_wait = true)
@@ -29,8 +29,26 @@ class FaultyStore final : public ForwardingRepository {
   std::size_t purge(Timestamp before, std::size_t limit) override;
   RollupResult rollup(std::size_t limit) override;
   Timestamp now() override;
+  std::optional<std::string> note(std::string_view name) override;
+  void set_note(std::string_view name, std::string_view value) override;
+  bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override;
+  IWriteOnceTable* write_once_table() override { return this; }
 
  private:
+  NewEvents list_new(const NewEventsRequest& request) override;
+  UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) override;
+  std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) override;
+  std::optional<Timestamp> last_position() override;
+  std::vector<std::string> note_names(std::string_view prefix) override;
+  void erase_notes(std::span<const std::string> names) override;
+
+  /// Reads for write-once. Reads are many, so few of them meet a fault, or a relay would hardly get to write.
+  template <class Call>
+  auto read(const char* what, Call call) -> decltype(call());
+  /// Write-once may hold its lock during this call, so that a delay stalls all workers and the heartbeat.
+  template <class Call, class Watch>
+  auto meddle_stalling(const char* what, Call call, Watch watch) -> decltype(call());
+  [[nodiscard]] IWriteOnceTable& table() { return *inner_->write_once_table(); }
   /// Makes the call, or not, and tells `watch(answer, now, heard)` what came of it. `readings`: a caller who dies
   /// within the transaction does so when the store reads the clock for this time; 0: not then.
   template <class Call, class Watch>

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "simulation/demand.hpp"
 #include "simulation/destination.hpp"
+#include "simulation/watched_connection.hpp"
 
 namespace waybill::simulation {
 namespace {
@@ -12,6 +14,7 @@ using std::chrono::seconds;
 
 constexpr Duration kFirstBackoff = milliseconds{100};
 constexpr Duration kLongestBackoff = seconds{5};
+constexpr int kMostEmptyTurns = 100;
 
 }  // namespace
 
@@ -33,14 +36,38 @@ std::vector<Route> RelayProcess::make_routes() {
   return routes;
 }
 
+void RelayProcess::join_program() {
+  const Scenario& scenario = world_.scenario;
+  if (!scenario.gates_shared || !world_.program || world_.program->workers.empty()) {
+    const std::string name = "program-" + std::to_string(process_.caller.life);
+    const bool has_own_route = scenario.one_route_each && !scenario.gates_shared;
+    WriteOnce write_once({.group = has_own_route ? std::to_string(number_ % 2) : "all",
+                          .owner = name,
+                          .lease = scenario.lease,
+                          .most_unwritten = scenario.most_unwritten,
+                          .purge = scenario.purge_at_once});
+    world_.program = std::make_shared<Program>(Program{name, std::move(write_once)});
+  }
+  process_.program = world_.program;
+  process_.program->workers.push_back(this);
+  process_.caller.program = process_.program->name;
+}
+
+std::unique_ptr<IEventRepository> RelayProcess::connect(bool can_wait) {
+  auto store = std::make_unique<FaultyStore>(world_, process_, can_wait);
+  if (!process_.program) return store;
+  return std::make_unique<WatchedConnection>(world_, process_, process_.program->write_once.wrap(std::move(store)));
+}
+
 void RelayProcess::start() {
   const Scenario& scenario = world_.scenario;
   process_.caller.life = ++world_.lives;
   process_.caller.name = "relay-" + std::to_string(number_);
   if (!scenario.names_repeat) process_.caller.name += '.' + std::to_string(process_.caller.life);
   process_.killed = stopping_ = false;
-  store_ = std::make_unique<FaultyStore>(world_, process_);
-  keeper_ = std::make_unique<FaultyStore>(world_, process_, false);
+  if (scenario.write_once) join_program();
+  store_ = connect(true);
+  keeper_ = connect(false);
   RelayOptions options;
   options.claim.owner = process_.caller.name;
   options.claim.limit = scenario.batch;
@@ -73,17 +100,17 @@ void RelayProcess::side_by_side(const RelayOptions::Half& deliver, const RelayOp
     try {
       exchange();
     } catch (const Crash&) {
-      process_.killed = true;
+      kill();
     }
   };
   if (world_.chance.permille(250)) exchange_once();
   world_.timeline.after(world_.chance.between(Duration{0}, milliseconds{80}), [this, exchange_once] {
-    if (!process_.killed && world_.timeline.now() >= process_.asleep_until) exchange_once();
+    if (!process_.killed && !process_.is_stalled() && world_.timeline.now() >= process_.asleep_until) exchange_once();
   });
   try {
     if (!process_.killed) deliver();
   } catch (const Crash&) {
-    process_.killed = true;
+    kill();
   }
   if (!process_.killed) exchange_once();
   *is_pending = false;
@@ -99,6 +126,7 @@ void RelayProcess::plan_turn(Duration wait) {
 void RelayProcess::turn() {
   if (relay_ == nullptr) return start();
   if (world_.timeline.now() < process_.asleep_until) return plan_turn(process_.asleep_until - world_.timeline.now());
+  if (process_.is_stalled()) return plan_turn(kPoll);
   Duration wait = backoff_;
   stepping_ = true;
   try {
@@ -107,7 +135,7 @@ void RelayProcess::turn() {
   } catch (const StorageError&) {
     backoff_ = std::min(backoff_ * 2, kLongestBackoff);
   } catch (const Crash&) {
-    process_.killed = true;
+    kill();
   }
   stepping_ = false;
   if (process_.killed) return die();
@@ -120,8 +148,10 @@ void RelayProcess::turn() {
 Duration RelayProcess::step() {
   const StepResult result = relay_->step();
   if (result.fenced > 0) world_.history.count("stale owner fenced");
+  empty_turns_ = result.more && result.claimed + result.settled == 0 ? empty_turns_ + 1 : 0;
+  demand(empty_turns_ < kMostEmptyTurns, "busy loop", [] { return "a relay steps on and on, and does nothing"; });
   if (result.claimed > 0 || result.more || !relay_->settled()) return Duration{0};
-  Duration wait = kPoll;
+  Duration wait = process_.program ? std::min(kPoll, result.rescan_in.value_or(kPoll)) : kPoll;
   if (world_.scenario.recovery_interval > Duration{0}) wait = std::min(wait, world_.scenario.recovery_interval);
   if (result.next_due) wait = std::clamp(*result.next_due - store_->now(), Duration{0}, wait);
   return wait;
@@ -147,7 +177,8 @@ void RelayProcess::misbehave() {
 
 void RelayProcess::beat(int life) {
   if (relay_ == nullptr || process_.caller.life != life) return;
-  const Duration asleep = process_.asleep_until - world_.timeline.now();  // on waking up it beats at once
+  // On waking up it beats at once.
+  const Duration asleep = process_.is_stalled() ? kFirstBackoff : process_.asleep_until - world_.timeline.now();
   world_.timeline.after(asleep > Duration{0} ? asleep : world_.scenario.lease / 3, [this, life] { beat(life); });
   if (asleep > Duration{0} || process_.killed) return;
   std::vector<Token> tokens = relay_->in_flight().tokens();
@@ -159,7 +190,7 @@ void RelayProcess::beat(int life) {
   } catch (const StorageError&) {
     // The next beat, or the lease is lost.
   } catch (const Crash&) {
-    process_.killed = true;
+    kill();
     if (!stepping_) die();
   }
 }
@@ -168,23 +199,44 @@ void RelayProcess::shut_down() {
   if (relay_ == nullptr) return;
   constexpr int kTries = 100;
   stepping_ = true;
-  for (int tries = 0; tries < kTries; ++tries) {
+  for (int tries = 0; tries < kTries && !process_.killed; ++tries) {
     try {
       (void)relay_->finish();
       world_.auditor.shut_down(process_.caller);
+      if (process_.program && process_.program->workers.size() == 1) leave_program();
       world_.history.count("shutdown");
       break;
     } catch (const StorageError&) {
       world_.timeline.run_for(kFirstBackoff);
     } catch (const Crash&) {
-      break;
+      kill();
     }
   }
+  if (!relay_->settled()) kill();
   stepping_ = false;
   die();
 }
 
+// The service does the same when it stops. It has little time, so records may be left.
+void RelayProcess::leave_program() {
+  process_.program->workers.clear();
+  FaultyStore store(world_, process_);
+  process_.program->write_once.resign(store);
+  write_recorded(store, [this] { return world_.chance.permille(500); });
+}
+
+void RelayProcess::kill() {
+  process_.killed = true;
+  if (!process_.program) return;
+  for (RelayProcess* worker : std::exchange(process_.program->workers, {})) {
+    worker->process_.killed = true;
+    world_.auditor.gone(worker->process_.caller);
+    if (worker != this && !worker->stepping_) worker->die();
+  }
+}
+
 void RelayProcess::die() {
+  if (process_.program) std::erase(process_.program->workers, this);
   world_.tell(process_.caller.name, [] { return "is gone"; });
   relay_.reset();
   store_.reset();

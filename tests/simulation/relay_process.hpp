@@ -30,18 +30,24 @@ class RelayProcess {
   [[nodiscard]] Duration step();
   void beat(int life);
   void misbehave();
+  void join_program();
+  void leave_program();
+  [[nodiscard]] std::unique_ptr<IEventRepository> connect(bool can_wait);
+  /// Marks it as killed, and ends the other workers of its program.
+  void kill();
   void die();
 
   World& world_;
   int number_;
   Process process_;
-  std::unique_ptr<FaultyStore> store_;
-  std::unique_ptr<FaultyStore> keeper_;  ///< the heartbeat's connection
-  std::unique_ptr<Relay> relay_;         ///< empty: not running
+  std::unique_ptr<IEventRepository> store_;
+  std::unique_ptr<IEventRepository> keeper_;  ///< the heartbeat's connection
+  std::unique_ptr<Relay> relay_;              ///< empty: not running
   NoTelemetry telemetry_;
   std::uint64_t turn_{0};  ///< the only one planned that counts
   bool stepping_{false};   ///< within a step, so within a delivery: others act now
   bool stopping_{false};
+  int empty_turns_{0};  ///< So many steps in a row have done nothing, and were followed by another at once.
   Duration backoff_{};
 };
 

@@ -55,6 +55,9 @@ Scenario Scenario::draw(std::uint64_t seed, int load) {
   one.drop_oldest = chance.permille(500);
   one.faults = draw_faults(chance);
   one.overlap = chance.permille(400);
+  one.write_once = seed / kWriteOnceSeeds % 2 == 1;
+  one.most_unwritten = chance.one_of<std::size_t>({0, 4, 12, 1000});
+  one.purge_at_once = chance.permille(250);
   return one;
 }
 
@@ -68,6 +71,8 @@ std::string Scenario::to_string() const {
        << (names_repeat ? ", names repeat" : "") << (one_route_each ? ", one route each" : "")
        << (overlap ? ", overlapping" : "") << (gates_shared ? ", gates shared" : "") << ", " << steps_of_load
        << " appends";
+  if (write_once)
+    text << ", write-once with at most " << most_unwritten << " unwritten" << (purge_at_once ? " and purge" : "");
   if (max_events != 0)
     text << ", at most " << max_events << " events, " << (drop_oldest ? "oldest dropped" : "refused");
   const std::pair<const char*, int> rates[]{{"busy", faults.busy},

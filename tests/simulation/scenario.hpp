@@ -34,6 +34,8 @@ struct Faults {
 };
 
 inline constexpr int kUsualLoad = 100;
+/// Seeds take turns in blocks of this size: the first block has claims as usual, the second write-once, and so on.
+inline constexpr std::uint64_t kWriteOnceSeeds = 10'000;
 
 struct Scenario {
   std::uint64_t seed{0};
@@ -50,6 +52,9 @@ struct Scenario {
   bool one_route_each{false};  ///< a relay serves one destination only, as RelayRunner's workers do
   bool gates_shared{false};    ///< the relays are workers of one program: one tries a destination for all
   bool overlap{false};         ///< relays settle and claim while they deliver
+  bool write_once{false};      ///< All relays have it. With `gates_shared` they share one WriteOnce and die together.
+  std::size_t most_unwritten{0};
+  bool purge_at_once{false};
   std::size_t max_events{0};
   bool drop_oldest{false};
   Faults faults{};

@@ -33,6 +33,7 @@ class Play {
     drain();
     // What ran out of leases while it was blocked may be dead only now.
     for (int round = 0; round < 10 && operator_.retry_all_dead() > 0; ++round) drain();
+    if (world_.scenario.write_once) await_no_records();
     for (const auto& relay : relays_) relay->shut_down();
     world_.auditor.everything_delivered();
     world_.auditor.compare(*world_.open_store(), true);
@@ -77,11 +78,23 @@ class Play {
     Auditor& auditor = world_.auditor;
     const auto rounds = static_cast<int>(auditor.held() / world_.scenario.recovery_limit) + 1;
     const Duration recovery = std::max(world_.scenario.recovery_interval, kPoll) * rounds + seconds{5};
-    const Duration delivery = milliseconds{50} * static_cast<int>(auditor.movable());
+    // With write-once, all events of a dead relay's partitions wait for its lease, which a skewed clock may have set.
+    const Duration takeover = world_.scenario.write_once ? world_.scenario.lease + seconds{5} : Duration{0};
+    const Duration delivery = takeover + milliseconds{50} * static_cast<int>(auditor.movable());
     auditor.set_deadlines(world_.clock->now(), recovery, delivery + std::max(kLongestBreakerPause, kLongestWish));
     while (auditor.movable() > 0) {
       world_.timeline.run_for(seconds{1});
       auditor.check_deadlines(world_.clock->now());
+    }
+  }
+
+  /// A record that stays would be counted as unwritten, and hold up replays, for as long as the relays run.
+  void await_no_records() {
+    const auto store = world_.open_store();
+    const Timestamp end = world_.timeline.now() + world_.scenario.lease * 4 + seconds{10};
+    while (count_unwritten(*store).events != 0) {
+      demand(world_.timeline.now() < end, "records", [] { return "a delivery record is left, and nobody writes it"; });
+      world_.timeline.run_for(seconds{1});
     }
   }
 

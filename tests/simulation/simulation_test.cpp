@@ -57,11 +57,26 @@ TEST_CASE("every promise holds in histories on the memory store") {
   }
 }
 
-TEST_CASE("every promise holds in histories on SQLite") { (void)require_right(1000, test_rounds(40), sqlite_store()); }
+TEST_CASE("every promise holds in write-once histories on the memory store") {
+  const auto happened = require_right(kWriteOnceSeeds, std::max(40, test_rounds(60)), memory_store());
+  for (const char* what : {"purged at once", "record saved", "record saved, answer lost", "rows written once",
+                           "rows written, answer lost", "stale owner fenced"}) {
+    INFO(what);
+    CHECK(happened.count(what) != 0);
+  }
+}
+
+TEST_CASE("every promise holds in histories on SQLite") {
+  (void)require_right(1000, test_rounds(40), sqlite_store());
+  (void)require_right(kWriteOnceSeeds + 1000, test_rounds(10), sqlite_store());
+}
 
 #ifdef WAYBILL_WITH_MYSQL
 TEST_CASE("every promise holds in histories on MySQL and MariaDB") {
-  for (const StoreKind& server : server_stores()) (void)require_right(2000, test_rounds(5), server, 20);
+  for (const StoreKind& server : server_stores()) {
+    (void)require_right(2000, test_rounds(5), server, 20);
+    (void)require_right(kWriteOnceSeeds + 2000, test_rounds(1), server, 20);
+  }
 }
 #endif
 

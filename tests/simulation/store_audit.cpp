@@ -118,7 +118,11 @@ void Auditor::check_shares(const ClaimRequest& request, const std::set<std::int6
 void Auditor::claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp now, const Caller& caller,
                       bool heard) {
   demand(result.events.size() <= request.limit, "claim", [] { return "more events than asked for"; });
-  check_nothing_missed(request, result, now);
+  // A claim that write-once has narrowed need not take all that is due, and a listed one leaves order to its caller.
+  const bool is_narrowed = request.restriction != nullptr;
+  const bool is_listed = scope_of(request) == ClaimRestriction::Scope::listed;
+  if (!is_narrowed) check_nothing_missed(request, result, now);
+  if (is_listed) check_holds_partitions(result, caller);
   std::set<std::int64_t> taken;
   for (const Event& event : result.events) {
     check_claimed(request, event, now);
@@ -126,19 +130,19 @@ void Auditor::claimed(const ClaimRequest& request, const ClaimResult& result, Ti
     taken.insert(event.id);
   }
   for (const std::int64_t id : taken)
-    demand(!is_blocked(*accounts_.find(id), taken), "order", [&] {
+    demand(is_listed || !is_blocked(*accounts_.find(id), taken), "order", [&] {
       return accounts_.find(id)->given.event_no + " was claimed before an earlier one of its aggregate was settled";
     });
-  check_shares(request, taken, now);
+  if (!is_narrowed) check_shares(request, taken, now);
   for (const std::int64_t id : taken) {
     Account& account = *accounts_.find(id);
     account.status = Status::in_progress;
     ++account.claims;
     account.holder = request.owner;
-    account.holder_life = heard ? caller.life : 0;
+    account.holder_life = heard && !is_narrowed ? caller.life : 0;
     account.lease_end = now + request.lease;
     account.claimed = account.changed = now;
-    attempts_[{id, account.claims}].due = account.due;
+    if (!is_narrowed) attempts_[{id, account.claims, request.owner}].due = account.due;
   }
 }
 
@@ -154,7 +158,7 @@ void Auditor::settled(std::span<const Settlement> settlements, std::span<const S
              std::string(to_string(settlement.command)) + " by " + settlement.token.owner +
              (valid ? " was refused, though the lease was his" : " was recorded, though he had no right to it");
     });
-    check_outcome(settlement, valid ? account : nullptr, now);
+    if (expires || !scenario_.write_once) check_outcome(settlement, valid ? account : nullptr, now);
     if (valid) apply(settlement, *account, now);
   }
 }
@@ -164,6 +168,7 @@ void Auditor::apply(const Settlement& settlement, Account& account, Timestamp no
   account.holder.clear();
   if (settlement.command == Command::succeed) {
     account.status = Status::succeeded;
+    account.ended_at = moment();
     return;
   }
   account.due = settlement.next_retry_time;
@@ -174,7 +179,10 @@ void Auditor::apply(const Settlement& settlement, Account& account, Timestamp no
   account.status = Status::failed;
   ++account.failures;
   if (settlement.command == Command::reject || account.failures >= account.given.max_retry_count) account.due.reset();
-  if (account.dead() && settlement.cancel_if_dead) account.status = Status::cancelled;
+  if (account.dead() && settlement.cancel_if_dead) {
+    account.status = Status::cancelled;
+    account.ended_at = moment();
+  }
   excuse_if_out_of_the_way(account);
 }
 

@@ -30,12 +30,14 @@ void Auditor::requeued(const EventFilter& filter, std::size_t count, Timestamp n
   demand(count == expected, "operator", [&] { return "requeue says " + std::to_string(count) + " events"; });
 }
 
-void Auditor::cancelled(const EventFilter& filter, std::size_t count, Timestamp now) {
+void Auditor::cancelled(const EventFilter& filter, std::size_t count, IEventRepository& store, Timestamp now) {
+  if (scenario_.write_once) note_written(store, now);
   std::size_t expected = 0;
   for (auto& [id, account] : accounts_.all()) {
     const bool allowed = account.status == Status::pending || account.status == Status::failed;
     if (!allowed || !matches(filter, account)) continue;
     account.status = Status::cancelled;
+    account.ended_at = moment();
     account.changed = now;
     excuse_if_out_of_the_way(account);
     ++expected;
@@ -78,15 +80,16 @@ void Auditor::archived(Timestamp before, std::size_t limit, std::size_t count, I
   compare(store, false);
 }
 
+void Auditor::purge(std::int64_t id) {
+  ++purged_by_day_[day_of(*accounts_.find(id))];
+  accounts_.close(id);
+  ++purged_;
+}
+
 void Auditor::purged(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store) {
   const std::vector<std::int64_t> ids = without_redated(finished_before(before, true), accounts_, before, store);
-  for (const std::int64_t id : ids) {
-    if (store.find(accounts_.find(id)->given.event_no)) continue;
-    const Account& account = *accounts_.find(id);
-    ++purged_by_day_[day_of(account)];
-    accounts_.close(id);
-    ++purged_;
-  }
+  for (const std::int64_t id : ids)
+    if (!store.find(accounts_.find(id)->given.event_no)) purge(id);
   compare(store, false);
   demand(count == std::min(limit, ids.size()), "operator",
          [&] { return "purge says " + std::to_string(count) + " of " + std::to_string(ids.size()) + " events"; });

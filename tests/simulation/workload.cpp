@@ -8,7 +8,7 @@ using std::chrono::seconds;
 
 constexpr std::size_t kAll = 1'000'000;
 
-Process process_named(World& world, std::string name) { return {{std::move(name), ++world.lives}, {}, {}, false}; }
+Process process_named(World& world, std::string name) { return {.caller = {std::move(name), ++world.lives}}; }
 
 }  // namespace
 

@@ -5,13 +5,25 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "simulation/auditor.hpp"
 #include "simulation/history.hpp"
 #include "simulation/stores.hpp"
 #include "waybill/gate.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::simulation {
+
+class RelayProcess;
+
+/// One life of a program whose relays write once.
+struct Program {
+  std::string name;
+  WriteOnce write_once;
+  std::vector<RelayProcess*> workers{};  ///< It is empty once the program has ended.
+  bool stalled{false};                   ///< A worker waits for the store and holds the lock that all others need.
+};
 
 struct World {
   World(const Scenario& given, const StoreKind& store, History::Reader reader)
@@ -42,6 +54,7 @@ struct World {
   Timestamp store_away_until{};
   std::array<Timestamp, 2> destination_down_until{};
   std::array<std::shared_ptr<Gate>, 2> gates{};  ///< to the destinations, when relays share them
+  std::shared_ptr<Program> program{};            ///< It is the one that started last.
 };
 
 /// Whoever calls the store, and what has befallen him.
@@ -50,6 +63,9 @@ struct Process {
   Duration skew{0};          ///< his clock's
   Timestamp asleep_until{};  ///< stopped (SIGSTOP): no step, no heartbeat
   bool killed{false};        ///< dies before he does anything else
+  std::shared_ptr<Program> program{};
+
+  [[nodiscard]] bool is_stalled() const { return program && program->stalled; }
 };
 
 }  // namespace waybill::simulation

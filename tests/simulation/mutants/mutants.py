@@ -21,6 +21,10 @@ FILTER = "backends/src/memory/memory_filter.hpp"
 STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
+QUEUE = "core/src/write_once/new_event_queue.cpp"
+SETTLEMENTS = "core/src/write_once/settlements.cpp"
+SHARED = "core/src/write_once/shared.cpp"
+WRITE_ONCE = 10_000  # The histories with write-once have the seeds from this one on.
 
 
 @dataclass
@@ -153,6 +157,18 @@ MUTANTS = [
     Mutant("a route stays shut until the clock is where it was", "drain",
            code=[("core/src/breaker.cpp", "&& open_until_ - now <= pause_",
                   "&& (MUTANT || open_until_ - now <= pause_)")]),
+    Mutant("events overtake those that are in flight without a claim", "order", seed=WRITE_ONCE + 1,
+           code=[(QUEUE, "if (request.ordering == Ordering::none) return;",
+                  "if (MUTANT || request.ordering == Ordering::none) return;")]),
+    Mutant("a delivery record is not saved", "repeated operator", seed=WRITE_ONCE + 1,
+           code=[(SETTLEMENTS, "if (!record.empty()) save_record(", "if (!MUTANT && !record.empty()) save_record(")]),
+    Mutant("a relay takes partitions without reading the delivery records", "repeated", seed=WRITE_ONCE + 1,
+           code=[(SHARED, "must_load_ = true;", "must_load_ = !MUTANT;")]),
+    Mutant("a relay that has lost a partition records failures in it", "fencing", seed=WRITE_ONCE + 1,
+           code=[(SHARED, "return (lease.own_in(note).bits &", "return MUTANT || (lease.own_in(note).bits &")]),
+    Mutant("the heartbeat does not renew the lease on partitions", "heartbeat", seed=WRITE_ONCE + 1,
+           code=[(SETTLEMENTS, "if (!std::exchange(is_renewed, true))",
+                  "if (!std::exchange(is_renewed, true) && !MUTANT)")]),
 ]
 
 

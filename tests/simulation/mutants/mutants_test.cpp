@@ -34,8 +34,9 @@ constexpr std::uint64_t kSeeds = 400;  // most need fewer than ten
 
 /// The first seed from `first` on that finds it, and what is broken there; 0 when none does.
 std::pair<std::uint64_t, Verdict> hunt(const StoreKind& kind, std::uint64_t first) {
+  const std::uint64_t block = first / kWriteOnceSeeds * kWriteOnceSeeds;
   for (std::uint64_t tried = 0; tried < kSeeds; ++tried) {
-    const std::uint64_t seed = (first - 1 + tried) % kSeeds + 1;
+    const std::uint64_t seed = block + (first - block - 1 + tried) % kSeeds + 1;
     const Verdict verdict = simulate(Scenario::draw(seed), kind);
     if (!verdict.right()) return {seed, verdict};
   }
