@@ -1,7 +1,11 @@
 // The same on MySQL and MariaDB, whose servers die too.
 
+#include <algorithm>
 #include <atomic>
+#include <csignal>
+#include <iostream>
 #include <thread>
+#include <utility>
 
 #include "crash/scenario.hpp"
 #include "mysql/private_server.hpp"
@@ -9,6 +13,7 @@
 #include "support/mysql_server.hpp"
 #include "support/rounds.hpp"
 #include "waybill/relay_runner.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::test {
 namespace {
@@ -101,6 +106,38 @@ TEST_CASE("MySQL: kills with order by aggregate leave first deliveries in order"
                  .freeze_percent = 25,
                  .on_server = true},
                 site);
+  }
+}
+
+TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch at most, and leaves no record") {
+  constexpr std::size_t kEvents = 2000;
+  constexpr std::size_t kBatch = 20;
+  const Words words{"--write-once", "--order", "aggregate",  "--batch", std::to_string(kBatch),
+                    "--lease",      "2s",      "--recovery", "200ms"};
+  for (const MysqlServer& server : mysql_servers()) {
+    INFO(server.name);
+    const MysqlDatabase database(server, kFullIndexes);
+    const Site site{StoreUrl{database.url()}};
+    site.run({"put"}, to_lines(input_events(kEvents, 40)));
+    Process relay(site.relay("killed", words));
+    REQUIRE(eventually([&] {
+      const std::string lines = read_file(site.output_of("killed"));
+      return std::cmp_greater(std::count(lines.begin(), lines.end(), '\n'), 10 * kBatch);
+    }));
+    relay.signal(SIGKILL);
+    REQUIRE(relay.wait().signal == SIGKILL);
+    const auto store = open_mysql(database.options());
+    std::vector<Delivery> deliveries = read_output(read_file(site.output_of("killed"))).deliveries;
+    std::cout << "killed after " << deliveries.size() << " deliveries, " << count_unwritten(*store).events
+              << " of them only in records" << std::endl;
+
+    const std::vector<Delivery> rest = read_output(site.drain("successor", words)).deliveries;
+    deliveries.insert(deliveries.end(), rest.begin(), rest.end());
+    CHECK(numbers_of(deliveries).size() == kEvents);
+    CHECK(count_repeats(deliveries) <= kBatch);
+    CHECK(order_breaks(deliveries) == std::vector<std::string>{});
+    CHECK(site.books().succeeded == kEvents);
+    CHECK(count_unwritten(*store).events == 0);
   }
 }
 
