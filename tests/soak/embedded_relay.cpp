@@ -37,6 +37,7 @@ void set(Settings& settings, const std::string& key, const std::string& value) {
       {"workers", [&] { options.workers = static_cast<unsigned>(std::stoul(value)); }},
       {"overlap", [&] { options.overlap = value == "True"; }},
       {"partitions", [&] { options.partitions = value == "True"; }},
+      {"write-once", [&] { options.write_once = value == "True"; }},
       {"retry", [&] { options.retry = waybill::RetryPolicy::parse(value); }},
       {"lease", [&] { options.lease = duration(); }},
       {"poll", [&] { options.poll = duration(); }},

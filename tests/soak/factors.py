@@ -16,6 +16,7 @@ FACTORS = {
     "order": "unordered ordered",
     "overlap": "no-overlap overlap",
     "partitions": "no-partitions partitions",
+    "write-once": "claims write-once",
     "workers": "one-worker workers",
     "stores": "one-store many-stores two-filters",
     "retention": "no-retention retention",
@@ -34,6 +35,7 @@ PREFERRED = {"own-ids", "ordered", "both", "unbounded"}
 INFEASIBLE = [
     ("reject drop max-bytes", "mariadb mysql9 disconnect", "only a SQLite store has bounds"),
     ("reject drop max-bytes", EXISTING_TABLES, "an application's own table is not Waybill's buffer"),
+    ("write-once", f"two-filters jobs {EXISTING_TABLES}", "on any table but the outbox the relay claims as usual"),
     ("disconnect", "sqlite device", "a file has no connections to break"),
     ("put", "own-ids uuid-keys two-column-keys", "`put` leaves keys and their order to the database"),
     ("put", "no-status deleted-at-once", "`put` is refused, since copies need not have unique numbers"),
@@ -54,4 +56,5 @@ INFEASIBLE = [
 
 # The cases of a long run. Their incidents come in turn, and their first relay lives throughout.
 LONG_CASES = [f"{store},both,own-ids,ordered,retention,unlike-relays,{rest}" for store, rest in (
-    ("sqlite", "rolled-back,exec"), ("device", "delayed,stdout"), ("mariadb", "long,http-batch"), ("mysql9", "west"))]
+    ("sqlite", "rolled-back,exec"), ("device", "delayed,stdout,write-once"), ("mariadb", "long,http-batch"),
+    ("mysql9", "west,write-once"))]

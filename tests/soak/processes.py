@@ -91,7 +91,12 @@ class Relay(Process):
                     "workers": WORKERS if self.has("workers") else 1, "lease": f"{trial.lease * 1000:.0f}ms",
                     "poll": "200ms", "recovery": "200ms",
                     "allow-destination": [receiver.allowed for receiver in trial.receivers.values()]}
-        if "retention" in trial.case and not self.is_unlike:
+        # A relay that claims beside one that writes once repeats its events, so the two never differ in that.
+        if "write-once" in trial.case:
+            settings["write-once"] = True
+        if {"retention", "write-once"} <= trial.case and not self.is_unlike:
+            settings |= {"purge-after": "1s", "upkeep-every": "1s"}  # The one write is then the DELETE.
+        elif "retention" in trial.case and not self.is_unlike:
             settings |= {"purge-after": "1500ms", "upkeep-every": "1s"}
             if not trial.stores[0].existing:
                 settings["archive-after"] = "300ms"

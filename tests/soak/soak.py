@@ -31,7 +31,7 @@ SERVERS = {"mariadb", "mysql9"}
 SERVER_OPTIONS = ["--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync", "--innodb-doublewrite=0",
                   "--performance-schema=OFF", "--innodb-file-per-table=0"]
 EXPLANATION = "The factors and their values, of which the first is the default:\n" + "".join(
-    f"  {factor:<11}{values}\n" for factor, values in FACTORS.items()) + """
+    f"  {factor:<12}{values}\n" for factor, values in FACTORS.items()) + """
 It starts the servers that it needs, unless WAYBILL_TEST_MYSQL has their URLs.
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
