@@ -15,7 +15,6 @@ DISPATCHER = "core/src/dispatcher.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
-MEMORY = "backends/src/memory/memory_repository.cpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
 FILTER = "backends/src/memory/memory_filter.hpp"
 STATEMENT = "backends/src/common/statements.cpp"
@@ -109,8 +108,8 @@ MUTANTS = [
     Mutant("the daily counts forget earlier purges", "days", "sqlite", [],
            [("SET purged_count = purged_count + excluded.purged_count", "SET purged_count = excluded.purged_count")]),
     Mutant("new events leave no place in a claim for failed ones", "shares", "memory sqlite",
-           [(MEMORY, "selection.take_due(table.retries(), shares.retries);",
-             "if (!MUTANT) selection.take_due(table.retries(), shares.retries);"),
+           [(SELECTION, "take_due(table_.retries(), shares.retries);",
+             "if (!MUTANT) take_due(table_.retries(), shares.retries);"),
             (SCANNER, "take_timed(Source::retries, std::min(shares.retries, left()));",
              "if (!MUTANT) take_timed(Source::retries, std::min(shares.retries, left()));")], seed=6),
     Mutant("a retry by hand keeps the used-up budget", "books", "memory sqlite",
