@@ -26,6 +26,7 @@ std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store
   }
   // The records are read after the note, because only a relay that changes the note can add one.
   std::string note = store.note(lease.note_name()).value_or("");
+  now = store.now();  // By an earlier time, a lease that was renewed meanwhile would seem to lie in the future.
   const auto is_alone = [&] {
     return !lease.has_others_in(note, now) && underway.flights.empty() && underway.unwritten.size() == 0 &&
            write_once::record_names(store).empty();
@@ -61,8 +62,11 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
     if (!follows_own_claims_) ++takeovers;
   }
   follows_own_claims_ = false;
-  if (must_load_) underway.unwritten.load(store);
+  if (!must_load_ && std::chrono::abs(now - loaded_at_) < options.lease) return;
+  // An old record may be known to nobody: the answer to its write was lost, or its relay died without partitions.
+  underway.unwritten.load(store, now, must_load_ ? Duration{0} : options.lease * 2);
   must_load_ = false;
+  loaded_at_ = now;
 }
 
 void WriteOnce::Shared::resign(IEventRepository& store) {

@@ -15,12 +15,15 @@ DISPATCHER = "core/src/dispatcher.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
-MEMORY = "backends/src/memory/memory_repository.cpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
 FILTER = "backends/src/memory/memory_filter.hpp"
 STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
+QUEUE = "core/src/write_once/new_event_queue.cpp"
+SETTLEMENTS = "core/src/write_once/settlements.cpp"
+SHARED = "core/src/write_once/shared.cpp"
+WRITE_ONCE = 10_000  # The histories with write-once have the seeds from this one on.
 
 
 @dataclass
@@ -105,8 +108,8 @@ MUTANTS = [
     Mutant("the daily counts forget earlier purges", "days", "sqlite", [],
            [("SET purged_count = purged_count + excluded.purged_count", "SET purged_count = excluded.purged_count")]),
     Mutant("new events leave no place in a claim for failed ones", "shares", "memory sqlite",
-           [(MEMORY, "selection.take_due(table.retries(), shares.retries);",
-             "if (!MUTANT) selection.take_due(table.retries(), shares.retries);"),
+           [(SELECTION, "take_due(table_.retries(), shares.retries);",
+             "if (!MUTANT) take_due(table_.retries(), shares.retries);"),
             (SCANNER, "take_timed(Source::retries, std::min(shares.retries, left()));",
              "if (!MUTANT) take_timed(Source::retries, std::min(shares.retries, left()));")], seed=6),
     Mutant("a retry by hand keeps the used-up budget", "books", "memory sqlite",
@@ -153,6 +156,18 @@ MUTANTS = [
     Mutant("a route stays shut until the clock is where it was", "drain",
            code=[("core/src/breaker.cpp", "&& open_until_ - now <= pause_",
                   "&& (MUTANT || open_until_ - now <= pause_)")]),
+    Mutant("events overtake those that are in flight without a claim", "order", seed=WRITE_ONCE + 1,
+           code=[(QUEUE, "if (request.ordering == Ordering::none) return;",
+                  "if (MUTANT || request.ordering == Ordering::none) return;")]),
+    Mutant("a delivery record is not saved", "repeated operator", seed=WRITE_ONCE + 1,
+           code=[(SETTLEMENTS, "if (!record.empty()) save_record(", "if (!MUTANT && !record.empty()) save_record(")]),
+    Mutant("a relay takes partitions without reading the delivery records", "repeated", seed=WRITE_ONCE + 1,
+           code=[(SHARED, "must_load_ = true;", "must_load_ = !MUTANT;")]),
+    Mutant("a relay that has lost a partition records failures in it", "fencing", seed=WRITE_ONCE + 1,
+           code=[(SHARED, "return (lease.own_in(note).bits &", "return MUTANT || (lease.own_in(note).bits &")]),
+    Mutant("the heartbeat does not renew the lease on partitions", "heartbeat", seed=WRITE_ONCE + 1,
+           code=[(SETTLEMENTS, "if (!std::exchange(is_renewed, true))",
+                  "if (!std::exchange(is_renewed, true) && !MUTANT)")]),
 ]
 
 
