@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { everyWayOfBeingStuck } from "./stuck.mjs";
+import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
 import { deadDelivery, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
@@ -238,6 +238,8 @@ test("an edited copy keeps every digit, and a mistake in it is told", async () =
 });
 
 test("Now says each way of being stuck, with routes only and with subscriptions only", everyWayOfBeingStuck);
+
+test("conflicting relays and unwritten events are named", writeOnce);
 
 test("causes are found and cured", badMorning);
 

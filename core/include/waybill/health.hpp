@@ -14,16 +14,24 @@
 namespace waybill {
 
 /// Holds the numbers that take long to count in a large store, so that a caller may count them less often.
+/// An event that is delivered but not yet written (write_once.hpp) is pending in `stats` and counts in `by_channel`,
+/// but it is no part of `backlog` and is not the oldest.
 struct StoreCounts {
   Timestamp time{};  ///< They were counted at this time of the store's clock.
   Stats stats{};
   Backlog backlog{};
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
+  std::uint64_t unwritten{0};  ///< So many pending events of the whole store are delivered but not yet written.
 };
 
 /// Counts a store. `request` narrows StoreCounts::stats only. Throws StorageError.
 [[nodiscard]] StoreCounts count_store(IEventRepository& store, const StatsRequest& request = {});
+/// Renews `backlog`, `by_channel` and `unwritten`, which are the quick part of count_store(). Throws StorageError.
+void count_backlog(IEventRepository& store, StoreCounts& counts);
+/// Returns the backlog of each route, and last that of no route. Delivery records do not tell the routes of unwritten
+/// events, so a route's backlog may include some, but never exceeds that of all routes.
+[[nodiscard]] std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes);
 /// Returns whether the store has subscriptions that its account may read. An account for monitoring may have been
 /// granted the events alone. Throws StorageError.
 [[nodiscard]] bool has_readable_subscriptions(IEventRepository& store);
@@ -64,6 +72,7 @@ struct Problem {
     dead,            ///< Events, or the deliveries of one subscription, are not tried again by themselves.
     source_failing,  ///< A source takes nothing, or nothing from a part of its messages.
     source_lagging,  ///< A source has not caught up for a minute or more.
+    relay_conflict,  ///< A write-once relay and another one can take the same events, and do not share partitions.
   };
   Kind kind{Kind::down};
   std::string name{};  ///< It names the destination, relay or source. It is empty if the whole store is meant.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <numeric>
 
 #include "waybill/backlog_age.hpp"
 #include "waybill/detail/relay_list.hpp"
@@ -10,6 +11,7 @@
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/subscriptions.hpp"
+#include "write_once/delivery_record.hpp"
 
 namespace waybill {
 namespace {
@@ -122,7 +124,8 @@ void find_unserved(IEventRepository& store, const std::vector<ListedRelay>& rela
   if (!events_move) {
     for (DestinationHealth& route : health.routes)
       if (is_unserved(route)) problem.events += mark(route);
-    if (has_none) problem.events = counts.backlog.depth();
+    if (has_none || (counts.unwritten > 0 && problem.events > counts.backlog.depth()))
+      problem.events = counts.backlog.depth();
     if (problem.events > 0 && !unlisted.have_work()) problem.events = 0;
   }
   for (std::size_t at = 0; !serves_subscriptions && !events_move && at < counts.subscriptions.size(); ++at)
@@ -174,6 +177,33 @@ void add_problem(const ListedSource& source, Timestamp now, std::vector<Problem>
   problems.push_back(std::move(problem));
 }
 
+/// A relay is named with the first one that it conflicts with, so that the list does not grow with the pairs.
+void add_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
+  for (auto late = relays.begin(); late != relays.end(); ++late)
+    for (auto early = relays.begin(); early != late; ++early) {
+      std::string detail = early->running && late->running ? conflict_between(*early, *late) : "";
+      if (detail.empty()) continue;
+      problems.push_back({Problem::Kind::relay_conflict, early->owner + ", " + late->owner});
+      problems.back().detail = std::move(detail);
+      break;
+    }
+}
+
+/// Returns when the event was created that follows the recorded ones, unless an unfinished event precedes them.
+/// Finding the events between them would mean reading up to half a million rows.
+std::optional<Timestamp> oldest_after(IEventRepository& store, const std::vector<write_once::RecordName>& records) {
+  const auto [first, last] = std::minmax_element(records.begin(), records.end(),
+                                                 [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
+  EventFilter unfinished;
+  unfinished.statuses = {Status::pending, Status::in_progress, Status::failed};
+  unfinished.dead = false;
+  if (!store.query(unfinished, {1, true, first->first.id, false}).empty()) return std::nullopt;
+  const auto count = static_cast<std::size_t>(last->events);
+  const std::vector<Event> events = store.query(unfinished, {count, false, last->first.id, false});
+  if (events.empty() || events.size() < count) return std::nullopt;
+  return events.back().create_time;
+}
+
 }  // namespace
 
 bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
@@ -185,8 +215,35 @@ bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
   return false;
 }
 
+void count_backlog(IEventRepository& store, StoreCounts& counts) {
+  // The records are read first, so that rows which are written meanwhile do not show as a backlog.
+  const std::vector<write_once::RecordName> records = write_once::record_names(store);
+  Backlog& backlog = counts.backlog = aged_backlog(store);
+  counts.by_channel = store.backlog_by_channel();
+  counts.unwritten = 0;
+  for (const write_once::RecordName& record : records) counts.unwritten += record.events;
+  counts.unwritten = std::min(counts.unwritten, backlog.pending);
+  if (counts.unwritten == 0) return;
+  backlog.pending -= counts.unwritten;
+  std::optional<Timestamp>& oldest_pending = counts.stats.oldest_pending;
+  if (backlog.pending == 0) oldest_pending.reset();
+  if (backlog.depth() == 0) return backlog.oldest.reset();
+  const std::optional<Timestamp> next = oldest_after(store, records);
+  backlog.oldest = std::max(backlog.oldest, next);
+  if (oldest_pending) oldest_pending = std::max(oldest_pending, next);
+}
+
+std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes) {
+  std::vector<std::uint64_t> backlog = count_by_route(counts.by_channel, routes);
+  const std::uint64_t rows = std::accumulate(backlog.begin(), backlog.end() - 1, std::uint64_t{0});
+  for (std::size_t at = 0; at < routes.size(); ++at)
+    backlog[at] = std::min(backlog[at], rows - std::min(rows, counts.unwritten));
+  return backlog;
+}
+
 StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
-  StoreCounts counts{store.now(), store.stats(request), aged_backlog(store), store.backlog_by_channel()};
+  StoreCounts counts{store.now(), store.stats(request)};
+  count_backlog(store, counts);
   if constexpr (kWithSubscriptions)
     if (has_readable_subscriptions(store)) counts.subscriptions = Subscriptions{store}.stats();
   return counts;
@@ -210,7 +267,8 @@ std::string_view to_string(DestinationStatus status) noexcept {
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
-  constexpr std::array kNames{"no_relay", "relay_lost", "down", "paused", "dead", "source_failing", "source_lagging"};
+  constexpr std::array kNames{"no_relay", "relay_lost",     "down",           "paused",
+                              "dead",     "source_failing", "source_lagging", "relay_conflict"};
   return kNames[static_cast<std::size_t>(kind)];
 }
 
@@ -250,7 +308,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   const Timestamp now = store.now();
   if (routes.empty()) routes = saved_routes(store).value_or(routes);
   StoreHealth health;
-  const std::vector<std::uint64_t> backlog = count_by_route(counts.by_channel, filter_of(routes));
+  const std::vector<std::uint64_t> backlog = backlog_by_route(counts, filter_of(routes));
   if (!routes.empty()) health.unroutable = backlog.back();
   for (RouteState& route : routes) {
     estimate_next_tries(route, now);
@@ -267,6 +325,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
     health.problems.push_back({Problem::Kind::relay_lost, relay.owner});
     health.problems.back().detail = "a relay is gone without signing off: " + relay.owner;
   }
+  add_conflicts(relays, health.problems);
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) add_problem(one, now, health.problems);
   for (Problem& problem : dead_problems(counts)) health.problems.push_back(std::move(problem));

@@ -13,6 +13,7 @@
 
 #include "control/json_note.hpp"
 #include "control/relay_registration.hpp"
+#include "waybill/routing.hpp"
 
 namespace waybill {
 namespace {
@@ -62,6 +63,7 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
                              source.contains("lag") ? std::optional{count_at(source, "lag")} : std::nullopt,
                              time_at(source, "behind_since")});
   relay.serves_subscriptions = !entry.contains("routes_only");
+  relay.write_once = entry.contains("write_once");
   const std::optional<Timestamp> renewed = time_at(entry, "renewed");
   relay.running = renewed ? std::chrono::abs(now - *renewed) < kLostAfter : holds_its_lock(relay.id, file);
   relay.seen = renewed.value_or(relay.running ? now : relay.started);
@@ -80,6 +82,7 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
   for (const ListedRoute& route : relay.routes)
     entry["routes"].push_back({{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
   if (!relay.serves_subscriptions) entry["routes_only"] = true;
+  if (relay.write_once) entry["write_once"] = true;
   for (const ListedSource& source : relay.sources) {
     nlohmann::json one{{"source", source.name}, {"trouble", source.trouble}};
     if (source.lag) one["lag"] = *source.lag;
@@ -100,7 +103,53 @@ void count_lease(const Event& event, Timestamp now, LeaseHolder& holder) {
   keep_earlier(holder.until, event.lock_until);
 }
 
+/// Returns the UTF-8 character that begins at `at`, or nothing at the end.
+std::string_view character_at(std::string_view text, std::size_t at) {
+  std::size_t end = at + 1;
+  while (end < text.size() && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) ++end;
+  return text.substr(at, end - at);
+}
+
+/// Returns whether some text matches both globs.
+bool globs_overlap(std::string_view a, std::string_view b) {
+  // A place (i, j) is reached if some text matches both the first i bytes of `a` and the first j bytes of `b`.
+  const std::size_t width = b.size() + 1;
+  std::string reached((a.size() + 1) * width, '\0');
+  reached.front() = 1;
+  for (std::size_t place = 0; place < reached.size(); ++place) {
+    if (reached[place] == 0) continue;
+    const std::string_view x = character_at(a, place / width);
+    const std::string_view y = character_at(b, place % width);
+    if (x == "*" || y == "*")  // The star either ends, or takes the other's character.
+      reached[place + x.size() * width] = reached[place + y.size()] = 1;
+    else if (!x.empty() && !y.empty() && (x == y || x == "?" || y == "?"))
+      reached[place + x.size() * width + y.size()] = 1;
+  }
+  return reached.back() != 0;
+}
+
+bool routes_overlap(const ListedRelay& one, const ListedRelay& other) {
+  for (const ListedRoute& ours : one.routes)
+    for (const ListedRoute& theirs : other.routes) {
+      if (ours.pattern.empty() || theirs.pattern.empty()) continue;
+      const RoutePattern a = RoutePattern::parse(ours.pattern);
+      const RoutePattern b = RoutePattern::parse(theirs.pattern);
+      if (globs_overlap(a.channel, b.channel) && globs_overlap(a.topic, b.topic)) return true;
+    }
+  return false;
+}
+
 }  // namespace
+
+std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
+  if ((!one.write_once && !other.write_once) || !routes_overlap(one, other)) return {};
+  const std::string text = "the relays " + one.owner + " and " + other.owner + " may deliver events twice: ";
+  if (one.write_once != other.write_once)
+    return text + "only " + (one.write_once ? one : other).owner + " has --write-once";
+  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) { return a.pattern == b.pattern; };
+  if (std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same)) return {};
+  return text + "both have --write-once, but their route patterns differ and overlap";
+}
 
 std::uint64_t ListedRelay::workers() const {
   std::uint64_t sum = 0;
@@ -168,12 +217,14 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   edit_json_note(store, kRelaysNote, [&](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
     was_listed = false;
+    others_.clear();
     for (const nlohmann::json& entry : entries) {
       const bool is_own = count_at(entry, "id") == relay_.id;
       was_listed = was_listed || is_own;
       // A process that only consumes is no successor of a relay that was lost.
       const bool replaces = joins && (!relay_.routes.empty() || member_at(entry, "routes").empty());
-      if (is_own || !replaces || relay_in(entry, file_, now).running) kept.push_back(is_own ? own : entry);
+      const bool runs = !is_own && others_.emplace_back(relay_in(entry, file_, now)).running;
+      if (is_own || !replaces || runs) kept.push_back(is_own ? own : entry);
     }
     if (!was_listed) kept.push_back(own);
     entries = std::move(kept);
@@ -192,11 +243,24 @@ void RelayRegistration::leave(IEventRepository& store) const {
   });
 }
 
-std::vector<std::uint64_t> RelayRegistration::others(IEventRepository& store) const {
+std::vector<std::uint64_t> RelayRegistration::others(IEventRepository& store) {
+  others_ = listed_relays(store);
   std::vector<std::uint64_t> ids;
-  for (const ListedRelay& relay : listed_relays(store))
+  for (const ListedRelay& relay : others_)
     if (relay.running && relay.id != relay_.id) ids.push_back(relay.id);
   return ids;
+}
+
+std::vector<std::string> RelayRegistration::new_conflicts() {
+  std::vector<std::string> conflicts;
+  for (const ListedRelay& other : std::exchange(others_, {})) {
+    if (!other.running || other.id == relay_.id || std::count(told_.begin(), told_.end(), other.id) != 0) continue;
+    std::string conflict = conflict_between(relay_, other);
+    if (conflict.empty()) continue;
+    told_.push_back(other.id);
+    conflicts.push_back(std::move(conflict));
+  }
+  return conflicts;
 }
 
 }  // namespace waybill

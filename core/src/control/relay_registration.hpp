@@ -30,12 +30,17 @@ class RelayRegistration {
   /// Returns 0 until the first sign().
   [[nodiscard]] std::uint64_t id() const noexcept { return relay_.running ? relay_.id : 0; }
   /// Returns the ids of the other relays that run.
-  [[nodiscard]] std::vector<std::uint64_t> others(IEventRepository& store) const;
+  [[nodiscard]] std::vector<std::uint64_t> others(IEventRepository& store);
+  /// Returns its conflicts with the relays that sign() or others() has last read, once for each of them.
+  [[nodiscard]] std::vector<std::string> new_conflicts();
+  [[nodiscard]] bool writes_once() const noexcept { return relay_.write_once; }
 
  private:
   ListedRelay relay_;
   std::string file_;
-  int directory_{-1};  ///< The descriptor that holds the lock.
+  int directory_{-1};                ///< The descriptor that holds the lock.
+  std::vector<ListedRelay> others_;  ///< The list as last read, until new_conflicts() has looked at it.
+  std::vector<std::uint64_t> told_;  ///< The ids of the relays whose conflicts have been returned.
 };
 
 }  // namespace waybill

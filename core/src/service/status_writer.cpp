@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "waybill/detail/wording.hpp"
+#include "waybill/health.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill {
 namespace {
@@ -31,19 +33,25 @@ StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
 void StatusWriter::open(IEventRepository& store) noexcept {
   sign(store);
   note_states(store);
+  warn_of_conflicts();
 }
 
 std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) noexcept {
   if (woken)
-    for (ThrottledTask* task : {&states_, &counting_, &unroutable_}) task->want();
+    for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &others_}) task->want();
   watch_sources();
   sign(store);
   note_states(store);
   warn_unroutable(store);
   note_history(store);
+  // A relay that renews its entry reads the list anyway. Any other reads it only while there are events to repeat.
+  attempt(others_, [&] {
+    if (!parts_.registration.must_renew() && !parts_.routes.empty()) (void)parts_.registration.others(store);
+  });
+  warn_of_conflicts();
   const std::optional<Duration> wait = sooner(states_.wait(), unroutable_.wait());
   if (parts_.spares_flash) return wait;
-  const std::optional<Duration> listing = sooner(signing_.wait(), sources_.wait());
+  const std::optional<Duration> listing = sooner(sooner(signing_.wait(), others_.wait()), sources_.wait());
   return parts_.routes.empty() ? listing : sooner(sooner(wait, listing), sooner(counting_.wait(), history_.wait()));
 }
 
@@ -136,9 +144,12 @@ void StatusWriter::note_history(IEventRepository& store) noexcept {
   keep(parts_.sampler.take());
   attempt(counting_, [&] {
     const RouteFilter filter = filter_of(parts_.routes);
-    const std::vector<std::uint64_t> counts = filter.size() == 1 && accepts_all(filter)
-                                                  ? std::vector<std::uint64_t>{store.backlog().depth()}
-                                                  : count_by_route(store.backlog_by_channel(), filter);
+    StoreCounts rows;
+    if (parts_.registration.writes_once()) rows.unwritten = count_unwritten(store).events;
+    rows.by_channel = filter.size() == 1 && accepts_all(filter)
+                          ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}}
+                          : store.backlog_by_channel();
+    const std::vector<std::uint64_t> counts = backlog_by_route(rows, filter);
     if (std::exchange(backlog_, counts) != counts || !unwritten_.empty()) keep(backlog_samples(parts_.routes, counts));
   });
   // Samples that fail are dropped: a part of them may have been written.
@@ -156,6 +167,14 @@ void StatusWriter::warn_unroutable(IEventRepository& store) noexcept {
     if (const std::uint64_t count = count_unroutable(store, routes); count > 0)
       parts_.plan.log(LogLevel::warning,
                       counted(count, "event") + " unroutable: no route takes their channel and topic");
+  });
+}
+
+void StatusWriter::warn_of_conflicts() noexcept {
+  ThrottledTask at_once{Duration{0}};
+  attempt(at_once, [&] {
+    for (const std::string& conflict : parts_.registration.new_conflicts())
+      parts_.plan.log(LogLevel::warning, conflict + "; " + kCureForConflict);
   });
 }
 

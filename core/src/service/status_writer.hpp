@@ -1,6 +1,6 @@
 #pragma once
 // What a running service tells about itself, its routes and their history through notes in the store. It also warns of
-// events that no route takes.
+// events that no route takes, and of relays that may deliver its events too.
 
 #include <cstdint>
 #include <functional>
@@ -46,6 +46,7 @@ class StatusWriter {
   [[nodiscard]] bool is_news(const RouteState& route, const DestinationState& noted) const;
   void note_history(IEventRepository& store) noexcept;
   void warn_unroutable(IEventRepository& store) noexcept;
+  void warn_of_conflicts() noexcept;
 
   static constexpr int kRestPerCount = 100;
 
@@ -59,6 +60,7 @@ class StatusWriter {
   ThrottledTask signing_{RelayRegistration::kRenewEvery};
   ThrottledTask sources_{std::chrono::seconds{2}};
   ThrottledTask states_{Duration{0}};
+  ThrottledTask others_{std::chrono::seconds{2}};
   ThrottledTask counting_{std::chrono::seconds{5}, kRestPerCount};
   ThrottledTask history_{std::chrono::seconds{15}};
   ThrottledTask unroutable_{std::chrono::minutes{1}, kRestPerCount};

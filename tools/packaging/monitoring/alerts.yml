@@ -19,7 +19,8 @@ groups:
               or (
                 max by (job, store) (waybill_relays_running) == 0
                 and max by (job, store) (
-                  min_over_time(waybill_events{status=~"pending|in_progress"}[5m])
+                  (min_over_time(waybill_events{status=~"pending|in_progress"}[5m])
+                   unless ignoring (status) (waybill_backlog_events == 0 and waybill_unwritten_events > 0))
                   or min_over_time(waybill_subscription_deliveries{state="waiting"}[5m])) > 0
                 unless max by (job, store) (
                   changes((sum without (status) (waybill_events{status=~"succeeded|cancelled"})

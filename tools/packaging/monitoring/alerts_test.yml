@@ -19,7 +19,7 @@ tests:
               action: "Start one, or look why Prometheus does not reach it. Events are kept meanwhile."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillrelaymissing
 
-  - name: stores without a listed relay, where an unlisted one delivers, or only retention changes the counts
+  - name: stores without a listed relay, where an unlisted one delivers, all is delivered, or only retention goes on
     interval: 1m
     input_series:
       - { series: 'waybill_relays_running{job="routed"}', values: 0x30 }
@@ -30,6 +30,10 @@ tests:
       - { series: 'waybill_relays_running{job="subscribed"}', values: 0x30 }
       - { series: 'waybill_subscription_deliveries{job="subscribed",state="waiting"}', values: 9x30 }
       - { series: 'waybill_subscription_finished_total{job="subscribed",outcome="delivered"}', values: 0+1x30 }
+      - { series: 'waybill_relays_running{job="unwritten"}', values: 0x30 }
+      - { series: 'waybill_events{job="unwritten",status="pending"}', values: 9x30 }
+      - { series: 'waybill_unwritten_events{job="unwritten"}', values: 9x30 }
+      - { series: 'waybill_backlog_events{job="unwritten"}', values: 0x30 }
       - { series: 'waybill_relays_running{job="stuck"}', values: 0x30 }
       - { series: 'waybill_events{job="stuck",status="pending"}', values: 0x10 9x20 }
       - { series: 'waybill_events{job="stuck",status="succeeded"}', values: 90-1x30 }

@@ -13,6 +13,7 @@
 #include "waybill/error.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::cli::api {
 namespace {
@@ -44,10 +45,12 @@ std::string attempts_json(const std::vector<Attempt>& attempts) {
 HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
   EventDeliveries deliveries;
+  std::optional<Timestamp> recorded;
   const auto event = context.stores.use([&](IEventRepository& store) {
     auto found = store.find(event_no);
     if (!found) return found;
     attempts = store.attempts(found->id);
+    recorded = recorded_delivery(store, *found);
     if constexpr (kWithSubscriptions) deliveries = deliveries_of_event(store, *found);
     return found;
   });
@@ -59,6 +62,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
     add_deliveries(deliveries, figures != nullptr ? figures->subscriptions : none, body);
   }
   body.back() = ',';  // was the closing brace; the payload stays as it was written
+  if (recorded) body += R"("recorded_delivery":")" + format_time(*recorded) + "\",";
   body += context.stores.use(is_relay_listed) ? R"("relay_listed":true,)" : R"("relay_listed":false,)";
   return json_response(body + R"("attempts":)" + attempts_json(attempts) + '}');
 }
@@ -138,8 +142,7 @@ HttpResponse stats(const Context& context, const Call& call) {
     const std::string problem = context.figures.problem();
     throw StorageError(ErrorCode::busy, problem.empty() ? "the events are being counted for the first time" : problem);
   }
-  const StoreCounts counts{figures->time, figures->stats, figures->backlog, figures->by_channel,
-                           figures->subscriptions};
+  const StoreCounts& counts = *figures;
   const StoreHealth health = context.stores.use([&](IEventRepository& store) { return read_health(store, counts); });
   Json object = stats_json(counts, health, figures->losses);
   object["counted_at"] = format_time(figures->time);

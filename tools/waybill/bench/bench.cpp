@@ -40,6 +40,7 @@ constexpr Measure kMeasures[] = {
     {{"cycle-1000", "append, claim and settle, 1000 at a time"}, measure_cycle_1000, For::any},
     {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes, For::any},
     {{"group-commit", "8 producers through one Appender"}, measure_group_commit, For::any},
+    {{"drain", "a relay with and without --write-once, and the server's CPU for each event"}, measure_drain, For::any},
     {{"routes", "three routes beside one whose destination hangs"}, measure_routes, For::any},
     {{"subscriptions", "ten subscriptions beside one: deliveries and bytes"}, measure_subscriptions, For::any},
     {{"many-subscriptions", "a claim with 1,000 subscriptions beside one with 10"},

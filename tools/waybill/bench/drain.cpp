@@ -3,8 +3,7 @@
 #include <chrono>
 #include <stdexcept>
 
-#include "interrupt.hpp"
-#include "process.hpp"
+#include "measures/measures.hpp"
 
 namespace waybill::bench {
 
@@ -34,12 +33,12 @@ RunSummary run_to_the_end(const OurStore& store, const std::filesystem::path& fi
   return runner.run();
 }
 
-double drain(const Context& context, const std::filesystem::path& file, std::unique_ptr<ITransport> transport,
+double drain(const OurStore& store, const std::filesystem::path& file, std::unique_ptr<ITransport> transport,
              bool overlap) {
   RunnerOptions options;
   options.overlap = overlap;
   const auto start = std::chrono::steady_clock::now();
-  const StepResult total = run_to_the_end(context.store, file, std::move(transport), options).total;
+  const StepResult total = run_to_the_end(store, file, std::move(transport), options).total;
   const double seconds = seconds_since(start);
   check_interrupt();
   if (total.released + total.retried + total.rejected > 0)
@@ -48,7 +47,68 @@ double drain(const Context& context, const std::filesystem::path& file, std::uni
 }
 
 double drain_to_nobody(const Context& context, const std::filesystem::path& file) {
-  return drain(context, file, std::make_unique<NullTransport>(), false);
+  return drain(context.store, file, std::make_unique<NullTransport>(), false);
+}
+
+namespace {
+
+/// Each has a value for each round. The CPU times are microseconds for an event.
+struct DrainRounds {
+  std::vector<double> rates;
+  std::vector<double> own_cpu;
+  std::vector<double> server_cpu;
+};
+
+void add_drain_round(Context& context, bool write_once, std::uint64_t events, DrainRounds& rounds) {
+  const std::filesystem::path file = context.new_store("drain");
+  const auto server_cpu = [&]() -> std::optional<double> {
+#ifdef WAYBILL_WITH_MYSQL
+    if (context.store.is_mysql()) return server_cpu_at_rest(context, file);
+#endif
+    return std::nullopt;
+  };
+  const auto each = [events](double seconds) { return seconds * 1e6 / static_cast<double>(events); };
+  {
+    OurLoop producer(context.store.open(file));
+    for (std::uint64_t done = 0; done < events; done += 1000) {
+      check_interrupt();
+      producer.append(context.samples.many(1000));
+    }
+    const std::optional<double> server_before = server_cpu();
+    const double before = cpu_seconds();
+    rounds.rates.push_back(drain(context.store.for_relay(write_once), file, std::make_unique<NullTransport>()));
+    rounds.own_cpu.push_back(each(cpu_seconds() - before));
+    if (const std::optional<double> after = server_cpu(); after && server_before)
+      rounds.server_cpu.push_back(each(*after - *server_before));
+  }
+  context.store.remove(file);
+}
+
+}  // namespace
+
+void measure_drain(Context& context) {
+  const std::uint64_t events = context.sizes.drain / 10;
+  DrainRounds usual;
+  DrainRounds once;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    context.progress("drain: round " + std::to_string(round + 1));
+    add_drain_round(context, false, events, usual);
+    add_drain_round(context, true, events, once);
+  }
+  context.add(compare_rates(
+      "drain", "relay --overlap --write-once", once.rates, usual.rates, "without the flag", {},
+      "against the same without --write-once; " + std::to_string(events) + " events, until all rows are written"));
+  const auto add_cpu = [&](const char* title, const std::vector<double>& with, const std::vector<double>& without) {
+    Measurement& line = context.add({"drain", title, "us/event"});
+    if (with.empty() || without.empty()) {
+      line.note = "can't tell: the server's process is not on this machine, or its pid file can't be read";
+      return;
+    }
+    line.ours = median(with);
+    line.compare_cost(median(without), "without the flag");
+  };
+  add_cpu("the relay's CPU for it", once.own_cpu, usual.own_cpu);
+  if (context.store.is_mysql()) add_cpu("the server's CPU for it", once.server_cpu, usual.server_cpu);
 }
 
 }  // namespace waybill::bench

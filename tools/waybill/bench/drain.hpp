@@ -25,7 +25,7 @@ RunSummary run_to_the_end(const OurStore& store, const std::filesystem::path& fi
                           std::unique_ptr<ITransport> transport, RunnerOptions options);
 
 /// Drains the store and returns the events per second. Throws std::runtime_error if the destination refuses any.
-[[nodiscard]] double drain(const Context& context, const std::filesystem::path& file,
+[[nodiscard]] double drain(const OurStore& store, const std::filesystem::path& file,
                            std::unique_ptr<ITransport> transport, bool overlap = true);
 /// Drains to a NullTransport, which measures the store alone.
 [[nodiscard]] double drain_to_nobody(const Context& context, const std::filesystem::path& file);

@@ -111,7 +111,14 @@ void OurStore::remove(const std::filesystem::path& file) const noexcept {
 }
 
 std::unique_ptr<IEventRepository> OurStore::open(const std::filesystem::path& file) const {
-  return make_registry().open(url_of(file));
+  std::unique_ptr<IEventRepository> store = make_registry().open(url_of(file));
+  return write_once_ ? write_once_->wrap(std::move(store)) : std::move(store);
+}
+
+OurStore OurStore::for_relay(bool write_once) const {
+  OurStore copy = *this;
+  if (write_once) copy.write_once_.emplace(WriteOnceOptions{.group = "bench"});
+  return copy;
 }
 
 }  // namespace waybill::bench

@@ -5,12 +5,14 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 
 #include "waybill/event.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/url.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::bench {
 
@@ -55,6 +57,8 @@ class OurStore {
   void create(const std::filesystem::path& file) const;
   void remove(const std::filesystem::path& file) const noexcept;
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const std::filesystem::path& file) const;
+  /// Returns a copy for one relay on one file, whose connections write each row once if `write_once` is set.
+  [[nodiscard]] OurStore for_relay(bool write_once) const;
   [[nodiscard]] const Url& url() const noexcept { return url_; }
   /// Call it only if is_mysql().
   [[nodiscard]] MysqlDatabases& mysql() const noexcept { return *mysql_; }
@@ -62,6 +66,7 @@ class OurStore {
  private:
   Url url_;
   std::shared_ptr<MysqlDatabases> mysql_;
+  std::optional<WriteOnce> write_once_;
 };
 
 [[nodiscard]] ClaimRequest claim_request(std::size_t limit);

@@ -41,4 +41,4 @@ export const badge = (state) =>
   h("span", { class: `status ${state}` }, h("span", { class: "mark", "aria-hidden": "true" }, kMarks[state]), t(state));
 
 export const canRetry = (event) => event.publish_status === 3;
-export const canCancel = (event) => event.publish_status === 0 || event.publish_status === 3;
+export const canCancel = (event) => !event.recorded_delivery && [0, 3].includes(event.publish_status);

@@ -72,6 +72,7 @@ const kTexts = {
   problem_waiting: ["Waiting: {amount}.", "等待中：{amount}。"],
   problem_no_relay: ["No relay is seen at work", "未发现正在工作的 relay"],
   problem_relay_lost: ["The relay {name} is lost", "relay {name} 已失联"],
+  problem_relay_conflict: ["The relays {name} may deliver events twice", "relay {name} 可能重复投递事件"],
   problem_down: ["{what} is down", "{what}中断"],
   problem_paused: ["{what} is paused", "{what}已暂停"],
   problem_dead: ["{n} event is dead|{n} events are dead", "{n} 个事件已成为死信"],
@@ -88,6 +89,10 @@ const kTexts = {
   help_relay_lost: [
     "It ended without signing off. See its log, and start it again.",
     "它未正常退出。请查看其日志并重新启动。",
+  ],
+  help_relay_conflict: [
+    "Give all relays of the same events --write-once and the same route patterns in the same order, or none the flag.",
+    "处理相同事件的 relay 应全部使用 --write-once 且路由模式及顺序相同，或者全部不使用。",
   ],
   help_paused: ["It delivers nothing until it is resumed.", "恢复之前不会投递。"],
   help_dead: [
@@ -116,6 +121,7 @@ const kTexts = {
   growing: ["growing by {n}/s", "每秒增加 {n}"],
   shrinking: ["−{n}/s, empty in {time}", "每秒减少 {n}，{time}后清空"],
   no_minute_yet: ["counted from now on", "从现在开始统计"],
+  unwritten: ["{n} delivered, not yet written", "{n} 个已送达，尚未写入"],
   steady: ["steady", "平稳"],
   none: ["none", "无"],
   dead_wait: ["wait for a person", "等待人工处理"],
@@ -209,6 +215,10 @@ const kTexts = {
   was_cancelled: ["Cancelled", "取消"],
   lease_ends: ["Lease ends", "租约到期"],
   next_pending: ["It is due; the next relay with a route for it takes it.", "已到期，等待有匹配路由的 relay 领取。"],
+  next_unwritten: [
+    "It was delivered at {time}; its row is not written yet, and says pending until a relay writes it.",
+    "已于 {time} 送达；数据行尚未写入，在 relay 写入之前仍显示为待发布。",
+  ],
   next_scheduled: ["It is not due yet.", "尚未到期。"],
   next_in_progress: ["{who} is delivering it.", "{who} 正在投递。"],
   next_lease_over: [

@@ -116,9 +116,8 @@ void StoreFigures::recall() {
   } catch (const Json::exception&) {
     return;  // Another version has written the note.
   }
-  figures->backlog = store_->backlog();
+  count_backlog(*store_, *figures);
   figures->stats.oldest_pending = figures->backlog.oldest;
-  figures->by_channel = store_->backlog_by_channel();
   read_services(*store_, *figures);
   {
     const std::lock_guard lock(mutex_);
@@ -217,6 +216,8 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
         "Brokers discarded this many messages before a source read them. A loss of unknown size counts as one.", lost);
   count("waybill_backlog_events", Type::gauge, "This many events are pending, in progress or waiting for a retry.",
         figures->backlog.depth());
+  count("waybill_unwritten_events", Type::gauge,
+        "This many pending events are delivered but not yet written. They are not in the backlog.", figures->unwritten);
   const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};
   page.metric("waybill_backlog_age_seconds", Type::gauge,
               "The oldest event of the backlog has this age. It is 0 without a backlog.")

@@ -1,11 +1,13 @@
 #include "output/health_report.hpp"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "config/command_line.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "subscriptions/report.hpp"
+#include "waybill/detail/relay_list.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill::cli {
@@ -72,6 +74,8 @@ std::string advice_for(const Problem& problem, const Session& session) {
       return "start `waybill relay`, unless one runs on a schedule or with profile=device";
     case Problem::Kind::relay_lost:
       return "see its log, and start it again";
+    case Problem::Kind::relay_conflict:
+      return kCureForConflict;
     case Problem::Kind::source_failing:
       return "check the broker and the source's URL; the source keeps trying";
     case Problem::Kind::source_lagging:
@@ -81,8 +85,12 @@ std::string advice_for(const Problem& problem, const Session& session) {
   }
 }
 
-std::uint64_t backlog_of(const Stats& stats) {
-  return stats.of(Status::pending) + stats.of(Status::in_progress) + stats.of(Status::failed) - stats.dead;
+std::uint64_t backlog_of(const StoreCounts& counts) {
+  const Stats& stats = counts.stats;
+  const std::uint64_t rows =
+      stats.of(Status::pending) + stats.of(Status::in_progress) + stats.of(Status::failed) - stats.dead;
+  // Delivery records do not tell which of their events pass a filter.
+  return counts.unwritten == 0 ? rows : std::min(rows, counts.backlog.depth());
 }
 
 ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, const std::vector<SourceLosses>& losses) {
@@ -90,7 +98,8 @@ ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, co
   ordered_json object;
   for (const Status status : kAllStatuses) object["by_status"][std::string{to_string(status)}] = stats.of(status);
   object["dead"] = stats.dead;
-  object["backlog"] = backlog_of(stats);
+  if (counts.unwritten > 0) object["unwritten"] = counts.unwritten;
+  object["backlog"] = backlog_of(counts);
   object["oldest_pending_age_s"] =
       stats.oldest_pending ? ordered_json(age_of(*stats.oldest_pending, counts.time) / std::chrono::seconds{1})
                            : ordered_json();

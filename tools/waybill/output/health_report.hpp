@@ -16,7 +16,7 @@ class Session;
 [[nodiscard]] std::string advice_for(const Problem& problem, const Session& session);
 
 /// Counts the backlog among the events that `stats` describes, which may be a part of the store.
-[[nodiscard]] std::uint64_t backlog_of(const Stats& stats);
+[[nodiscard]] std::uint64_t backlog_of(const StoreCounts& counts);
 
 /// Returns the answer of `waybill stats --json` and of /api/v1/stats.
 [[nodiscard]] nlohmann::ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health,

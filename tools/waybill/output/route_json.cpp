@@ -28,6 +28,7 @@ ordered_json relay_json(const ListedRelay& relay, const RelayList& list) {
           {"state", relay.running ? "running" : "lost"},
           {"seen", format_time(relay.seen)},
           {"lease_s", std::chrono::duration<double>(relay.lease).count()},
+          {"write_once", relay.write_once},
           {"workers", relay.workers()},
           {"leases", list.leases_of(relay)}};
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "waybill/detail/wording.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -52,7 +53,8 @@ void DrainProgress::show(const StepResult& total, const Session& store) noexcept
     counting_.want();
     counting_.run_if_due([&] {
       if (!connection_) connection_ = store.open(OpenMode::read_only);
-      all_ = done + connection_->backlog().depth();
+      const std::uint64_t unwritten = count_unwritten(*connection_).events;
+      all_ = done + std::max(connection_->backlog().depth(), unwritten) - unwritten;
     });
   } catch (const StorageError&) {
     all_.reset();  // The workers tell what is wrong.

@@ -78,7 +78,7 @@ void warn_of_subscriptions(const Session& store, Duration lease) {
 }
 
 void warn_of_partitions(const Session& store, const RelayArguments& arguments) {
-  if (!arguments.service.partitions || arguments.drain) return;
+  if (!arguments.service.partitions || arguments.service.write_once || arguments.drain) return;
   const Url url = store.store_url();
   if (const std::string* profile = url.option("profile");
       profile != nullptr && !detail::find_choice(*profile, "device").empty())

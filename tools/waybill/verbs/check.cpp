@@ -20,7 +20,7 @@ constexpr const char* kCheckExamples =
     R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
 Zabbix and whatever else runs monitoring plug-ins. A destination that is down or paused is always named; one that is
 down changes the state by --down-warn and --down-crit. The deliveries of subscriptions count as events do.
-A missing or lost relay and a source that fails or lags are named, and do not change the state.
+A missing, lost or conflicting relay and a source that fails or lags are named, and do not change the state.
 What other programs have done to the table is named too: it is critical where events are held up or lost by it.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
@@ -232,7 +232,7 @@ int run(const CheckOptions& options, const Session& session) {
   measure_table(findings, options.table, measures);
   using enum Problem::Kind;
   const Timestamp now = store->now();
-  for (const Problem::Kind kind : {down, paused, no_relay, relay_lost, source_failing, source_lagging})
+  for (const Problem::Kind kind : {down, paused, no_relay, relay_lost, relay_conflict, source_failing, source_lagging})
     measure_problems(problems, kind, kind == down ? options.down : Thresholds<Duration>{}, now, session, measures);
   State state = State::ok;
   for (const Measure& m : measures) state = std::max(state, m.state);

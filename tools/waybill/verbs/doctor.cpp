@@ -22,8 +22,9 @@ constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of find
 
 constexpr const char* kDoctorExamples =
     R"(Exit status, as that of check: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage).
-Warnings of a destination that is down or paused, of a lost relay and of a source count only with --strict. That no
-relay is seen is said at once, but is a warning only when the backlog is an hour old: a relay may run on a schedule.
+Warnings of a destination that is down or paused, of a lost or conflicting relay and of a source count only with
+--strict. That no relay is seen is said at once, but is a warning only when the backlog is an hour old: a relay may
+run on a schedule.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -46,6 +47,7 @@ Finding backlog_finding(const StoreCounts& counts) {
   std::string depth = counted(counts.backlog.depth(), "unfinished event");
   if (const std::uint64_t more = totals.backlog - counts.backlog.depth(); more > 0)
     depth += " and " + std::to_string(more) + " for subscriptions";
+  if (counts.unwritten > 0) depth += " (and " + std::to_string(counts.unwritten) + " delivered but not yet written)";
   if (!totals.oldest) return {Level::ok, "backlog", depth, {}};
   const Duration age = age_of(*totals.oldest, counts.time);
   const std::string seen = depth + ", the oldest from " + format_time(*totals.oldest);
@@ -113,7 +115,7 @@ class Examination {
     guarded({"destination"}, strict, [&] {
       const StoreHealth health = read_health(store, counts);
       add_problems(health.problems, "destination", {down, paused}, "none is noted as down or paused", strict);
-      add_problems(health.problems, "relays", {no_relay, relay_lost},
+      add_problems(health.problems, "relays", {no_relay, relay_lost, relay_conflict},
                    counted(health.relays, "relay") + " listed as running", strict);
       add_problems(health.problems, "source", {source_failing, source_lagging}, "", strict);
     });

@@ -107,7 +107,7 @@ std::string problem_of(server::StorePool& stores, const server::Traffic& traffic
 /// A backlog grows most while no relay is there to write it into the history.
 void note_backlog(IEventRepository& store, const server::Figures& figures) {
   add_to_history(store, figures.time,
-                 backlog_samples(figures.routes, count_by_route(figures.by_channel, filter_of(figures.routes))));
+                 backlog_samples(figures.routes, backlog_by_route(figures, filter_of(figures.routes))));
 }
 
 int check(const ServeArguments& arguments, const Session& session) {

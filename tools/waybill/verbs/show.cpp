@@ -16,6 +16,7 @@
 #include "waybill/lifecycle.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/wait.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -106,9 +107,13 @@ std::string route_remark(const Event& event, bool waits, IEventQueries& store, c
 
 /// Says what is true of the event as a whole, which its route alone does not tell.
 std::string outlook(const Event& event, IEventRepository& store, const Session& session) {
-  bool waits = event.publish_status == Status::pending || (event.publish_status == Status::failed && !is_dead(event));
+  const std::optional<Timestamp> recorded = recorded_delivery(store, event);
+  bool waits = !recorded &&
+               (event.publish_status == Status::pending || (event.publish_status == Status::failed && !is_dead(event)));
   const std::string route =
-      whereabouts(event, store.now(), session) + route_remark(event, waits, store, session.transports);
+      recorded ? "delivered at " + format_time(*recorded) +
+                     "; its row is not written yet, and says pending until a relay writes it"
+               : whereabouts(event, store.now(), session) + route_remark(event, waits, store, session.transports);
   std::string missing;
   if constexpr (kWithSubscriptions) {
     for (const Delivery& one : deliveries_of_event(store, event).deliveries) {
@@ -119,8 +124,8 @@ std::string outlook(const Event& event, IEventRepository& store, const Session& 
     }
   }
   std::string text = printable_line(route);
-  if (!missing.empty() && event.publish_status == Status::succeeded)
-    text = "not delivered to " + missing + "\nfor its route, it has " + text;
+  if (!missing.empty() && (recorded || event.publish_status == Status::succeeded))
+    text = "not delivered to " + missing + "\nfor its route, it " + (recorded ? "was " : "has ") + text;
   return waits && !is_relay_listed(store) ? text + "; " + kNoRelayListed : text;
 }
 
@@ -169,6 +174,8 @@ int run(const ShowOptions& options, const Session& session) {
   }
   if (session.common.json) {
     std::string line = to_json(*event);
+    if (const std::optional<Timestamp> recorded = recorded_delivery(*repository, *event))
+      line.insert(line.size() - 1, R"(,"recorded_delivery":")" + format_time(*recorded) + '"');
     if constexpr (kWithSubscriptions) add_deliveries(*repository, *event, line);
     print_json_line(line);
     return kDone;

@@ -28,6 +28,9 @@ that relay noted them last: within a second of a change. While a destination sta
 Subscriptions, where there are any, are of the whole store too. A destination is "up" only while a relay is seen. The
 last lines say what else is stuck, and what to do about it.
 
+Unwritten are pending events of the whole store that `relay --write-once` has delivered, and whose rows a relay will
+write. They are not in the backlog.
+
 With --daily: events by the day they were created (UTC), as of the last `waybill rollup`, archived and purged ones
 included; --since and --until stand for whole days, the last one excluded unless it has begun.
 
@@ -91,7 +94,8 @@ void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unrout
     if (status == Status::failed && stats.dead > 0) remark = std::to_string(stats.dead) + " of them dead";
     row(to_string(status), stats.of(status), remark);
   }
-  row("backlog", backlog_of(stats));
+  if (counts.unwritten > 0) row("unwritten", counts.unwritten, "of the pending: delivered, but not yet written");
+  row("backlog", backlog_of(counts));
   if (unroutable)
     row("unroutable", *unroutable, *unroutable > 0 ? "no route takes them" : "");
   else

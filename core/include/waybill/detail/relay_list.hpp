@@ -31,7 +31,7 @@ struct ListedRelay {
   std::vector<ListedRoute> routes{};
   std::vector<ListedSource> sources{};
   bool serves_subscriptions{true};  ///< It is false for a HandlerRelay, and in a build without subscriptions.
-  bool write_once{false};
+  bool write_once{false};           ///< It delivers new events without claiming them.
   std::uint64_t id{0};
   std::string host{};
   std::uint64_t pid{0};
@@ -65,5 +65,10 @@ struct RelayList {
 
 [[nodiscard]] std::vector<ListedRelay> listed_relays(IEventRepository& store);
 [[nodiscard]] RelayList read_relay_list(IEventRepository& store);
+/// Returns why the two relays may both deliver an event when they run side by side, or an empty text if they can't.
+[[nodiscard]] std::string conflict_between(const ListedRelay& one, const ListedRelay& other);
+/// Says what to do about such a conflict.
+inline constexpr const char* kCureForConflict =
+    "give all relays of the same events --write-once and the same route patterns in the same order, or none the flag";
 
 }  // namespace waybill

@@ -128,8 +128,8 @@ double drain_store(Context& context, const LoopbackServer* nginx, std::size_t ev
   const auto repository = context.store.open(file);
   for (std::size_t done = 0; done < events; done += kRelayBatch)
     static_cast<void>(repository->append(context.samples.many(kRelayBatch)));
-  const double rate =
-      nginx != nullptr ? drain(context, file, transport_to(*nginx, HttpMode::binary)) : drain_to_nobody(context, file);
+  const double rate = nginx != nullptr ? drain(context.store, file, transport_to(*nginx, HttpMode::binary))
+                                       : drain_to_nobody(context, file);
   context.store.remove(file);
   return rate;
 }

@@ -14,6 +14,7 @@ void measure_cycle_100(Context& context);
 void measure_cycle_1000(Context& context);
 void measure_bytes(Context& context);
 void measure_group_commit(Context& context);
+void measure_drain(Context& context);
 void measure_routes(Context& context);
 void measure_http(Context& context);
 void measure_subscriptions(Context& context);
@@ -45,6 +46,9 @@ void measure_zmq_latency(Context& context);
 
 // Parts that several measures share:
 
+/// Waits until the MySQL server has done what earlier work has left, and returns all its CPU seconds so far. Returns
+/// nullopt if its process is not on this machine or can't be read.
+[[nodiscard]] std::optional<double> server_cpu_at_rest(Context& context, const std::filesystem::path& file);
 /// Measures the restart of an ordered relay that has passed many blocked events and delivered all the others.
 void measure_restart(Context& context, const std::string& name, const std::filesystem::path& file);
 /// Returns the events per second of `producers` threads that append one event at a time through one Appender.

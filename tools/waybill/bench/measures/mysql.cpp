@@ -1,7 +1,11 @@
 // Measures for a MySQL server: several relays at once, claims beside a long history, and deadlocks.
 
+#include <unistd.h>
+
+#include <array>
 #include <atomic>
 #include <chrono>
+#include <cstdlib>
 #include <future>
 #include <thread>
 
@@ -197,6 +201,20 @@ std::future<std::string> repeat_until(const std::atomic<bool>& end, std::functio
 }
 
 }  // namespace
+
+std::optional<double> server_cpu_at_rest(Context& context, const std::filesystem::path& file) {
+  MysqlClient client(context.store.mysql().url_of(file));
+  const MysqlClient::Row server = client.query("SELECT @@hostname, @@pid_file").front();
+  std::array<char, 256> host{};
+  if (::gethostname(host.data(), host.size() - 1) != 0 || server[0] != host.data()) return std::nullopt;
+  // The number in the file may be that of another process here, if the server runs in a container.
+  const auto pid = static_cast<pid_t>(std::strtol(first_line(server[1]).c_str(), nullptr, 10));
+  const std::string name = first_line("/proc/" + std::to_string(pid) + "/comm");
+  if (!name.starts_with("mysqld") && !name.starts_with("mariadbd")) return std::nullopt;
+  let_the_server_rest(std::move(client));
+  const double seconds = cpu_seconds(pid);
+  return seconds > 0 ? std::optional{seconds} : std::nullopt;
+}
 
 void measure_mysql_relays(Context& context) {
   const std::uint64_t backlog = context.options.quick ? 10'000 : 40'000;

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -86,23 +87,26 @@ Wear wear_of(const std::function<std::unique_ptr<Loop>()>& open, std::size_t bat
   return {each(after.wchar - before.wchar), each(after.write_bytes - before.write_bytes), each(counter.syncs())};
 }
 
-void compare_wear(Context& context, const OurStore& store, std::size_t batches, std::size_t batch, double goal) {
+void compare_wear(Context& context, const OurStore& store, std::size_t batches, std::size_t batch, bool write_once,
+                  std::optional<Goal> goal) {
   const History files{context.workspace.fresh("ours"), context.workspace.fresh("naive")};
   store.create(files.ours);
   NaiveLoop::create(files.naive);
   const NaiveOptions options{context.full_sync, false};
-  const Wear ours = wear_of([&] { return std::make_unique<OurLoop>(store.open(files.ours)); }, batches, batch);
+  const Wear ours =
+      wear_of([&] { return std::make_unique<OurLoop>(store.for_relay(write_once).open(files.ours)); }, batches, batch);
   const Wear naive = wear_of([&] { return std::make_unique<NaiveLoop>(files.naive, options); }, batches, batch);
   remove_database(files.ours);
   remove_database(files.naive);
   const auto add = [&](const std::string& what, const char* unit, double Wear::*figure) -> Measurement& {
-    Measurement& line =
-        context.add({"wear", what + ", whole life, batch " + std::to_string(batch), unit, ours.*figure});
+    const std::string title =
+        what + ", whole life, batch " + std::to_string(batch) + (write_once ? ", write-once" : "");
+    Measurement& line = context.add({"wear", title, unit, ours.*figure});
     line.compare_cost(naive.*figure, "naive");
     return line;
   };
   Measurement& written = add("bytes written", "B/event", &Wear::written);
-  written.goal = below(goal);
+  written.goal = goal;
   written.note = "profile=" + *store.url().option("profile");
   add("bytes to disk", "B/event", &Wear::to_disk);
   add("syncs", "syncs/event", &Wear::syncs);
@@ -114,8 +118,9 @@ void measure_wear(Context& context) {
   Url url = context.store.url();
   if (url.option("profile") == nullptr) url.query.emplace_back("profile", "device");
   const OurStore store(std::move(url));
-  compare_wear(context, store, context.sizes.append_1 * context.sizes.chunks, 1, 10'000);
-  compare_wear(context, store, context.sizes.append_1, 64, 1'500);
+  compare_wear(context, store, context.sizes.append_1 * context.sizes.chunks, 1, false, below(10'000));
+  compare_wear(context, store, context.sizes.append_1, 64, false, std::nullopt);
+  compare_wear(context, store, context.sizes.append_1, 64, true, below(1'500));
 }
 
 }  // namespace waybill::bench

@@ -33,11 +33,11 @@ struct FanOutState {
 struct Place {
   explicit Place(Context& context) : pub(context.workspace.fresh("pub")), replay(context.workspace.fresh("replay")) {}
 
-  [[nodiscard]] std::unique_ptr<ITransport> publish(const Context& context, const std::filesystem::path& file) const {
+  [[nodiscard]] std::unique_ptr<ITransport> publish(const OurStore& store, const std::filesystem::path& file) const {
     ZmqPubOptions options;
     options.endpoint = "ipc://" + pub.string();
     options.replay = "ipc://" + replay.string();
-    options.open_store = [store = context.store, file] { return store.open(file); };
+    options.open_store = [store, file] { return store.open(file); };
     return make_zmq_pub_transport(std::move(options));
   }
   /// Counts events until the process is killed, and records the arrival of those numbered from kFirstSample.
@@ -77,14 +77,15 @@ double rate_of_the_store(Context& context, const std::filesystem::path& full) {
 
 /// Returns the events per second, and adds to `replayed` the events that subscribers missed in the live stream.
 double drain_to_subscribers(Context& context, const std::filesystem::path& full, std::size_t subscribers,
-                            std::uint64_t events, std::uint64_t& replayed) {
+                            bool write_once, std::uint64_t events, std::uint64_t& replayed) {
+  const OurStore store = context.store.for_relay(write_once);
   const std::filesystem::path file = copy_of(context, full);
   const Place place(context);
   Shared<FanOutState> shared;
   std::vector<std::unique_ptr<Child>> children;  // They must be forked before there is a ZeroMQ context.
   for (std::size_t number = 0; number < subscribers; ++number)
     children.push_back(std::make_unique<Child>([&, number] { place.subscribe(*shared, number, false); }));
-  auto transport = place.publish(context, file);
+  auto transport = place.publish(store, file);
   for (std::size_t number = 0; number < subscribers; ++number)
     children[number]->wait_until([&] { return shared->ready[number].load(); }, kChildTimeout, "a subscriber was there");
   // The relay destroys its transport, but this one must stay open until the subscribers have everything.
@@ -95,7 +96,7 @@ double drain_to_subscribers(Context& context, const std::filesystem::path& full,
       return inner.deliver(batch, budget);
     }
   };
-  const double rate = drain(context, file, std::make_unique<Kept>(*transport));
+  const double rate = drain(store, file, std::make_unique<Kept>(*transport));
   for (std::size_t number = 0; number < subscribers; ++number) {
     children[number]->wait_until([&] { return shared->received[number] >= events; }, kChildTimeout,
                                  "it had every event");
@@ -108,18 +109,25 @@ double drain_to_subscribers(Context& context, const std::filesystem::path& full,
 void compare_drains(Context& context, const std::filesystem::path& full, std::size_t subscribers,
                     std::uint64_t events) {
   std::vector<double> ours;
+  std::vector<double> once;
   std::vector<double> nobody;
   std::uint64_t replayed = 0;
+  std::uint64_t replayed_once = 0;
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("ZeroMQ: " + std::to_string(subscribers) + " subscribers, round " + std::to_string(round + 1));
     nobody.push_back(rate_of_the_store(context, full));
-    ours.push_back(drain_to_subscribers(context, full, subscribers, events, replayed));
+    ours.push_back(drain_to_subscribers(context, full, subscribers, false, events, replayed));
+    once.push_back(drain_to_subscribers(context, full, subscribers, true, events, replayed_once));
   }
   const std::string title = "relay --overlap to zmq+pub, " + std::to_string(subscribers) +
                             (subscribers == 1 ? " subscriber" : " subscribers");
-  context.add(
-      compare_rates("zmq", title, ours, nobody, "a relay to a transport that takes everything", at_least(0.9),
-                    std::to_string(100 * replayed / (events * subscribers * context.rounds)) + " % came by replay"));
+  const auto share = [&](std::uint64_t count) {
+    return std::to_string(100 * count / (events * subscribers * context.rounds)) + " % came by replay";
+  };
+  context.add(compare_rates("zmq", title, ours, nobody, "a relay to a transport that takes everything", at_least(0.9),
+                            share(replayed)));
+  context.add(compare_rates("zmq", "the same with --write-once", once, ours, "without the flag", at_least(1.5),
+                            "against the line above; " + share(replayed_once)));
 }
 
 double replay_rate(Context& context, const std::filesystem::path& full, std::uint64_t events) {
@@ -128,7 +136,7 @@ double replay_rate(Context& context, const std::filesystem::path& full, std::uin
   const Place place(context);
   Shared<FanOutState> shared;
   const Child child([&] { place.subscribe(*shared, 0, true); });
-  const auto transport = place.publish(context, file);
+  const auto transport = place.publish(context.store, file);
   child.wait_until([&] { return shared->received[0] > 0; }, kChildTimeout, "the replay had begun");
   const std::uint64_t first = shared->received[0];
   const auto start = steady_clock::now();
@@ -146,7 +154,7 @@ void run_relay(const Context& context, const Place& place, const std::filesystem
   RelayRunner runner([&] { return context.store.open(file); },
                      [&](std::size_t) {
                        std::vector<Route> routes;
-                       routes.push_back(route_to(place.publish(context, file)));
+                       routes.push_back(route_to(place.publish(context.store, file)));
                        return routes;
                      },
                      options, telemetry);

@@ -25,7 +25,8 @@ function wholeState(event) {
 
 /** Says what happens next, and that nothing may happen without a relay. */
 function outlook(event) {
-  const states = [stateOf(event), ...(event.deliveries ?? []).map(({ state }) => state)];
+  const states = (event.deliveries ?? []).map(({ state }) => state);
+  if (!event.recorded_delivery) states.push(stateOf(event));
   const isStuck = !event.relay_listed && states.some((state) => kWaits.includes(state));
   return nextStep(event) + (isStuck ? ` ${t("no_relay_listed")}` : "");
 }
@@ -35,6 +36,7 @@ function nextStep(event) {
   const missing = (event.deliveries ?? []).filter((one) => one.state !== "delivered");
   if (state === "succeeded" && missing.length > 0)
     return t("next_undelivered", { names: missing.map((one) => `${one.subscription} (${t(one.state)})`).join(", ") });
+  if (event.recorded_delivery) return t("next_unwritten", { time: zoned(event.recorded_delivery) });
   const past = (time) => time === null || Date.parse(time) <= serverTime();
   const n = event.retry_count;
   if (state === "in_progress")
@@ -54,7 +56,7 @@ function steps(event) {
   const add = (name, time, applies = true) => time && applies && known.push({ name: t(name), time });
   // The last attempt may be among those above: they have the time of their end.
   add("was_tried", event.last_publish_time, !event.attempts.some((one) => one.time >= event.last_publish_time));
-  add(event.deliveries ? "route_done" : "was_delivered", event.published_time);
+  add(event.deliveries ? "route_done" : "was_delivered", event.published_time ?? event.recorded_delivery);
   add("was_cancelled", event.update_time, state === "cancelled");
   add("lease_ends", event.lock_until, state === "in_progress");
   add("next_try", event.next_retry_time, state === "failed" || state === "pending");

@@ -97,7 +97,8 @@ function setFigures(figures, stats, trend) {
   const isStuck = stats.problems?.some(({ kind }) => ["no_relay", "down", "paused"].includes(kind));
   const remark = old > kOldCount ? t("as_of", { time: clockTime(stats.counted_at) }) : trend.text(isStuck);
   const waiting = waitingDeliveries(stats);
-  const parts = [waiting > 0 && amount(stats.backlog, waiting), remark];
+  const unwritten = stats.unwritten && t("unwritten", { n: stats.unwritten });
+  const parts = [waiting > 0 && amount(stats.backlog, waiting), remark, unwritten];
   figures.backlog.set(count(stats.backlog + waiting), parts.filter(Boolean).join("; "));
   const ages = [stats.oldest_pending_age_s, ...(stats.subscriptions ?? []).map((one) => one.figures.oldest_age_s)];
   const age = Math.max(...ages.map((one) => one ?? -1));

@@ -10,7 +10,7 @@ import { count, t } from "./texts.js";
 
 /**
  * @typedef {{owner: string, version: string, state: string, started: string, seen: string, lease_s: number,
- *   workers: number, leases: number, routes: {pattern: string}[], sources: Source[]}} Relay
+ *   workers: number, leases: number, write_once: boolean, routes: {pattern: string}[], sources: Source[]}} Relay
  * @typedef {{source: string, trouble: string, lag: ?number, behind_since: ?string}} Source
  * @typedef {{owner: string, events: number, expired: number, since: ?string, until: ?string}} Lease
  */
@@ -18,7 +18,7 @@ import { count, t } from "./texts.js";
 /** @type {[string, string, (relay: Relay) => unknown][]} */
 const kRelayColumns = [
   ["relay", "code wrap", (one) => one.owner],
-  ["status", "", (one) => badge(one.state)],
+  ["status", "", (one) => [badge(one.state), one.write_once && h("div", { class: "faint" }, "write-once")]],
   [
     "release",
     "",

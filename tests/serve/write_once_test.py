@@ -1,0 +1,149 @@
+"""What operators see of `relay --write-once`: relays that conflict, and events whose rows are not written yet."""
+
+import contextlib
+import json
+import os
+import sqlite3
+import unittest
+
+from server import WAYBILL, stop
+from world import World, event, eventually
+
+LONG_AGO = "2020-01-01T00:00:00Z"
+SENT = 1_600_000_000_000_000  # microseconds
+
+
+def fingerprint(number):
+    """Returns it in base 36, as a delivery record holds it."""
+    state = 0xCBF29CE484222325
+    for byte in number.encode():
+        state = (state ^ byte) * 0x100000001B3 % 2**64
+    value, text = (state ^ state >> 32) % 2**32, ""
+    while value:
+        value, digit = divmod(value, 36)
+        text = "0123456789abcdefghijklmnopqrstuvwxyz"[digit] + text
+    return text
+
+
+class WriteOnceTest(unittest.TestCase):
+    def setUp(self):
+        self.world = World()
+        self.addCleanup(self.world.close)
+
+    def say(self, *words, **more):
+        return self.world.waybill(*words, **more).stdout
+
+    def problems(self):
+        return [(one["kind"], one["name"]) for one in self.world.stats().get("problems", [])]
+
+
+class Relays(WriteOnceTest):
+    def start(self, owner, patterns, *words, **environment):
+        routes = [word for pattern in patterns.split() for word in ("--to", f"{pattern}=exec:true")]
+        with (self.world.folder / owner).open("w") as log:
+            relay = self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db", "--owner", owner, *routes, *words,
+                                     stderr=log, env={**os.environ, **environment})
+        eventually(lambda: owner in self.modes())
+        return relay
+
+    def modes(self):
+        return {one["owner"]: one["write_once"] for one in self.world.lines("who")[0]["relays"]}
+
+    def warnings(self, owner):
+        return [line for line in (self.world.folder / owner).read_text().splitlines() if "events twice" in line]
+
+    def test_the_mode_is_set_in_each_way_and_relays_that_share_or_never_meet_are_no_problem(self):
+        (self.world.folder / "a.toml").write_text("[relay]\nwrite-once = true\n")
+        relays = {"flag": self.start("flag", "order.* 订单?", "--write-once"),
+                  "file": self.start("file", "order.* 订单?", "--config", "a.toml"),
+                  "variable": self.start("variable", "MQ:bill.*", WAYBILL_WRITE_ONCE="true"),
+                  "usual": self.start("usual", "HTTP:bill.* order 订单?? 计*")}
+        self.assertEqual(self.modes(), {"flag": True, "file": True, "variable": True, "usual": False})
+        self.assertEqual(self.say("who").count("running, write-once"), 3)
+        self.assertEqual(self.problems(), [])
+        for owner, relay in relays.items():
+            stop(relay)
+            self.assertEqual(self.warnings(owner), [])
+
+    def test_both_relays_warn_once_and_every_view_names_the_conflict(self):
+        usual = self.start("usual", "*.paid")
+        once = self.start("once", "order.*", "--write-once")
+        eventually(lambda: self.warnings("once"))
+        self.world.put([event(1, topic="bill.paid")])  # An idle relay on SQLite does not read the list.
+        eventually(lambda: self.warnings("usual"))
+        self.assertEqual(self.problems(), [("relay_conflict", "usual, once")])
+        told = "may deliver events twice: only once has --write-once"
+        self.assertIn(told, self.say("check"))
+        self.assertIn(told, self.say("doctor"))
+        self.assertIn(told, self.say("doctor", "--strict", status=1))
+        stop(usual)
+        self.assertEqual(self.problems(), [])
+        self.start("other", "order.p?id", "--write-once")
+        self.assertIn("their route patterns differ and overlap", self.say("stats"))
+        stop(once)
+        for owner in ("usual", "once"):
+            self.assertEqual(sum(told in line for line in self.warnings(owner)), 1)
+
+
+class Unwritten(WriteOnceTest):
+    def record(self, first_id, numbers):
+        """Leaves a delivery record, as a relay does that is stopped in a burst."""
+        value = f"1 {SENT} {first_id}:" + " ".join(fingerprint(event(n)["event_no"]) for n in numbers)
+        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as database, database:
+            database.execute("INSERT INTO waybill_note (name, value) VALUES (?, ?)",
+                             (f"delivered {SENT}.{first_id} {len(numbers)}", value))
+
+    def setUp(self):
+        super().setUp()
+        self.say("relay", "--drain", "--to", "stdout:")
+        self.world.put([event(n, create_time=LONG_AGO) for n in range(1, 6)])
+
+    def figures(self):
+        stats = self.world.stats()
+        return stats["by_status"]["pending"], stats.get("unwritten"), stats["backlog"], stats["routes"][0]["backlog"]
+
+    def test_what_a_stopped_relay_has_left_is_no_backlog(self):
+        self.assertEqual(self.figures(), (5, None, 5, 5))
+        self.assertNotIn("unwritten", self.say("stats"))
+        self.record(1, [1, 2])
+        self.record(3, [3, 4, 5])
+        self.assertEqual((self.figures(), self.problems()), ((5, 5, 0, 0), []))
+        self.assertIsNone(self.world.stats()["oldest_pending_age_s"])
+        self.assertRegex(self.say("stats"), r"unwritten +5 ")
+        self.assertIn("backlog 0, oldest 0s", self.say("check", "--backlog-warn", "1"))
+        self.assertIn("5 delivered but not yet written", self.say("doctor"))
+
+        self.world.put([event(6)])
+        self.assertEqual((self.figures(), self.problems()), ((6, 5, 1, 1), [("no_relay", "")]))
+        self.assertLess(self.world.stats()["oldest_pending_age_s"], 3600)
+        self.assertIn("WAYBILL OK - backlog 1,", self.say("check"))
+        self.assertEqual(len(self.say("relay", "--drain", "--to", "stdout:").splitlines()), 1)
+        self.assertEqual(self.figures(), (0, None, 0, 0))
+
+    def test_an_old_event_before_the_records_is_still_stuck(self):
+        self.record(2, [2, 3, 4, 5])
+        self.world.put([event(6)])
+        self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))
+
+    def test_an_old_event_after_the_records_is_still_stuck(self):
+        self.record(1, [1, 2, 3, 4])
+        self.world.put([event(6)])
+        self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))
+
+    def test_show_the_api_and_the_metrics_say_so(self):
+        self.record(1, [1, 2])
+        written, waiting = event(2)["event_no"], event(3)["event_no"]
+        self.assertRegex(self.say("show", written), r"\ndelivered at 2020-09-13.*; its row is not written yet")
+        self.assertIn("pending: due now", self.say("show", waiting))
+        time = json.loads(self.say("show", written, "--json"))["recorded_delivery"]
+        self.world.serve()
+        self.assertEqual(self.world.get(f"events/{written}")["recorded_delivery"], time)
+        self.assertNotIn("recorded_delivery", self.world.get(f"events/{waiting}"))
+        self.assertEqual(self.world.get("stats")["unwritten"], 2)
+        metrics = self.world.ask("GET", "/metrics").text
+        for line in ("waybill_unwritten_events 2", "waybill_backlog_events 3"):
+            self.assertIn(f"\n{line}\n", metrics)
+
+
+if __name__ == "__main__":
+    unittest.main()
