@@ -79,24 +79,28 @@ export async function writeOnce(context) {
   const store = "sqlite:once.db";
   const waybill = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store], {}, input);
   waybill(["init"]);
-  for (const [owner, ...flags] of [["usual"], ["once", "--write-once"]]) {
+  const relays = [["usual"], ["once", "--write-once"]].map(([owner, ...flags]) => {
     const words = ["relay", "--store", store, "--owner", owner, "--to", "other=exec:true", ...flags];
     const child = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: "ignore" });
     context.after(() => child.kill("SIGKILL"));
-  }
+    return child;
+  });
   const server = new Server(store);
   await server.start();
   context.after(() => server.stop());
   const page = await open("", { server });
   await see(page, ".problems li", /The relays .*once.* may deliver events twice/);
+  await picture(page, "conflict");
+  await page.getByRole("link", { name: "Relays", exact: true }).click();
+  await see(page, ".relays tr", /once.*write-once/);
+  await Promise.all(relays.map((relay) => relay.kill() && once(relay, "exit"))); // They would write the row.
 
+  await page.evaluate(() => (location.hash = "#/"));
   const record = "INSERT INTO waybill_note (name, value) VALUES ('delivered 1.1 1', '1 1600000000000000 1gk7ld0')";
   waybill(["put"], [1, 2].map((number) => JSON.stringify(event(number)) + "\n").join(""));
   run("sqlite3", ["-cmd", ".timeout 20000", "once.db", record]);
   await see(page, ".figure", /Backlog1.*1 delivered, not yet written/);
-  await picture(page, "write-once");
-  await page.getByRole("link", { name: "Relays", exact: true }).click();
-  await see(page, ".relays tr", /once.*write-once/);
+  await picture(page, "unwritten");
   await page.evaluate(() => (location.hash = "#/event/E1"));
   await see(page, ".outlook", /It was delivered at 2020.*its row is not written yet/);
   await picture(page, "unwritten-event");

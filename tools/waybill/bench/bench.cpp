@@ -27,7 +27,7 @@ namespace {
 struct Measure {
   MeasureInfo info;
   void (*run)(Context&);
-  enum class For { any, sqlite, sqlite_by_name, mysql, mysql_by_name } store{For::any};
+  enum class For { any, sql, sqlite, sqlite_by_name, mysql, mysql_by_name } store{For::any};
 };
 
 using For = Measure::For;
@@ -40,7 +40,7 @@ constexpr Measure kMeasures[] = {
     {{"cycle-1000", "append, claim and settle, 1000 at a time"}, measure_cycle_1000, For::any},
     {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes, For::any},
     {{"group-commit", "8 producers through one Appender"}, measure_group_commit, For::any},
-    {{"drain", "a relay with and without --write-once, and the server's CPU for each event"}, measure_drain, For::any},
+    {{"drain", "a relay with and without --write-once, and the server's CPU for each event"}, measure_drain, For::sql},
     {{"routes", "three routes beside one whose destination hangs"}, measure_routes, For::any},
     {{"subscriptions", "ten subscriptions beside one: deliveries and bytes"}, measure_subscriptions, For::any},
     {{"many-subscriptions", "a claim with 1,000 subscriptions beside one with 10"},
@@ -110,7 +110,13 @@ const Measure& measure_named(const std::string& name) {
 
 bool needs_sqlite(For wanted) { return wanted == For::sqlite || wanted == For::sqlite_by_name; }
 
+const char* schemes_of(For wanted) {
+  if (wanted == For::sql) return "sqlite: or mysql:";
+  return needs_sqlite(wanted) ? "sqlite:" : "mysql:";
+}
+
 bool fits(For wanted, const OurStore& store) {
+  if (wanted == For::sql) return store.is_sqlite() || store.is_mysql();
   if (needs_sqlite(wanted)) return store.is_sqlite();
   return wanted == For::any || store.is_mysql();
 }
@@ -119,7 +125,7 @@ std::vector<const Measure*> chosen(const BenchOptions& options, const OurStore& 
   std::vector<const Measure*> list;
   for (const std::string& name : options.only)
     if (const For wanted = measure_named(name).store; !fits(wanted, store))
-      throw ConfigError("measure '" + name + "' needs a " + (needs_sqlite(wanted) ? "sqlite:" : "mysql:") + " store");
+      throw ConfigError("measure '" + name + "' needs a " + schemes_of(wanted) + " store");
   for (const Measure& measure : kMeasures) {
     const bool named = std::find(options.only.begin(), options.only.end(), measure.info.name) != options.only.end();
     const bool by_itself =

@@ -68,19 +68,17 @@ void add_drain_round(Context& context, bool write_once, std::uint64_t events, Dr
     return std::nullopt;
   };
   const auto each = [events](double seconds) { return seconds * 1e6 / static_cast<double>(events); };
-  {
-    OurLoop producer(context.store.open(file));
-    for (std::uint64_t done = 0; done < events; done += 1000) {
-      check_interrupt();
-      producer.append(context.samples.many(1000));
-    }
-    const std::optional<double> server_before = server_cpu();
-    const double before = cpu_seconds();
-    rounds.rates.push_back(drain(context.store.for_relay(write_once), file, std::make_unique<NullTransport>()));
-    rounds.own_cpu.push_back(each(cpu_seconds() - before));
-    if (const std::optional<double> after = server_cpu(); after && server_before)
-      rounds.server_cpu.push_back(each(*after - *server_before));
+  std::uint64_t done = 0;
+  for (OurLoop producer(context.store.open(file)); done < events; done += 1000) {
+    check_interrupt();
+    producer.append(context.samples.many(1000));
   }
+  const std::optional<double> server_before = server_cpu();
+  const double before = cpu_seconds();
+  rounds.rates.push_back(drain(context.store.for_relay(write_once), file, std::make_unique<NullTransport>()));
+  rounds.own_cpu.push_back(each(cpu_seconds() - before));
+  if (const std::optional<double> after = server_cpu(); after && server_before)
+    rounds.server_cpu.push_back(each(*after - *server_before));
   context.store.remove(file);
 }
 

@@ -115,9 +115,9 @@ std::unique_ptr<IEventRepository> OurStore::open(const std::filesystem::path& fi
   return write_once_ ? write_once_->wrap(std::move(store)) : std::move(store);
 }
 
-OurStore OurStore::for_relay(bool write_once) const {
+OurStore OurStore::for_relay(bool write_once, bool purge) const {
   OurStore copy = *this;
-  if (write_once) copy.write_once_.emplace(WriteOnceOptions{.group = "bench"});
+  if (write_once) copy.write_once_.emplace(WriteOnceOptions{.group = "bench", .purge = purge});
   return copy;
 }
 

@@ -58,7 +58,8 @@ class OurStore {
   void remove(const std::filesystem::path& file) const noexcept;
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const std::filesystem::path& file) const;
   /// Returns a copy for one relay on one file, whose connections write each row once if `write_once` is set.
-  [[nodiscard]] OurStore for_relay(bool write_once) const;
+  /// For `purge` see WriteOnceOptions.
+  [[nodiscard]] OurStore for_relay(bool write_once, bool purge = false) const;
   [[nodiscard]] const Url& url() const noexcept { return url_; }
   /// Call it only if is_mysql().
   [[nodiscard]] MysqlDatabases& mysql() const noexcept { return *mysql_; }

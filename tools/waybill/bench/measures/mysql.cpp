@@ -209,8 +209,8 @@ std::optional<double> server_cpu_at_rest(Context& context, const std::filesystem
   if (::gethostname(host.data(), host.size() - 1) != 0 || server[0] != host.data()) return std::nullopt;
   // The number in the file may be that of another process here, if the server runs in a container.
   const auto pid = static_cast<pid_t>(std::strtol(first_line(server[1]).c_str(), nullptr, 10));
-  const std::string name = first_line("/proc/" + std::to_string(pid) + "/comm");
-  if (!name.starts_with("mysqld") && !name.starts_with("mariadbd")) return std::nullopt;
+  const std::string command = first_line("/proc/" + std::to_string(pid) + "/cmdline");
+  if (command.find("mysqld") == std::string::npos && command.find("mariadbd") == std::string::npos) return std::nullopt;
   let_the_server_rest(std::move(client));
   const double seconds = cpu_seconds(pid);
   return seconds > 0 ? std::optional{seconds} : std::nullopt;

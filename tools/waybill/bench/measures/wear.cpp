@@ -87,20 +87,18 @@ Wear wear_of(const std::function<std::unique_ptr<Loop>()>& open, std::size_t bat
   return {each(after.wchar - before.wchar), each(after.write_bytes - before.write_bytes), each(counter.syncs())};
 }
 
-void compare_wear(Context& context, const OurStore& store, std::size_t batches, std::size_t batch, bool write_once,
-                  std::optional<Goal> goal) {
+void compare_wear(Context& context, const OurStore& store, std::size_t batches, std::size_t batch,
+                  std::optional<Goal> goal, const std::string& mode = {}) {
   const History files{context.workspace.fresh("ours"), context.workspace.fresh("naive")};
   store.create(files.ours);
   NaiveLoop::create(files.naive);
   const NaiveOptions options{context.full_sync, false};
-  const Wear ours =
-      wear_of([&] { return std::make_unique<OurLoop>(store.for_relay(write_once).open(files.ours)); }, batches, batch);
+  const Wear ours = wear_of([&] { return std::make_unique<OurLoop>(store.open(files.ours)); }, batches, batch);
   const Wear naive = wear_of([&] { return std::make_unique<NaiveLoop>(files.naive, options); }, batches, batch);
   remove_database(files.ours);
   remove_database(files.naive);
   const auto add = [&](const std::string& what, const char* unit, double Wear::*figure) -> Measurement& {
-    const std::string title =
-        what + ", whole life, batch " + std::to_string(batch) + (write_once ? ", write-once" : "");
+    const std::string title = what + ", whole life, batch " + std::to_string(batch) + mode;
     Measurement& line = context.add({"wear", title, unit, ours.*figure});
     line.compare_cost(naive.*figure, "naive");
     return line;
@@ -118,9 +116,10 @@ void measure_wear(Context& context) {
   Url url = context.store.url();
   if (url.option("profile") == nullptr) url.query.emplace_back("profile", "device");
   const OurStore store(std::move(url));
-  compare_wear(context, store, context.sizes.append_1 * context.sizes.chunks, 1, false, below(10'000));
-  compare_wear(context, store, context.sizes.append_1, 64, false, std::nullopt);
-  compare_wear(context, store, context.sizes.append_1, 64, true, below(1'500));
+  compare_wear(context, store, context.sizes.append_1 * context.sizes.chunks, 1, below(10'000));
+  compare_wear(context, store, context.sizes.append_1, 64, std::nullopt);
+  compare_wear(context, store.for_relay(true), context.sizes.append_1, 64, below(1'500), ", write-once");
+  compare_wear(context, store.for_relay(true, true), context.sizes.append_1, 64, below(1'500), ", write-once, purged");
 }
 
 }  // namespace waybill::bench
