@@ -12,6 +12,7 @@ target_link_libraries(waybill_backends_helper PRIVATE waybill::backends SQLiteCp
 
 waybill_test(backends LIBS waybill::backends waybill::sql SQLiteCpp SOURCES
   access_test.cpp
+  batch_insert_test.cpp
   bounded_test.cpp
   checkpoint_test.cpp
   column_types_test.cpp

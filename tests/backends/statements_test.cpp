@@ -153,6 +153,8 @@ std::set<std::string> texts_of_a_tour() {
   (void)file.open();
   StoreFile subscribed;
   subscribe_in_every_way(*subscribed.create(), *subscribed.clock);
+  StoreFile batched;
+  append_many(*batched.create(), "M", 16);
   fill_a_buffer();
   mend_a_unit();
   (void)fail_often(10);

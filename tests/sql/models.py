@@ -327,6 +327,9 @@ case("room_to_deliver", room, sqlite=[],
 
 case("has_table", lambda w: [1], sqlite=["sample"])
 case("has_table", lambda w: [0], sqlite=["partial"])
+TRIGGER = "CREATE TRIGGER told AFTER INSERT ON Sample BEGIN SELECT 1; END"
+case("has_trigger", lambda w: [1], sqlite=["sample"], after=TRIGGER)
+case("has_trigger", lambda w: [0], sqlite=["biz_outbox_event"], after=TRIGGER)
 case("has_index", lambda w: [1], sqlite=["partial"])
 case("has_index", lambda w: [0], sqlite=["sample"])
 case("table_columns", lambda w: ["a", "b"], ["sample"])

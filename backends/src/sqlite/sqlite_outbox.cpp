@@ -52,7 +52,7 @@ std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events)
   require_valid(events, options.limits);
   const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full};
   backends::Batch batch{events};
-  return sqlite::insert_events(impl_->statements, batch, bounds, options.clock->now());
+  return sqlite::insert_events(impl_->statements, batch, bounds, options.clock->now(), sqlite::ConnectionOwner::caller);
 }
 
 void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {

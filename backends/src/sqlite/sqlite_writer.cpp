@@ -1,5 +1,8 @@
 #include "sqlite/sqlite_writer.hpp"
 
+#include <array>
+#include <utility>
+
 #include "common/event_row.hpp"
 #include "common/requests.hpp"
 #include "sqlite/sqlite_types.hpp"
@@ -26,16 +29,74 @@ std::optional<AppendResult> compare(Statements& statements, std::string_view fin
   return stored ? std::optional(backends::repetition_of(*stored, event)) : std::nullopt;
 }
 
-AppendResult insert(Statements& statements, const NewEvent& event, Timestamp now) {
-  Statement& row = statements.get(texts::append);
-  row.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type);
-  row.add(event.event_version, event.event_source, event.publish_channel);
-  row.add(event.topic, event.routing_key, event.event_payload, event.event_headers);
-  row.add(event.trace_id, event.remark, event.max_retry_count);
-  row.add(event.next_retry_time, event.create_time.value_or(now), now);
-  if (row.run() == 1) return {AppendStatus::inserted, row.inserted_id(), {}};
-  return compare(statements, texts::find, event).value_or(AppendResult{});
+/// A statement opens the table, its indexes and its sequence once for all its rows, which halves SQLite's work.
+constexpr std::size_t kRowsAtOnce = 16;
+constexpr std::string_view kAppendedRow = "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0)";
+
+bool has_triggers(Statements& statements) {
+  constexpr std::string_view kOutbox = "biz_outbox_event";
+  return first_integer(statements.get(texts::has_trigger).add(kOutbox)) != 0;
 }
+
+/// Inserts events in the order in which they are added, several with one statement where it can.
+class Inserter {
+ public:
+  Inserter(Statements& statements, bool in_groups, Timestamp now)
+      : statements_(statements), now_(now), in_groups_(in_groups) {
+    if (in_groups_) highest_id_ = statements.integer(texts::highest_event_id);
+  }
+
+  /// Both arguments must stay in place until finish(), which is when the result is certain to be set.
+  void add(const NewEvent& event, AppendResult& result) {
+    waiting_[count_++] = {&event, &result};
+    if (!in_groups_ || count_ == kRowsAtOnce) finish();
+  }
+
+  void finish() {
+    const std::span<const Row> rows(waiting_.data(), std::exchange(count_, 0));
+    if (rows.size() == kRowsAtOnce)
+      return insert(statements_.get_rows(texts::append_rows, rows.size(), kAppendedRow), rows);
+    for (const Row& row : rows) insert(statements_.get(texts::append), {&row, 1});
+  }
+
+ private:
+  struct Row {
+    const NewEvent* event;
+    AppendResult* result;
+  };
+
+  void insert(Statement& statement, std::span<const Row> rows) {
+    for (const Row& row : rows) {
+      const NewEvent& event = *row.event;
+      statement.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type);
+      statement.add(event.event_version, event.event_source, event.publish_channel);
+      statement.add(event.topic, event.routing_key, event.event_payload, event.event_headers);
+      statement.add(event.trace_id, event.remark, event.max_retry_count);
+      statement.add(event.next_retry_time, event.create_time.value_or(now_), now_);
+    }
+    const std::size_t inserted = statement.run();
+    if (inserted == rows.size()) {
+      highest_id_ = statement.inserted_id() - static_cast<std::int64_t>(inserted);
+      for (const Row& row : rows) *row.result = {AppendStatus::inserted, ++highest_id_, {}};
+      return;
+    }
+    // Some numbers were taken. Ids rise, so an event is new if its row lies above those of all events before it.
+    for (const Row& row : rows) {
+      const std::optional<Event> stored = first_event(statements_.get(texts::find).add(row.event->event_no));
+      if (stored && inserted != 0 && stored->id > highest_id_)
+        *row.result = {AppendStatus::inserted, highest_id_ = stored->id, {}};
+      else if (stored)
+        *row.result = backends::repetition_of(*stored, *row.event);
+    }
+  }
+
+  Statements& statements_;
+  Timestamp now_;
+  bool in_groups_;
+  std::int64_t highest_id_{0};
+  std::array<Row, kRowsAtOnce> waiting_{};
+  std::size_t count_{0};
+};
 
 }  // namespace
 
@@ -51,17 +112,24 @@ std::vector<AppendResult> within_bounds(Statements& statements, backends::Batch&
 }
 
 std::vector<AppendResult> insert_events(Statements& statements, backends::Batch& batch, const Bounds& bounds,
-                                        Timestamp now) {
+                                        Timestamp now, ConnectionOwner owner) {
   return within_bounds(statements, batch, bounds, [&] {
     const bool look_into_archive = statements.integer(texts::archive_in_use) != 0;
     const bool look_first = has_byte_numbers(statements);
-    std::vector<AppendResult> results;
-    results.reserve(batch.events.size());
-    for (const NewEvent& event : batch.events) {
+    std::vector<AppendResult> results(batch.events.size());
+    const bool in_groups =
+        owner == ConnectionOwner::store && results.size() >= kRowsAtOnce && !has_triggers(statements);
+    Inserter inserter(statements, in_groups, now);
+    for (std::size_t at = 0; at < results.size(); ++at) {
+      const NewEvent& event = batch.events[at];
       std::optional<AppendResult> known = look_first ? compare(statements, texts::find, event) : std::nullopt;
       if (look_into_archive && !known) known = compare(statements, texts::find_archived, event);
-      results.push_back(known ? std::move(*known) : insert(statements, event, now));
+      if (known)
+        results[at] = std::move(*known);
+      else
+        inserter.add(event, results[at]);
     }
+    inserter.finish();
     return results;
   });
 }

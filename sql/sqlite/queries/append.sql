@@ -9,6 +9,21 @@ INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type
 VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, 0, 0, 0, 0)
 ON CONFLICT (event_no) DO NOTHING
 
+-- name: append_rows
+-- Without OR FAIL, SQLite copies each page that it changes to a statement journal, which may become a temporary file.
+-- The clause would also override those in the statements of a trigger, so this is for a table without triggers.
+INSERT OR FAIL INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
+    publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
+    next_retry_time, create_time, update_time, publish_status, retry_count, version, deleted)
+VALUES {rows}
+ON CONFLICT (event_no) DO NOTHING
+
+-- name: has_trigger
+SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE)
+
+-- name: highest_event_id
+SELECT max(id) FROM biz_outbox_event
+
 -- name: find_numbers
 -- ?1 event numbers as JSON.
 SELECT {columns} FROM (SELECT value AS wanted FROM json_each(?1))
