@@ -60,6 +60,26 @@ TEST_CASE("a bad line is reported with its number and reason, good lines of its 
   CHECK(column(parse_lines(cli.ok({"list", "--json"})), "event_no") == std::vector<std::string>{"E1", "E9"});
 }
 
+TEST_CASE("reports about a long file come in the order of its lines, and nothing is stored behind a stop") {
+  std::string input;
+  for (int line = 1; line <= 4000; ++line) {
+    Json event = event_json("E" + std::to_string(line));
+    if (line % 1500 == 0) event["topic"] = std::string(200, 't');
+    input += event.dump() + "\n";
+  }
+  const Cli cli;
+  cli.init();
+  write_file(cli.path("in.ndjson"), input);
+  const ProcessResult stopped = cli.on_store({"put", "--json", "--stop-on-error", "in.ndjson"});
+  CHECK(Json::parse(stopped.out).at("resume_line") == 1500);
+  CHECK(cli.stats().at("by_status").at("pending") == 1499);
+
+  const ProcessResult all = cli.on_store({"put", "in.ndjson"});
+  CHECK(all.err.starts_with("line 1500: topic is 200 characters long"));
+  CHECK_THAT(all.err, Contains("\nline 3000: topic is 200 characters long"));
+  CHECK_THAT(all.err, EndsWith("put: 2499 inserted, 1499 duplicates, 0 conflicts, 2 refused\n"));
+}
+
 TEST_CASE("the same input again is all duplicates and changes nothing, other content is a conflict") {
   const Cli cli;
   cli.init();

@@ -20,6 +20,7 @@
 #include "waybill/origin.hpp"
 #include "waybill/transports/detail/encoding.hpp"
 #include "waybill/transports/detail/input_file.hpp"
+#include "waybill/transports/detail/read_ahead.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -46,6 +47,8 @@ Examples:
 
 /// Events of one transaction are held in memory together: no more than this, whatever --batch says.
 constexpr std::size_t kBatchBytes = 8U << 20;
+/// So much of a file is parsed while the events before it are written.
+constexpr std::size_t kReadAheadBytes = 512U << 10;
 constexpr auto kProgressEvery = std::chrono::milliseconds{200};
 
 struct PutOptions {
@@ -192,9 +195,6 @@ bool PutJob::may_conflict(const NewEvent& event) {
 void PutJob::take(input::Item& item) {
   const PutEntry entry{item.place, ++read_};
   for (const std::string& warning : item.warnings) warn(warning + " (first in " + to_string(item.place) + ")");
-  if (item.is_cloudevent) mark_received(item.event, "");
-  if (item.refusal.empty())
-    if (auto violation = find_violation(item.event, limits_)) item.refusal = std::move(violation->message);
   if (!item.refusal.empty()) {
     if (options_.stop_on_error) flush();
     if (stop_) return;
@@ -210,9 +210,15 @@ void PutJob::take(input::Item& item) {
 
 void PutJob::read_all() {
   reader_ = input_.events(read_options());
+  const bool reads_ahead = !reader_->is_live() && !repository_->store_traits().spares_flash;  // A device spares memory.
+  input::ReadAhead items(*reader_, reads_ahead ? kReadAheadBytes : 0, [this](input::Item& item) {
+    if (item.is_cloudevent) mark_received(item.event, "");
+    if (!item.refusal.empty()) return;
+    if (auto violation = find_violation(item.event, limits_)) item.refusal = std::move(violation->message);
+  });
   while (!stop_) {
-    auto item = reader_->next();
-    if (!item) break;
+    input::Item* item = items.next();
+    if (item == nullptr) break;
     take(*item);
     show_progress(item->place.line);
   }

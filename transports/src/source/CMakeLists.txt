@@ -20,7 +20,7 @@ waybill_library(sources SOURCES
   source_health.cpp
   unreadable.cpp)
 waybill_sources_in(waybill_sources ../input byte_source calendar compression encoding event_reader input_file
-  json_framing spelling table_framing table_rows)
+  json_framing read_ahead spelling table_framing table_rows)
 target_include_directories(waybill_sources PRIVATE ..)
 target_include_directories(waybill_sources SYSTEM PRIVATE "${WAYBILL_CSV_INCLUDE_DIR}")
 target_link_libraries(waybill_sources PUBLIC waybill::transports PRIVATE

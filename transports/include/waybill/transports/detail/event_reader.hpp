@@ -36,6 +36,8 @@ class EventReader {
   void check();
   /// Plain JSON objects in lines: what is left from any event's line on is an input too.
   [[nodiscard]] bool is_lines() const { return is_lines_ && !text_->counts_returns(); }
+  /// Returns whether next() may wait for a producer.
+  [[nodiscard]] bool is_live() const { return options_.live; }
 
  private:
   void read_through(std::unique_ptr<ISource> stage);

@@ -1,0 +1,48 @@
+#pragma once
+// Reading the next events of a file while the caller stores the last ones.
+
+#include <cstddef>
+#include <exception>
+#include <functional>
+#include <thread>
+#include <vector>
+
+#include "waybill/transports/detail/event_reader.hpp"
+
+namespace waybill::input {
+
+/// Returns a reader's items, and throws its exceptions, in the order in which the reader would. Thread-confined.
+/// Nobody else may use the reader or its source until this object is destroyed.
+class ReadAhead {
+ public:
+  /// Reads about `bytes` of memory ahead on another thread, and at least one item. The destructor waits for that, so
+  /// pass 0, which reads nothing ahead, for a source that may block. `prepare` is called for each item in turn, on
+  /// either thread.
+  ReadAhead(EventReader& reader, std::size_t bytes, std::function<void(Item&)> prepare);
+  ~ReadAhead();
+  ReadAhead(const ReadAhead&) = delete;
+  ReadAhead& operator=(const ReadAhead&) = delete;
+
+  /// Returns nullptr at the end. The item is valid until the next call, and may be moved from.
+  [[nodiscard]] Item* next();
+
+ private:
+  struct Part {
+    std::vector<Item> items;
+    bool is_last{false};
+    std::exception_ptr error;  ///< It was thrown behind the items.
+  };
+
+  void read_part() noexcept;
+  void take_part();
+
+  EventReader& reader_;
+  std::size_t bytes_;
+  std::function<void(Item&)> prepare_;
+  Part current_;
+  std::size_t taken_{0};  ///< The number of current items that next() has returned.
+  Part ahead_;            ///< It belongs to the thread while there is one.
+  std::thread thread_;
+};
+
+}  // namespace waybill::input
