@@ -96,6 +96,24 @@ TEST_CASE("a stream of several topics without a hole has no loss") {
   CHECK(stage.reader.numbers() == std::vector<std::string>{"one1", "one3", "one4", "one6"});
 }
 
+TEST_CASE("hundreds of events that come again in a new epoch are handed out once") {
+  Stage stage;
+  for (const std::string epoch : {"one", "two"}) {
+    for (int sequence = 1; sequence <= 300; ++sequence) {
+      const Json attributes{{"id", "E" + std::to_string(sequence)},
+                            {"epoch", epoch},
+                            {"sequence", sequence},
+                            {"previous", sequence - 1},
+                            {"position", "1000." + std::to_string(sequence)}};
+      stage.publisher.send("a", attributes, "{}");
+    }
+  }
+  stage.publisher.event(301, 300, "a", "two");
+  REQUIRE(stage.reader.get(301));
+  CHECK(stage.reader.events.size() == 301);
+  CHECK(stage.reader.events.back().event_no == "two301");
+}
+
 TEST_CASE("a message that names another one before it shows a loss") {
   Stage stage;
   stage.publisher.event(1, 0);

@@ -106,7 +106,8 @@ void AckSubscriber::on_event(Frames& frames) {
     ++stats_.malformed;
     return;
   }
-  const ReceivedEvent event = received_event(frames, 1, *place);
+  ReceivedEvent event;
+  read_event(frames, 1, *place, event);
   if (seen_.contains(event)) {
     ++stats_.duplicates;
   } else {

@@ -59,9 +59,10 @@ std::size_t PubSubscriber::poll(Duration longest) {
 
 void PubSubscriber::read_live() {
   Frames frames;
+  ReceivedEvent event;
   for (int count = 0; count < kReadAtOnce && !stopped() && receive(live_, frames); ++count) {
     heard_ = SteadyClock::now();
-    on_message(frames);
+    on_message(frames, event);
   }
   if (SteadyClock::now() - heard_ < kSilence) return;
   heard_ = SteadyClock::now();
@@ -70,7 +71,7 @@ void PubSubscriber::read_live() {
   if (!catching_up_) catch_up(std::nullopt);
 }
 
-void PubSubscriber::on_message(Frames& frames) {
+void PubSubscriber::on_message(Frames& frames, ReceivedEvent& event) {
   if (frames.size() >= 2 && text_of(frames[0]) == kHeartbeatTopic) {
     if (const auto beat = parse_heartbeat(text_of(frames[1])))
       on_heartbeat(*beat);
@@ -83,14 +84,14 @@ void PubSubscriber::on_message(Frames& frames) {
     ++stats_.malformed;
     return;
   }
-  ReceivedEvent event = received_event(frames, 0, *place);
+  read_event(frames, 0, *place, event);
   const LiveStream::Verdict verdict = stream_.message(event.topic, *place);
   if (!bookmark_) move_bookmark(place->epoch, just_before(place->position));  // from now on
   if (verdict == LiveStream::Verdict::new_epoch) forget_old_epoch();
   if (verdict == LiveStream::Verdict::missing) ++stats_.losses;
   if (verdict != LiveStream::Verdict::whole) catch_up(place->position);
   if (catching_up_)
-    hold(std::move(event));
+    hold(event);
   else
     hand_out(event);
 }
@@ -184,7 +185,10 @@ void PubSubscriber::hand_out(const ReceivedEvent& event) {
 /// Within an epoch never back: what is published and not settled yet lies in front of where a replay ends.
 void PubSubscriber::move_bookmark(const std::string& epoch, const Position& position) {
   if (bookmark_ && bookmark_->epoch == epoch && bookmark_->position >= position) return;
-  bookmark_ = Bookmark{epoch, position};
+  if (bookmark_ && bookmark_->epoch == epoch)
+    bookmark_->position = position;
+  else
+    bookmark_ = Bookmark{epoch, position};
   moved_ = true;
 }
 
@@ -257,7 +261,8 @@ void PubSubscriber::on_replayed(Frames& frames) {
     ++stats_.malformed;
     return;
   }
-  ReceivedEvent event = received_event(frames, 2, *place);
+  ReceivedEvent event;
+  read_event(frames, 2, *place, event);
   event.replayed = true;
   hand_out(event);
   average_bytes_ += (static_cast<std::int64_t>(event.payload.size()) - average_bytes_) / 16;

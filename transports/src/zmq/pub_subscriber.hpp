@@ -34,7 +34,8 @@ class PubSubscriber final : public Subscriber {
 
   void read_live();
   void read_replay();
-  void on_message(Frames& frames);
+  /// `event` only lends its memory.
+  void on_message(Frames& frames, ReceivedEvent& event);
   void on_heartbeat(const Heartbeat& beat);
   void on_answer(Frames& frames);
   void on_start(const ReplayStart& start);

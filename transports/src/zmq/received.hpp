@@ -29,15 +29,15 @@ inline void set_receiver_options(zmq::socket_t& socket, const SubscriberUrl& url
   return "nothing is heard of " + url.endpoint + ": is the relay running, and are the keys right?";
 }
 
-/// The event of the three frames topic, attributes and payload, which begin at `first`.
-[[nodiscard]] inline ReceivedEvent received_event(const Frames& frames, std::size_t first, const Place& place) {
-  ReceivedEvent event;
+/// Makes `event` that of the three frames topic, attributes and payload, which begin at `first`. Pass the same one for
+/// a run of messages, so that its memory is used again.
+inline void read_event(const Frames& frames, std::size_t first, const Place& place, ReceivedEvent& event) {
   event.event_no = place.event_no;
   event.topic = text_of(frames[first]);
   event.attributes = text_of(frames[first + 1]);
   event.payload = text_of(frames[first + 2]);
-  event.bookmark = {place.epoch, place.position};
-  return event;
+  event.bookmark.epoch = place.epoch;
+  event.bookmark.position = place.position;
 }
 
 }  // namespace waybill::transports

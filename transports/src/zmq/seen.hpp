@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "waybill/transports/subscriber.hpp"
@@ -17,28 +17,54 @@ namespace waybill::transports {
 /// By number and id together: ids alone would say that the events of a store that was started anew were seen.
 class SeenEvents {
  public:
-  [[nodiscard]] bool contains(const ReceivedEvent& event) const { return keys_.count(key_of(event)) != 0; }
+  [[nodiscard]] bool contains(const ReceivedEvent& event) const { return slots_[slot_of(key_of(event))] != kFree; }
   void add(const ReceivedEvent& event) {
     const std::uint64_t key = key_of(event);
-    if (!keys_.insert(key).second) return;
-    if (ring_.size() < kMost) {
-      ring_.push_back(key);
+    std::uint64_t& slot = slots_[slot_of(key)];
+    if (slot != kFree) return;
+    slot = key;
+    if (ring_.size() == kMost) {
+      remove(std::exchange(ring_[next_], key));
+      next_ = (next_ + 1) % kMost;
       return;
     }
-    keys_.erase(ring_[next_]);
-    ring_[next_] = key;
-    next_ = (next_ + 1) % kMost;
+    ring_.push_back(key);
+    if (2 * ring_.size() <= slots_.size()) return;
+    slots_.assign(4 * slots_.size(), kFree);
+    for (const std::uint64_t known : ring_) slots_[slot_of(known)] = known;
   }
 
  private:
   static constexpr std::size_t kMost = 100'000;
+  static constexpr std::uint64_t kFree = 0;
   /// 64 bits: among 100,000 events one in 10^14 is taken for another.
   [[nodiscard]] static std::uint64_t key_of(const ReceivedEvent& event) {
     constexpr std::uint64_t kSpread = 0x9E3779B97F4A7C15;  // odd, so that no two ids become one
-    return std::hash<std::string>{}(event.event_no) ^
-           (static_cast<std::uint64_t>(event.bookmark.position.id) * kSpread);
+    const std::uint64_t key =
+        std::hash<std::string>{}(event.event_no) ^ (static_cast<std::uint64_t>(event.bookmark.position.id) * kSpread);
+    return key == kFree ? 1 : key;
   }
-  std::unordered_set<std::uint64_t> keys_;
+  [[nodiscard]] std::size_t wrapped(std::uint64_t at) const {
+    return static_cast<std::size_t>(at & (slots_.size() - 1));
+  }
+  /// Returns the slot that holds the key, or else the free one where it belongs.
+  [[nodiscard]] std::size_t slot_of(std::uint64_t key) const {
+    std::size_t at = wrapped(key);
+    while (slots_[at] != kFree && slots_[at] != key) at = wrapped(at + 1);
+    return at;
+  }
+  /// The keys behind it are placed again, because a search ends at the first free slot.
+  void remove(std::uint64_t key) {
+    std::size_t at = slot_of(key);
+    slots_[at] = kFree;
+    for (at = wrapped(at + 1); slots_[at] != kFree; at = wrapped(at + 1)) {
+      const std::uint64_t moved = std::exchange(slots_[at], kFree);
+      slots_[slot_of(moved)] = moved;
+    }
+  }
+
+  /// A hash table with linear probing, at most half full. A node for each event was a subscriber's largest single cost.
+  std::vector<std::uint64_t> slots_ = std::vector<std::uint64_t>(256, kFree);
   std::vector<std::uint64_t> ring_;
   std::size_t next_{0};  ///< the oldest, once the ring is full
 };

@@ -182,13 +182,18 @@ std::string join_cloudevent(std::string_view attributes, std::string_view payloa
   };
   constexpr std::string_view kAside = "waybill";  // in front of a producer's attribute of such a name
   std::string line = "{";
+  line.reserve(attributes.size() + payload.size());
   bool is_json = true;
   // Not through an OrderedJson, which searches all its keys for each new one.
   for (auto& [name, value] : json_fields(attributes, attributes.size())) {
     if (is_added(name)) continue;
     if (name == "datacontenttype" && value.starts_with('"')) is_json = is_json_type(json_unquote(value));
     if (name.starts_with(kAside) && is_added(name.substr(kAside.size()))) name.erase(0, kAside.size());
-    line.append(Json(name).dump(-1, ' ', false, Json::error_handler_t::replace)).append(":").append(value).append(",");
+    if (std::all_of(name.begin(), name.end(), [](char c) { return c >= 'a' && c <= 'z'; }))
+      line.append(1, '"').append(name) += '"';  // The library's writer costs more than all the rest.
+    else
+      line += dump(Json(name));
+    line.append(1, ':').append(value) += ',';
   }
   if (is_json && !json_fault(payload))
     line.append(R"("data":)").append(payload) += '}';
