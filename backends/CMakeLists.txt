@@ -14,6 +14,7 @@ waybill_library(backends SOURCES
   src/common/adopted_values.cpp
   src/common/ages.cpp
   src/common/backups.cpp
+  src/common/claim_passes.cpp
   src/common/clock_watch.cpp
   src/common/column_times.cpp
   src/common/consuming.cpp

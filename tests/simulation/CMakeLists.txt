@@ -36,7 +36,7 @@ waybill_test(simulation LIBS waybill_simulation SOURCES simulation_test.cpp)
 set(core_sources breaker.cpp dispatcher.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
-  sqlite/sqlite_writer.cpp memory/memory_filter.hpp)
+  sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim_passes.cpp)
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)
 # What is replaced must be an object file of its own in its library.

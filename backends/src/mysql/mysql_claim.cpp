@@ -6,7 +6,6 @@
 
 #include "common/event_row.hpp"
 #include "waybill/detail/write_once_table.hpp"
-#include "waybill/lifecycle.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -20,14 +19,12 @@ constexpr std::string_view kLean =
 constexpr std::string_view kId = "id";
 constexpr std::string_view kIdAndHash = "id, CRC32(aggregate_id)";
 constexpr int kTimeColumn = 27;  // behind kEventColumns: the server's time
-constexpr std::size_t kQuantum = backends::NewEventCursor::kQuantum;
 constexpr std::size_t kSmallestPage = 50;
 /// Claims from this size on take short cuts; smaller ones gain nothing by them.
 constexpr std::size_t kLargeClaim = 32;
 constexpr int kRestPerLook = 20;  ///< times as long as the claim that looked
 constexpr std::chrono::milliseconds kShortestRest{200};
 constexpr std::chrono::seconds kLongestRest{5};
-constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 constexpr std::int64_t kHighestId = -1;  ///< see id_before()
 constexpr std::int32_t kIntEnd = std::numeric_limits<std::int32_t>::max();
 constexpr std::string_view kSoOften = "= ?";
@@ -38,96 +35,76 @@ constexpr std::size_t kMostBlockers = 100'000;  ///< about 20 MB; beyond, all ar
 /// Candidates are dear with ordering, where each one's front is read: only as many as are wanted, and when they do not
 /// do, so many that the rows to pass over take few round trips.
 std::size_t page_size(std::size_t last, std::size_t most, std::size_t passed) {
-  return std::min(last == 0 ? std::max(most, kSmallestPage) : 4 * last, kQuantum - passed);
+  return std::min(last == 0 ? std::max(most, kSmallestPage) : 4 * last, backends::NewEventCursor::kQuantum - passed);
 }
 
 /// The places of `id >= ? AND id <= ?`. After 0 is from the beginning, where a row may have that very id.
 Statement& add_range(Statement& look, std::int64_t after, std::int64_t until) {
   const auto first = static_cast<std::int64_t>(static_cast<std::uint64_t>(after) + (after == 0 ? 0 : 1));
-  return look.add_id(first).add_id(until == kNoEnd ? kHighestId : until);
+  return look.add_id(first).add_id(until == std::numeric_limits<std::int64_t>::max() ? kHighestId : until);
 }
 
 }  // namespace
 
 void ClaimScanner::start_over() noexcept {
-  retries_ = scheduled_ = Timed{};
-  cursor_.start_over();
+  ClaimPasses::start_over();
   newest_taken_ = 0;
   look_again_ = {};
 }
 
-void ClaimScanner::begin(const ClaimRequest& request) {
-  request_ = &request;
-  result_ = ClaimResult{};
+ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
   taken_.clear();
-  claimed_at_ = connection_.now();
-  for (Timed* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
-  constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes);
-  if (terms_.changed(request)) start_over();
-  if (terms_.widened(request)) cursor_.sweep_again();
-  quota_ = EndpointQuota(request.routes);
-  budget_ = ClaimBudget(request);
-  begun_ = std::chrono::steady_clock::now();
-  looking_ = request.limit < kLargeClaim || begun_ >= look_again_;
+  return run_passes(request, connection_.now());
 }
 
-ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
-  begin(request);
-  const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
-  if (scope_of(request) == ClaimRestriction::Scope::listed) {
-    budget_ = ClaimBudget();
-    backends::in_parts(request.restriction->ids, [&](std::span<const std::int64_t> ids) {
-      std::vector<Event> locked =
-          read_locked(statements_.get_list(texts::lock_rows, ids.size()).add_list(ids).add(ids.size()));
-      std::erase_if(locked, [](const Event& event) { return !is_new_event(event); });
-      take(std::move(locked), claimed_at_);
-    });
-    return std::move(result_);
-  }
-  const bool takes_new = scope_of(request) == ClaimRestriction::Scope::all;
-  if (!takes_new) constrained_ = looking_ = true;
-  const std::vector<Candidate> fresh = constrained_ ? std::vector<Candidate>{} : look_fresh();
-  if (!request.partitions.all() && fresh.size() < request.limit) constrained_ = true;
-  if (constrained_ || looking_ || !timed_empty_) {
-    budget_.begin_share(shares.retries);
-    take_timed(Source::retries, std::min(shares.retries, left()));
-    budget_.begin_share(shares.scheduled);
-    take_timed(Source::scheduled, std::min(shares.scheduled, left()));
-    timed_empty_ = result_.events.empty();
-  }
+bool ClaimScanner::begin_passes() {
+  begun_ = std::chrono::steady_clock::now();
+  looking_ = request_->limit < kLargeClaim || begun_ >= look_again_;
+  if (!takes_new_) constrained_ = looking_ = true;
+  fresh_ = constrained_ ? std::vector<Candidate>{} : look_fresh();
+  if (!request_->partitions.all() && fresh_.size() < request_->limit) constrained_ = true;
+  return constrained_ || looking_ || !timed_empty_;
+}
+
+bool ClaimScanner::take_new() {
+  timed_empty_ = result_.events.empty();
   if (constrained_) {
-    if (takes_new) take_in_order();
-    take_timed_but(0);
-  } else {
-    // New events are locked last, in one order by all relays.
-    take_timed_but(fresh.size());
-    if (take_fresh(fresh) == 0) take_timed_but(0);
+    take_in_order();
+    return true;
   }
-  if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
+  lend(fresh_.size());  // New events are locked last, in one order by all relays.
+  return take_fresh(fresh_) == 0;
+}
+
+void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
+  backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
+    std::vector<Event> locked =
+        read_locked(statements_.get_list(texts::lock_rows, part.size()).add_list(part).add(part.size()));
+    std::erase_if(locked, [](const Event& event) { return !is_new_event(event); });
+    take(std::move(locked));
+  });
+}
+
+void ClaimScanner::end_passes() {
   if (left() > 0 && !looking_) {  // others were faster behind the last one taken; there may be some in front
     result_.more = true;
     look_again_ = {};
   }
   if (left() > 0 && !result_.more) result_.next_due = first_time(statements_.get(texts::next_due));
-  if (looking_) rest_from_looking();
+  // A look walks all entries that are settled but not purged: none, or millions while an old snapshot is open.
+  if (const auto ended = std::chrono::steady_clock::now(); looking_)
+    look_again_ =
+        ended + std::clamp<std::chrono::nanoseconds>(kRestPerLook * (ended - begun_), kShortestRest, kLongestRest);
   std::sort(result_.events.begin(), result_.events.end(),
             [](const Event& a, const Event& b) { return id_before(a.id, b.id); });
-  if (!request.partitions.all())
+  if (!request_->partitions.all())
     for (const Event& event : result_.events)
       if (!event.next_retry_time) newest_taken_ = std::max(newest_taken_, event.id, id_before);
-  return std::move(result_);
-}
-
-// A look walks all entries that are settled but not purged: none, or millions while an old snapshot is open.
-void ClaimScanner::rest_from_looking() {
-  const auto now = std::chrono::steady_clock::now();
-  look_again_ =
-      now + std::clamp<std::chrono::steady_clock::duration>(kRestPerLook * (now - begun_), kShortestRest, kLongestRest);
 }
 
 ClaimScanner::Signs ClaimScanner::signs() {
   Statement& look = statements_.get(texts::claimable_signs, fresh().data(), {{"fresh", fresh()}});
-  const Query row(look.add(claimed_at_, claimed_at_));
+  const Query row(look.add(now_, now_));
   Signs signs{};
   if (row->next())
     for (std::size_t column = 0; column < signs.size(); ++column)
@@ -145,33 +122,30 @@ std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
     if (budget_.pass().spent()) continue;  // its lock ends with the transaction
     budget_.take(event);
     events.push_back(std::move(event));
-    claimed_at_ = rows->time(kTimeColumn);
+    now_ = rows->time(kTimeColumn);
   }
   if (count != 0) event_bytes_ = static_cast<std::size_t>(bytes / count);
   return events;
 }
 
 // By the primary key: a range over the claim index would lock rows that others hold.
-void ClaimScanner::take(std::vector<Event> events, Timestamp now) {
+void ClaimScanner::take(std::vector<Event> events) {
   if (events.empty()) return;
   Statement& rows = statements_.get_list(texts::claim_rows, events.size());
-  rows.add(request_->owner, now + request_->lease, now, now);
+  rows.add(request_->owner, now_ + request_->lease, now_, now_);
   rows.add_list(events, [](const Event& event) { return event.id; });
   if (rows.run() != events.size())
     throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run CHECK TABLE");
   for (Event& event : events) {
     event.version %= kIntEnd;  // as the statement does
     event.retry_count = std::min(event.retry_count, kIntEnd - 1);
-    // Cannot fail: the scans select claimable rows only.
-    (void)apply(event, CommandInput{Command::claim, now, request_->owner, 0, request_->lease, {}, {}});
-    event.update_time = now;
     taken_.insert(event.id);
   }
-  std::move(events.begin(), events.end(), std::back_inserter(result_.events));
+  add_claimed(std::move(events));
 }
 
 /// At the beginning no time bounds the look: the zero date is before all that can be said.
-std::vector<ClaimScanner::Candidate> ClaimScanner::look_timed(Source source, const Timed& from, std::size_t most) {
+std::vector<ClaimScanner::Candidate> ClaimScanner::look_timed(Source source, Place from, std::size_t most) {
   // The order of either claim index; with rows to pass over one that a later claim can go on in.
   const std::string_view order = constrained_ ? "next_retry_time, id" : "next_retry_time";
   const bool midway = constrained_ && from.time > kFirstTime;
@@ -180,55 +154,34 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_timed(Source source, con
       statements_.get(source == Source::retries ? texts::look_retries : texts::look_scheduled,
                       midway ? since.data() : order.data(), {{"lean", kLean}, {"order", order}, {"since", since}});
   if (midway) look.add(from.time);
-  return read_candidates(look.add(from.time).add_id(from.id).add(most));
+  return read_candidates(look.add(std::max(from.time, kFirstTime)).add_id(from.id).add(most));
 }
 
-void ClaimScanner::take_timed(Source source, std::size_t most) {
-  Timed& timed = source == Source::retries ? retries_ : scheduled_;
-  if (most == 0 || timed.done) return;
-  const Timed from = timed;
-  for (std::size_t page = 0, passed = 0; most > 0;) {
-    page = page_size(page, most, passed);
-    const std::vector<Candidate> candidates = look_timed(source, timed, page);
-    const Looked looked = take_candidates(candidates, most, passed);
+ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std::size_t most) {
+  TimedWalk walk{from};
+  for (std::size_t page = 0; most > 0 && walk.passed < kQuantum && !walk.at_end;) {
+    page = page_size(page, most, walk.passed);
+    const std::vector<Candidate> candidates = look_timed(source, walk.last, page);
+    const Looked looked = take_candidates(candidates, most, walk.passed);
     if (budget_.pass().spent()) break;
     most -= looked.taken;
-    passed += constrained_ ? looked.passed : looked.seen - looked.taken;  // the others' are met again
-    if (looked.seen == candidates.size() && candidates.size() < page) {
-      timed = Timed{};
-      timed.done = from.id != 0 || passed == 0;
-      return;
-    }
-    if (constrained_ && looked.seen > 0) {
-      timed.time = candidates[looked.seen - 1].due.value_or(timed.time);
-      timed.id = candidates[looked.seen - 1].id;
-    }
-    if (passed >= kQuantum) {
-      timed.more = true;
-      return;
-    }
+    walk.passed += constrained_ ? looked.passed : looked.seen - looked.taken;  // the others' are met again
+    walk.at_end = looked.seen == candidates.size() && candidates.size() < page;
+    if (constrained_ && looked.seen > 0)
+      walk.last = {candidates[looked.seen - 1].due.value_or(walk.last.time), candidates[looked.seen - 1].id};
   }
-  timed = from;  // enough was found without passing many: the next claim looks here again
-}
-
-/// Retries and scheduled events beyond their shares, while `kept` places are left. Not when the events that
-/// those are kept for are likely to need all the bytes.
-void ClaimScanner::take_timed_but(std::size_t kept) {
-  budget_.begin_lending();
-  if (fitting(left()) <= kept) return;
-  for (const Source source : {Source::retries, Source::scheduled}) take_timed(source, left() - std::min(kept, left()));
+  return walk;
 }
 
 /// Released events are looked for every so often, as in the short cut, and whenever the others do not fill the claim.
 void ClaimScanner::take_in_order() {
-  budget_.begin_new();
   if (left() == 0) return;
   if (looking_) find_released();
-  if (cursor_.take(*this, claimed_at_, left())) result_.more = true;
+  if (cursor_.take(*this, now_, left())) result_.more = true;
   if (looking_ || left() == 0) return;
   looking_ = true;
   find_released();
-  if (!released_.empty() && cursor_.take(*this, claimed_at_, left())) result_.more = true;
+  if (!released_.empty() && cursor_.take(*this, now_, left())) result_.more = true;
 }
 
 /// Those behind the last one taken, or from the front when they do not do.
@@ -473,7 +426,7 @@ std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& cho
     locked.erase(std::remove_if(locked.begin(), locked.end(), stands_behind), locked.end());
   }
   const std::size_t count = locked.size();
-  take(std::move(locked), claimed_at_);
+  take(std::move(locked));
   return count;
 }
 

@@ -6,18 +6,13 @@
 #include <chrono>
 #include <map>
 #include <string>
-#include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
 
-#include "common/claim_terms.hpp"
-#include "common/new_event_cursor.hpp"
+#include "common/claim_passes.hpp"
 #include "common/table.hpp"
 #include "mysql/mysql_connection.hpp"
-#include "waybill/byte_budget.hpp"
-#include "waybill/endpoint.hpp"
-#include "waybill/event_repository.hpp"
 
 namespace waybill::mysql {
 
@@ -42,28 +37,19 @@ namespace waybill::mysql {
 /// everything before it was locked too. "The first row I could lock is the head" would be wrong: SKIP LOCKED hides a
 /// head that another relay holds. What blocked an aggregate is remembered and looked at first the next time, one row
 /// instead of all that stand in front.
-class ClaimScanner final : private backends::NewEventCursor::Rows {
+class ClaimScanner final : public backends::ClaimPasses {
  public:
   /// `seed_index`: idx_status_retry_time has retry_count as third column (seed 000).
   ClaimScanner(Connection& connection, backends::Table& table, bool seed_index)
       : connection_(connection), table_(table), statements_(table.rows()), seed_index_(seed_index) {}
 
   [[nodiscard]] ClaimResult claim(const ClaimRequest& request);
-  /// Their aggregates may move.
-  void hint(std::span<const Settlement> settled) {
-    if (!cursor_.engaged() || terms_.ordering() != Ordering::aggregate) return;
-    for (const Settlement& one : settled) cursor_.hint(one.token.id);
-  }
-  /// Something in front of the cursors may have changed: look again from the start.
-  void start_over() noexcept;
-  [[nodiscard]] backends::NewEventCursor& cursor() noexcept { return cursor_; }
+  void start_over() noexcept override;
   /// Numbers that change when there may be something to claim that the last claim did not see.
   using Signs = std::array<std::int64_t, 5>;
   [[nodiscard]] Signs signs();
 
  private:
-  using Walk = backends::NewEventCursor::Walk;
-  enum class Source { retries, scheduled };
   using AggregateKey = std::pair<std::string, std::string>;
   struct Candidate {
     std::int64_t id;
@@ -87,25 +73,12 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
     std::size_t passed{0};  ///< may not be taken
     std::size_t taken{0};
   };
-  /// Where a walk over retries or scheduled events goes on.
-  struct Timed {
-    Timestamp time{kFirstTime};
-    std::int64_t id{0};
-    bool more{false};  ///< the running claim stopped before the end
-    bool done{false};  ///< the running claim has seen all, and left none that it may take later
-  };
 
-  void begin(const ClaimRequest& request);
-  [[nodiscard]] std::size_t left() const {
-    return budget_.pass().spent() ? 0 : request_->limit - result_.events.size();
-  }
-  /// Of `most`, as many as are likely to fit: the server sends all that is asked for.
-  [[nodiscard]] std::size_t fitting(std::size_t most) const {
-    return std::min(most, budget_.pass().room_for(event_bytes_));
-  }
-  void rest_from_looking();
-  void take_timed(Source source, std::size_t most);
-  void take_timed_but(std::size_t kept);
+  bool begin_passes() override;
+  TimedWalk walk_timed(Source source, Place from, std::size_t most) override;
+  bool take_new() override;
+  void take_listed(std::span<const std::int64_t> ids) override;
+  void end_passes() override;
   void take_in_order();
   [[nodiscard]] std::vector<Candidate> look_fresh();
   std::size_t take_fresh(const std::vector<Candidate>& fresh);
@@ -114,7 +87,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
 
   [[nodiscard]] std::vector<Event> read_locked(Statement& scan);
   [[nodiscard]] std::vector<Candidate> read_candidates(Statement& scan);
-  [[nodiscard]] std::vector<Candidate> look_timed(Source source, const Timed& from, std::size_t most);
+  [[nodiscard]] std::vector<Candidate> look_timed(Source source, Place from, std::size_t most);
   [[nodiscard]] std::vector<Candidate> look_new(std::int64_t after, std::int64_t until, std::size_t most);
   [[nodiscard]] std::vector<Candidate> look_ids(std::int64_t after, std::size_t most);
   [[nodiscard]] bool is_ours(const Statement& row, int column) const;
@@ -129,7 +102,7 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   [[nodiscard]] bool may_go(const Candidate& one, bool open, Fronts& fronts);
   /// Those of the chosen that nobody else holds, `most` at most.
   std::size_t lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most);
-  void take(std::vector<Event> events, Timestamp now);
+  void take(std::vector<Event> events);
   [[nodiscard]] std::string_view fresh() const { return seed_index_ ? "AND retry_count = 0" : ""; }
 
   Connection& connection_;
@@ -137,28 +110,17 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   Statements& statements_;
   bool seed_index_;
   // Of the running claim:
-  const ClaimRequest* request_{nullptr};
-  ClaimResult result_;
-  EndpointQuota quota_;
-  ClaimBudget budget_;
+  std::vector<Candidate> fresh_;  ///< the new events to take, unless some have to be passed over
   std::unordered_set<std::int64_t> taken_;
-  bool constrained_{false};  ///< there may be events to pass over
-  bool looking_{true};       ///< from the front, and not only behind the last one taken
+  bool looking_{true};  ///< from the front, and not only behind the last one taken
   std::chrono::steady_clock::time_point begun_{};
   // Kept between claims:
-  std::uint64_t turn_{0};
-  backends::ClaimTerms terms_;
-  Timed retries_;
-  Timed scheduled_;
-  backends::NewEventCursor cursor_;
   std::map<AggregateKey, std::int64_t> blockers_;  ///< what an aggregate was last seen waiting for
   std::vector<std::int64_t> released_;             ///< how often released events were tried, when last looked for
   std::int64_t newest_taken_{0};
-  std::size_t event_bytes_{0};  ///< on average, of those locked last
-  std::size_t spare_{0};        ///< new events that others held last time: so many more are looked at
+  std::size_t spare_{0};  ///< new events that others held last time: so many more are looked at
   std::chrono::steady_clock::time_point look_again_{};
   bool timed_empty_{false};
-  Timestamp claimed_at_{};
 };
 
 }  // namespace waybill::mysql

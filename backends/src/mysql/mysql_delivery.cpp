@@ -389,7 +389,7 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
   if (settlements.empty()) return {};
   std::vector<SettleStatus> statuses =
       must_settle_apart(store, settlements) ? settle_apart(store, settlements) : settle_together(store, settlements);
-  store.scanner().hint(settlements);
+  for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
   store.memory().signs.reset();
   trim_attempts(store);
   return statuses;
@@ -402,7 +402,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   try {
     settling(store, "exchange", settlements, [&](bool together) {
       result.settled = settle_within(store, settlements, together);
-      store.scanner().hint(settlements);
+      for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
       // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
       const bool outrun = std::exchange(claimed_before, true) && store.connection().in_galera();
       result.claimed = outrun ? lost_race() : claim_within(store, request);

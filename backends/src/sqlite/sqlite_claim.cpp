@@ -1,14 +1,12 @@
 #include "sqlite/sqlite_claim.hpp"
 
 #include <algorithm>
-#include <limits>
 
 #include "common/counters.hpp"
 #include "common/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "sqlite/sqlite_units.hpp"
 #include "waybill/detail/write_once_table.hpp"
-#include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -17,8 +15,6 @@ namespace {
 namespace texts = sql::sqlite;
 
 constexpr std::string_view kByteKeys = "byte_keys";  // a counter, so that the next relay knows as well
-constexpr std::size_t kQuantum = backends::NewEventCursor::kQuantum;
-constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
 // What a constrained scan looks at: columns of the row's front, in this order.
 constexpr std::string_view kLean =
@@ -34,67 +30,41 @@ std::string aggregate_key(const Statement& lean_row) {
 
 }  // namespace
 
-void ClaimScanner::start_over() noexcept {
-  retries_ = scheduled_ = Timed{};
-  cursor_.start_over();
-}
-
 void ClaimScanner::note_change() noexcept {
   cursor_.note_change();
-  if (retries_.place.id != 0 || scheduled_.place.id != 0) timed_changed_ = true;
-}
-
-// A walk takes several claims, and no wake-up tells of a commit that came between two of them.
-std::optional<Duration> ClaimScanner::rescan_in() {
-  if (result_.more) return std::nullopt;
-  return std::exchange(timed_changed_, false) ? Duration{0} : cursor_.sweep_due_in(now_);
-}
-
-void ClaimScanner::begin(const ClaimRequest& request, Timestamp now) {
-  request_ = &request;
-  now_ = now;
-  result_ = ClaimResult{};
-  aggregates_.clear();
-  odd_.clear();
-  byte_keys_ = request.ordering == Ordering::aggregate && counter(statements_, kByteKeys) != 0;
-  for (Timed* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
-  constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !request.partitions.all();
-  if (terms_.changed(request)) start_over();
-  if (terms_.widened(request)) cursor_.sweep_again();
-  if (terms_.allows_new_probe(request)) note_change();
-  quota_ = EndpointQuota(request.routes);
-  budget_ = ClaimBudget(request);
+  if (is_midway()) timed_changed_ = true;
 }
 
 ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool writes) {
-  begin(request, now);
   writes_ = writes;
+  odd_.clear();
   units_unsure_ = units_unsure_ && statements_.texts().is_outbox() && !put_due_times_in_units(statements_, now);
-  const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
-  const auto left = [&] { return request.limit - result_.events.size(); };
-  if (scope_of(request) == ClaimRestriction::Scope::listed) {
-    std::vector<Event> found;
-    for (const std::int64_t id : request.restriction->ids)
-      if (const Query row(statements_.get(texts::find_by_id).add(id));
-          found.size() < request.limit && row->next() && is_new_event(backends::read_event(*row)))
-        found.push_back(read(*row));
-    take(std::move(found));
-    return std::move(result_);
-  }
-  budget_.begin_share(shares.retries);
-  take_timed(Source::retries, std::min(shares.retries, left()));
-  budget_.begin_share(shares.scheduled);
-  take_timed(Source::scheduled, std::min(shares.scheduled, left()));
-  budget_.begin_new();
-  if (scope_of(request) == ClaimRestriction::Scope::all) take_new(left());
-  budget_.begin_lending();
-  take_timed(Source::retries, left());
-  take_timed(Source::scheduled, left());
-  if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
-  result_.rescan_in = rescan_in();
-  if (left() > 0) result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
+  return run_passes(request, now);
+}
+
+bool ClaimScanner::begin_passes() {
+  aggregates_.clear();
+  byte_keys_ = request_->ordering == Ordering::aggregate && counter(statements_, kByteKeys) != 0;
+  if (!request_->partitions.all()) constrained_ = true;
+  return true;
+}
+
+void ClaimScanner::end_passes() {
+  // A walk takes several claims, and no wake-up tells of a commit that came between two of them.
+  if (!result_.more)
+    result_.rescan_in = std::exchange(timed_changed_, false) ? Duration{0} : cursor_.sweep_due_in(now_);
+  if (result_.events.size() < request_->limit)
+    result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
   std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
-  return std::move(result_);
+}
+
+void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
+  std::vector<Event> found;
+  for (const std::int64_t id : ids)
+    if (const Query row(statements_.get(texts::find_by_id).add(id));
+        row->next() && is_new_event(backends::read_event(*row)))
+      found.push_back(read(*row));
+  take(std::move(found));
 }
 
 Event ClaimScanner::read(const Statement& row) {
@@ -117,9 +87,6 @@ void ClaimScanner::take(std::vector<Event> events) {
   for (Event& event : events) {
     if (!odd_.empty() && std::erase(odd_, event.id) != 0) event = mended(statements_, event.id);
     if (statements_.texts().is_outbox() && put_in_units(event, now_)) write_times(statements_, event);
-    // Cannot fail: the scans select claimable rows only.
-    (void)apply(event, CommandInput{Command::claim, now_, request_->owner, 0, request_->lease, {}, {}});
-    event.update_time = now_;
   }
   if (writes_) {
     // One statement for all: opening its cursors costs SQLite more than a row.
@@ -130,7 +97,7 @@ void ClaimScanner::take(std::vector<Event> events) {
     if (rows.run() != events.size())
       throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run `waybill doctor`");
   }
-  std::move(events.begin(), events.end(), std::back_inserter(result_.events));
+  add_claimed(std::move(events));
 }
 
 void ClaimScanner::read_whole(const Statement& lean_row, std::vector<Event>& found) {
@@ -145,41 +112,30 @@ std::size_t ClaimScanner::take_places(std::vector<Event> found, std::size_t most
 }
 
 // Rows are read to the end of the batch before the first is updated: an index must not change under its own scan.
-void ClaimScanner::take_timed_fast(Statement& scan, std::size_t most) {
+bool ClaimScanner::take_all(Statement& scan, std::size_t most) {
   std::vector<Event> found;
-  {
-    const Query query(scan);
-    while (has_room(found, most) && query->next()) found.push_back(read(*query));
-  }
-  take(std::move(found));
+  for (const Query query(scan); has_room(found, most) && query->next();) found.push_back(read(*query));
+  return take_places(std::move(found), most) < most;
 }
 
-void ClaimScanner::take_timed(Source source, std::size_t most) {
-  const bool retries = source == Source::retries;
-  Timed& timed = retries ? retries_ : scheduled_;
-  if (most == 0 || timed.done) return;
-  const Place from = timed.place;
+ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std::size_t most) {
   const std::string_view what = constrained_ ? kLean : kWhole;
-  Statement& scan =
-      statements_.get(retries ? texts::claim_retries : texts::claim_scheduled, what.data(), {{"what", what}});
+  Statement& scan = statements_.get(source == Source::retries ? texts::claim_retries : texts::claim_scheduled,
+                                    what.data(), {{"what", what}});
   scan.add(now_, from.time, from.id);
-  if (!constrained_) return take_timed_fast(scan, most);
-
+  if (!constrained_) return {from, 0, take_all(scan, most)};
+  TimedWalk walk;
   std::vector<Event> found;
-  {
-    const Query query(scan);
-    for (std::size_t passed = 0; has_room(found, most) && passed < kQuantum;) {
-      if (!query->next()) {
-        timed = Timed{{}, false, from.id != 0};
-        break;
-      }
-      if (may_take(*query))
-        read_whole(*query, found);
-      else if (++passed == kQuantum)
-        timed = Timed{{query->integer(1), query->integer(0)}, true, false};
-    }
+  for (const Query query(scan); has_room(found, most) && walk.passed < kQuantum;) {
+    walk.at_end = !query->next();
+    if (walk.at_end) break;
+    if (may_take(*query))
+      read_whole(*query, found);
+    else if (++walk.passed == kQuantum)
+      walk.last = {Timestamp{Duration{query->integer(1)}}, query->integer(0)};
   }
   take(std::move(found));
+  return walk;
 }
 
 bool ClaimScanner::may_take(const Statement& row) {
@@ -210,14 +166,13 @@ bool ClaimScanner::blocked(const Statement& row, Aggregate& aggregate) {
   return false;
 }
 
-void ClaimScanner::take_new(std::size_t most) {
-  if (most == 0) return;
-  if (!constrained_) {
-    Statement& scan = statements_.get(texts::claim_new, kWhole.data(), {{"what", kWhole}});
-    take_timed_fast(scan.add(kNoStart, kNoEnd), most);
-    return;
-  }
-  if (cursor_.take(*this, now_, most)) result_.more = true;
+bool ClaimScanner::take_new() {
+  if (left() == 0) return true;
+  if (!constrained_)
+    take_all(statements_.get(texts::claim_new, kWhole.data(), {{"what", kWhole}}).add(kNoStart, kNoEnd), left());
+  else if (cursor_.take(*this, now_, left()))
+    result_.more = true;
+  return true;
 }
 
 ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, std::size_t most) {

@@ -7,12 +7,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "common/claim_terms.hpp"
-#include "common/new_event_cursor.hpp"
+#include "common/claim_passes.hpp"
 #include "sqlite/sqlite_statement.hpp"
-#include "waybill/byte_budget.hpp"
-#include "waybill/endpoint.hpp"
-#include "waybill/event_repository.hpp"
 
 namespace waybill::sqlite {
 
@@ -21,7 +17,7 @@ namespace waybill::sqlite {
 /// Without ordering and with every route open, each scan starts at the front of its index and takes what it meets.
 /// Otherwise rows may have to be passed over, and cursors keep the claim short: NewEventCursor for new events, a place
 /// in time for retries and scheduled ones.
-class ClaimScanner final : private backends::NewEventCursor::Rows {
+class ClaimScanner final : public backends::ClaimPasses {
  public:
   explicit ClaimScanner(Statements& statements) : statements_(statements) {}
 
@@ -29,42 +25,26 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
   [[nodiscard]] ClaimResult claim(const ClaimRequest& request, Timestamp now, bool writes);
   /// Rows that were passed over are looked at again after a while.
   [[nodiscard]] bool has_passed_rows() const noexcept { return cursor_.engaged(); }
-  /// The event was settled: its aggregate may move.
-  void hint(std::int64_t event_id) {
-    if (cursor_.engaged() && terms_.ordering() == Ordering::aggregate) cursor_.hint(event_id);
-  }
   /// Any row may have changed since the last claim, also among those that it has passed over.
-  void note_change() noexcept;
+  void note_change() noexcept override;
   /// Another connection has committed, which may count time in another unit.
   void note_commit() noexcept { units_unsure_ = true; }
-  /// Something in front of the cursors may have changed (a requeue, say): look again from the start.
-  void start_over() noexcept;
-  [[nodiscard]] backends::NewEventCursor& cursor() noexcept { return cursor_; }
 
  private:
-  using Walk = backends::NewEventCursor::Walk;
-  /// In front of all ids and times: plain SQL may give some below 0.
+  /// In front of all ids: plain SQL may give some below 0.
   static constexpr std::int64_t kNoStart = std::numeric_limits<std::int64_t>::min();
-  enum class Source { retries, scheduled };
-  struct Place {
-    std::int64_t time{kNoStart};
-    std::int64_t id{0};
-  };
-  struct Timed {
-    Place place;       ///< where the walk goes on
-    bool more{false};  ///< the running claim stopped before the end
-    bool done{false};  ///< the running claim ended a walk that earlier ones had begun: all has been seen
-  };
   struct Aggregate {
     std::int64_t last_taken{kNoStart};
     bool closed{false};
   };
 
-  void begin(const ClaimRequest& request, Timestamp now);
-  [[nodiscard]] std::optional<Duration> rescan_in();
-  void take_timed(Source source, std::size_t most);
-  void take_timed_fast(Statement& scan, std::size_t most);
-  void take_new(std::size_t most);
+  bool begin_passes() override;
+  TimedWalk walk_timed(Source source, Place from, std::size_t most) override;
+  bool take_new() override;
+  void take_listed(std::span<const std::int64_t> ids) override;
+  void end_passes() override;
+  /// Takes what the scan meets, and returns true at its end.
+  bool take_all(Statement& scan, std::size_t most);
   Walk walk(std::int64_t after, std::int64_t until, std::size_t most) override;
   std::size_t follow(std::int64_t event_id, std::int64_t until, std::size_t most) override;
   [[nodiscard]] bool may_take(const Statement& row);
@@ -82,24 +62,13 @@ class ClaimScanner final : private backends::NewEventCursor::Rows {
 
   Statements& statements_;
   // Of the running claim:
-  const ClaimRequest* request_{nullptr};
-  Timestamp now_{};
-  ClaimResult result_;
-  EndpointQuota quota_;
-  ClaimBudget budget_;
   bool writes_{true};
   std::unordered_map<std::string, Aggregate> aggregates_;
-  bool constrained_{false};
   bool byte_keys_{false};  ///< some aggregate was named by a BLOB, which the index keeps apart from the same text
   std::vector<std::int64_t> odd_;  ///< read, and to be mended before they are taken
   // Kept between claims:
-  std::uint64_t turn_{0};
-  backends::ClaimTerms terms_;
-  Timed retries_;
-  Timed scheduled_;
   bool timed_changed_{false};  ///< rows may have changed behind a walk over retries or scheduled events
   bool units_unsure_{true};    ///< due times may be in another unit than microseconds
-  backends::NewEventCursor cursor_;
 };
 
 }  // namespace waybill::sqlite

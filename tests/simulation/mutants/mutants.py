@@ -20,6 +20,7 @@ WAITS = "backends/src/memory/memory_waits.hpp"
 FILTER = "backends/src/memory/memory_filter.hpp"
 STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
+PASSES = "backends/src/common/claim_passes.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
 
 
@@ -107,7 +108,7 @@ MUTANTS = [
     Mutant("new events leave no place in a claim for failed ones", "shares", "memory sqlite",
            [(MEMORY, "selection.take_due(table.retries(), shares.retries);",
              "if (!MUTANT) selection.take_due(table.retries(), shares.retries);"),
-            (SCANNER, "take_timed(Source::retries, std::min(shares.retries, left()));",
+            (PASSES, "take_timed(Source::retries, std::min(shares.retries, left()));",
              "if (!MUTANT) take_timed(Source::retries, std::min(shares.retries, left()));")], seed=6),
     Mutant("a retry by hand keeps the used-up budget", "books", "memory sqlite",
            [(LIFECYCLE, "state.retry_count = 0;", "if (!MUTANT) state.retry_count = 0;")],
