@@ -118,6 +118,7 @@ if(WAYBILL_WITH_MYSQL)
     src/mysql/mysql_times.cpp
     src/mysql/mysql_tls.cpp
     src/mysql/mysql_upkeep.cpp
+    src/mysql/mysql_watch.cpp
     src/mysql/mysql_writer.cpp
     src/mysql/mysql_zone.cpp)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)

@@ -22,6 +22,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   proxy.cpp
   reconnect_test.cpp
   recovery_test.cpp
+  quiet_test.cpp
   refusal_test.cpp
   relay_test.cpp
   rights_test.cpp

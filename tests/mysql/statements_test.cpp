@@ -29,6 +29,7 @@ class Tour : protected OnPrivateServers {
     claim_in_every_way(*store, *clock);
     settle_in_every_way(*store, *clock);
     release_what_was_tried(*store);
+    (void)store->wait_for_work(0ms);
     ask_in_every_way(*store, *clock);
     (void)fail_many(*store, "many", 250);
     pass_by_a_missing_row(*store);

@@ -41,7 +41,7 @@ def signs(w):
     def having(status, *times):
         return [e.id for e in w.event if e.publish_status == status and e.next_retry_time in times]
     kinds = having(PENDING, None), having(PENDING, PAST, NOW), having(FAILED, PAST, NOW), having(FAILED, None)
-    return [(max(kinds[0], default=None), *map(len, kinds))]
+    return [tuple(map(len, kinds))]
 
 
 def earlier(e):
@@ -64,7 +64,9 @@ case("lock_rows", rows(lambda e: e.id in SOME and claimable(e), limit=LIMIT), my
 case("claim_rows", rows(lambda e: e.id in SOME and e.publish_status in (PENDING, FAILED)),
      sqlite=["me", FAR, NOW, SOME_JSON], mysql=["me", FAR, NOW, NOW])
 case("aggregate_run", run_behind, sqlite=[ONE, 9, NOW], mysql=[ONE, 9, 99])
-case("claimable_signs", signs, mysql=[PAST, PAST], columns=5)
+case("claimable_counts", signs, mysql=[PAST, PAST], columns=4)
+case("index_front", rows(lambda e: e.publish_status in (PENDING, FAILED)), mysql=[99], names={"tries": "0"})
+case("last_due", rows(lambda e: e.publish_status == PENDING and due(e)), mysql=[99], names={"by_tries": ""})
 case("earlier_unsettled", rows(earlier, lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
 case("earlier_undead", rows(lambda e: earlier(e) and not dead(e), lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
 case("unsettled", rows(lambda e: unsettled(e) and aggregate(e) == "aa" and e.id <= 9, lambda e: ("a", e.id)),

@@ -32,6 +32,8 @@ constexpr std::string_view kSoOftenOrMore = ">= ?";
 constexpr std::size_t kMostRuns = 32;           ///< of released events; the last has all beyond, and must be sorted
 constexpr std::size_t kMostBlockers = 100'000;  ///< about 20 MB; beyond, all are forgotten and found again
 
+constexpr auto kInIdOrder = [](const auto& a, const auto& b) { return id_before(a.id, b.id); };
+
 /// Candidates are dear with ordering, where each one's front is read: only as many as are wanted, and when they do not
 /// do, so many that the rows to pass over take few round trips.
 std::size_t page_size(std::size_t last, std::size_t most, std::size_t passed) {
@@ -52,14 +54,15 @@ void ClaimScanner::start_over() noexcept {
   look_again_ = {};
 }
 
-ClaimResult ClaimScanner::claim(const ClaimRequest& request) {
+ClaimResult ClaimScanner::claim(const ClaimRequest& request, IndexFront front) {
+  index_front_ = std::move(front);
   taken_.clear();
   return run_passes(request, connection_.now());
 }
 
 bool ClaimScanner::begin_passes() {
   begun_ = std::chrono::steady_clock::now();
-  looking_ = request_->limit < kLargeClaim || begun_ >= look_again_;
+  looking_ = request_->limit < kLargeClaim || begun_ >= look_again_ || index_front_.has_all(Kind::fresh);
   if (!takes_new_) constrained_ = looking_ = true;
   fresh_ = constrained_ ? std::vector<Candidate>{} : look_fresh();
   if (!request_->partitions.all() && fresh_.size() < request_->limit) constrained_ = true;
@@ -90,26 +93,16 @@ void ClaimScanner::end_passes() {
     result_.more = true;
     look_again_ = {};
   }
-  if (left() > 0 && !result_.more) result_.next_due = first_time(statements_.get(texts::next_due));
+  const bool none_waits = index_front_.lacks(Kind::scheduled_later) && index_front_.lacks(Kind::retry_later);
+  if (left() > 0 && !result_.more && !none_waits) result_.next_due = first_time(statements_.get(texts::next_due));
   // A look walks all entries that are settled but not purged: none, or millions while an old snapshot is open.
   if (const auto ended = std::chrono::steady_clock::now(); looking_)
     look_again_ =
         ended + std::clamp<std::chrono::nanoseconds>(kRestPerLook * (ended - begun_), kShortestRest, kLongestRest);
-  std::sort(result_.events.begin(), result_.events.end(),
-            [](const Event& a, const Event& b) { return id_before(a.id, b.id); });
+  std::sort(result_.events.begin(), result_.events.end(), kInIdOrder);
   if (!request_->partitions.all())
     for (const Event& event : result_.events)
       if (!event.next_retry_time) newest_taken_ = std::max(newest_taken_, event.id, id_before);
-}
-
-ClaimScanner::Signs ClaimScanner::signs() {
-  Statement& look = statements_.get(texts::claimable_signs, fresh().data(), {{"fresh", fresh()}});
-  const Query row(look.add(now_, now_));
-  Signs signs{};
-  if (row->next())
-    for (std::size_t column = 0; column < signs.size(); ++column)
-      signs[column] = row->integer(static_cast<int>(column));
-  return signs;
 }
 
 std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
@@ -146,6 +139,7 @@ void ClaimScanner::take(std::vector<Event> events) {
 
 /// At the beginning no time bounds the look: the zero date is before all that can be said.
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_timed(Source source, Place from, std::size_t most) {
+  if (index_front_.lacks(source == Source::retries ? Kind::retry : Kind::scheduled)) return {};
   // The order of either claim index; with rows to pass over one that a later claim can go on in.
   const std::string_view order = constrained_ ? "next_retry_time, id" : "next_retry_time";
   const bool midway = constrained_ && from.time > kFirstTime;
@@ -217,6 +211,7 @@ std::size_t ClaimScanner::take_fresh(const std::vector<Candidate>& fresh) {
 }
 
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_new(std::int64_t after, std::int64_t until, std::size_t most) {
+  if (index_front_.lacks(Kind::fresh)) return {};
   Statement& look = statements_.get(texts::look_new, kLean.data(),
                                     {{"lean", kLean}, {"fresh", fresh()}, {"kept", "AND deleted = 0"}});
   add_range(look, after, until).add(most);
@@ -226,13 +221,20 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_new(std::int64_t after, 
 /// The same where nothing but the id matters; some may be deleted, which the lock finds out.
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_ids(std::int64_t after, std::size_t most) {
   const Partitions& partitions = request_->partitions;
+  std::vector<Candidate> candidates;
+  if (index_front_.has_all(Kind::fresh) && (partitions.all() || index_front_.lacks(Kind::fresh))) {
+    for (const IndexFront::Entry& one : index_front_.entries)
+      if (one.kind == Kind::fresh && one.tries == 0) candidates.push_back(Candidate{.id = one.id});
+    std::sort(candidates.begin(), candidates.end(), kInIdOrder);
+    if (candidates.size() > most) candidates.resize(most);
+    return candidates;
+  }
   const std::string_view lean = partitions.all() ? kId : kIdAndHash;
   const auto own = static_cast<std::size_t>(std::max(std::popcount(partitions.bits), 1));
   const std::size_t rows_read =
       partitions.all() ? most : (most + most / 4 + kSmallestPage / 2) * Partitions::kCount / own;
   Statement& look = statements_.get(texts::look_new, lean.data(), {{"lean", lean}, {"fresh", fresh()}, {"kept", ""}});
   const Query rows(add_range(look, after, kNoEnd).add(rows_read));
-  std::vector<Candidate> candidates;
   while (candidates.size() < most && rows->next())
     if (is_ours(*rows, 1)) candidates.push_back(Candidate{.id = rows->integer(0)});
   return candidates;
@@ -246,6 +248,10 @@ bool ClaimScanner::is_ours(const Statement& row, int column) const {
 /// own: by how often they were tried, and only then by id.
 void ClaimScanner::find_released() {
   released_.clear();
+  const auto is_released = [](const IndexFront::Entry& one) { return one.kind == Kind::fresh && one.tries != 0; };
+  if (index_front_.has_all(Kind::fresh) &&
+      std::none_of(index_front_.entries.begin(), index_front_.entries.end(), is_released))
+    return;
   while (seed_index_ && released_.size() < kMostRuns) {
     const Query next(statements_.get(texts::next_released).add(released_.empty() ? -kNoEnd : released_.back()));
     if (!next->next()) return;
@@ -264,7 +270,7 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::with_released(std::vector<Can
     std::vector<Candidate> found = read_candidates(look);
     std::move(found.begin(), found.end(), std::back_inserter(fresh));
   }
-  std::sort(fresh.begin(), fresh.end(), [](const Candidate& a, const Candidate& b) { return id_before(a.id, b.id); });
+  std::sort(fresh.begin(), fresh.end(), kInIdOrder);
   if (fresh.size() > most) fresh.resize(most);
   return fresh;
 }

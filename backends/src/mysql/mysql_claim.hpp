@@ -2,7 +2,6 @@
 // Finding claimable events under SKIP LOCKED, so that several relays all get work at once and none of them breaks an
 // aggregate's order.
 
-#include <array>
 #include <chrono>
 #include <map>
 #include <string>
@@ -13,6 +12,7 @@
 #include "common/claim_passes.hpp"
 #include "common/table.hpp"
 #include "mysql/mysql_connection.hpp"
+#include "mysql/mysql_watch.hpp"
 
 namespace waybill::mysql {
 
@@ -43,13 +43,12 @@ class ClaimScanner final : public backends::ClaimPasses {
   ClaimScanner(Connection& connection, backends::Table& table, bool seed_index)
       : connection_(connection), table_(table), statements_(table.rows()), seed_index_(seed_index) {}
 
-  [[nodiscard]] ClaimResult claim(const ClaimRequest& request);
+  /// What `front` knows is not looked for again, so it must have been read for this claim.
+  [[nodiscard]] ClaimResult claim(const ClaimRequest& request, IndexFront front);
   void start_over() noexcept override;
-  /// Numbers that change when there may be something to claim that the last claim did not see.
-  using Signs = std::array<std::int64_t, 5>;
-  [[nodiscard]] Signs signs();
 
  private:
+  using Kind = IndexFront::Kind;
   using AggregateKey = std::pair<std::string, std::string>;
   struct Candidate {
     std::int64_t id;
@@ -110,6 +109,7 @@ class ClaimScanner final : public backends::ClaimPasses {
   Statements& statements_;
   bool seed_index_;
   // Of the running claim:
+  IndexFront index_front_;
   std::vector<Candidate> fresh_;  ///< the new events to take, unless some have to be passed over
   std::unordered_set<std::int64_t> taken_;
   bool looking_{true};  ///< from the front, and not only behind the last one taken

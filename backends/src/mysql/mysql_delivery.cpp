@@ -11,6 +11,7 @@
 #include "common/subscription_changes.hpp"
 #include "mysql/mysql_locks.hpp"
 #include "mysql/mysql_operations.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -62,13 +63,29 @@ std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   return holding;
 }
 
+// The signs are read before the scans, so that later arrivals count as new. Only a relay with a short claim waits.
+ClaimResult claim_watching(Store& store, const ClaimRequest& request) {
+  Store::Memory& memory = store.memory();
+  memory.signs.reset();
+  const std::int64_t table_sign = memory.short_claim ? store.table().sign() : 0;
+  ClaimResult result = store.table().claim(request, [&] {
+    if (!memory.short_claim) return store.scanner().claim(request, {});
+    IndexFront front = store.watch().read_front();
+    memory.signs = store.watch().signs_at_claim(front, store.connection().now());
+    memory.signs->table = table_sign;
+    return store.scanner().claim(request, std::move(front));
+  });
+  if (memory.signs && !result.events.empty()) memory.signs->due = 0;  // If one of them comes back, that is news.
+  memory.short_claim = result.events.size() < request.limit && !result.more;
+  return result;
+}
+
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  // The signs are read before the scans, so that later arrivals count as new. Only a relay with a short claim waits.
-  store.memory().signs.reset();
-  if (store.memory().short_claim) store.memory().signs = store.signs();
-  ClaimResult result = store.table().claim(request, [&] { return store.scanner().claim(request); });
+  // A restricted claim leaves events alone, which must still end the next wait.
+  ClaimResult result = scope_of(request) == ClaimRestriction::Scope::all
+                           ? claim_watching(store, request)
+                           : store.table().claim(request, [&] { return store.scanner().claim(request, {}); });
   backends::note_claimed(store.table(), result.events);
-  store.memory().short_claim = result.events.size() < request.limit && !result.more;
   // If the server's clock was set since it was last read, the retry times of these events must use the new one.
   Connection& connection = store.connection();
   if (!result.events.empty() && std::chrono::abs(result.events.back().update_time - connection.now()) > kClockTolerance)
@@ -390,7 +407,13 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
   std::vector<SettleStatus> statuses =
       must_settle_apart(store, settlements) ? settle_apart(store, settlements) : settle_together(store, settlements);
   for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
-  store.memory().signs.reset();
+  // A success can only free events that are due already, which the next wait sees. Other outcomes bring due times.
+  std::optional<WorkSigns>& signs = store.memory().signs;
+  const auto succeeds = [](const Settlement& one) { return one.command == Command::succeed; };
+  if (signs && std::all_of(settlements.begin(), settlements.end(), succeeds))
+    signs->due = 0;
+  else
+    signs.reset();
   trim_attempts(store);
   return statuses;
 }

@@ -28,7 +28,8 @@ Store::Session::Session(const MysqlOptions& options)
     : connection(options),
       table(open_table(connection, options)),
       seed_index(claim_index_is_the_seeds(table->rows())),
-      scanner(connection, *table, seed_index) {}
+      scanner(connection, *table, seed_index),
+      watch(table->rows(), seed_index) {}
 
 Store::Store(MysqlOptions options)
     : options_(std::move(options)), ask_role_again_(std::chrono::steady_clock::now() + kAskRoleEvery) {
@@ -162,13 +163,19 @@ void Store::start_over() {
   memory_.signs.reset();
 }
 
+WorkSigns Store::signs() {
+  WorkSigns seen = watch().signs();
+  seen.table = table().sign();
+  return seen;
+}
+
 bool Store::wait_for_work(Duration timeout) {
   const auto until = std::chrono::steady_clock::now() + timeout;
   const auto was_woken = [&] { return std::exchange(woken_, false); };
   for (;;) {
     require_primary();
-    const Signs seen = read("wait", [&] { return signs(); });
-    const bool changed = memory_.signs != seen;
+    const WorkSigns seen = read("wait", [&] { return signs(); });
+    const bool changed = !memory_.signs || seen.is_news_after(*memory_.signs);
     memory_.signs = seen;
     std::unique_lock lock(wake_mutex_);
     if (was_woken() || changed) return true;

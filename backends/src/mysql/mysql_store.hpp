@@ -23,8 +23,6 @@ namespace waybill::mysql {
 class Store final : public backends::OpenStore {
  public:
   using Options = MysqlOptions;
-  /// Numbers that change when there may be something to claim that the last claim did not see.
-  using Signs = std::pair<ClaimScanner::Signs, std::int64_t>;
 
   /// State that the store's operations keep between calls, even across a reconnect.
   struct Memory {
@@ -32,9 +30,9 @@ class Store final : public backends::OpenStore {
     /// Events whose settlement lost its COMMIT or timed out on a lock, and is not known to be recorded yet.
     std::set<std::int64_t> settled_apart{};
     std::int64_t newest_attempt{0};
-    std::int64_t trimmed_at{0};    ///< The value of newest_attempt at the last trim.
-    bool short_claim{false};       ///< The last claim saw everything and got fewer events than its limit.
-    std::optional<Signs> signs{};  ///< They are from the last claim. If empty, the next wait ends at once.
+    std::int64_t trimmed_at{0};        ///< The value of newest_attempt at the last trim.
+    bool short_claim{false};           ///< The last claim saw everything and got fewer events than its limit.
+    std::optional<WorkSigns> signs{};  ///< From the last claim or wait. If empty, the next wait ends at once.
     bool slow_replay_told{false};
   };
 
@@ -52,7 +50,8 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] bool seed_index() const { return session_->seed_index; }
   backends::Table& table() override { return *session_->table; }
   void start_over() override;
-  [[nodiscard]] Signs signs() { return {scanner().signs(), table().sign()}; }
+  [[nodiscard]] WorkWatch& watch() { return session_->watch; }
+  [[nodiscard]] WorkSigns signs();
   [[nodiscard]] Timestamp now();
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, since the server announces no commits.
@@ -96,6 +95,7 @@ class Store final : public backends::OpenStore {
     std::unique_ptr<backends::Table> table;
     bool seed_index;
     ClaimScanner scanner;
+    WorkWatch watch;
   };
 
   /// Retries the task after failures that are known to have written nothing.

@@ -61,12 +61,23 @@ SET publish_status = {to:claim}, locked_by = ?, lock_until = ?, last_publish_tim
     version = version % 2147483647 + 1, retry_count = LEAST(retry_count, 2147483646)
 WHERE id IN ({list}) AND {from:claim}
 
--- name: claimable_signs
--- ? ? when the last claim was. What changes when there may be new work: the newest event, how many are new, how many
--- waiting ones became due, how many are dead (one less, and an ordered aggregate moves). Counted up to 200 only.
+-- name: index_front
+-- ? limit. The first pending and failed events, and whether each is due. It reads the index alone.
+SELECT id, publish_status, next_retry_time <= UTC_TIMESTAMP(6), {tries}
+FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (0, 3)
+ORDER BY publish_status, next_retry_time LIMIT ?
+
+-- name: last_due
+-- ? limit. The last pending events that are due, in the order of either claim index.
+SELECT id FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 0 AND (next_retry_time IS NULL OR next_retry_time <= UTC_TIMESTAMP(6))
+ORDER BY next_retry_time DESC, {by_tries} id DESC LIMIT ?
+
+-- name: claimable_counts
+-- ? ? when the last claim was. What changes when there may be new work: how many events are new, how many waiting ones
+-- became due, how many are dead (one less, and an ordered aggregate moves). Counted up to 200 only.
 SELECT
-    (SELECT id FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
-     WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} ORDER BY id DESC LIMIT 1),
     (SELECT COUNT(*) FROM (SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
      WHERE publish_status = 0 AND next_retry_time IS NULL LIMIT 200) AS new_ones),
     (SELECT COUNT(*) FROM (SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
