@@ -1,7 +1,15 @@
 #pragma once
 // The parts of recording outcomes that all SQL stores share.
 
+#include <algorithm>
 #include <cstdint>
+#include <span>
+#include <tuple>
+#include <vector>
+
+#include "common/statements.hpp"
+#include "waybill/event_repository.hpp"
+#include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {
 
@@ -22,6 +30,51 @@ auto settle_with_fallback(Transaction transaction) {
   } catch (const SomeFenced&) {
     return transaction(Batching::one_by_one);
   }
+}
+
+/// Returns whether the row of such an outcome gets the settlement's `next_retry_time`.
+[[nodiscard]] constexpr bool has_due_time(Command outcome) noexcept {
+  return outcome != Command::succeed && outcome != Command::reject;
+}
+
+/// Settlements with equal keys differ in nothing but the event, so one statement can record them.
+[[nodiscard]] inline auto statement_key(const Settlement& one) {
+  return std::tuple(one.command, has_due_time(one.command) ? one.next_retry_time : std::nullopt,
+                    is_failure(one.command) ? std::string_view(one.reason) : std::string_view{}, one.cancel_if_dead,
+                    std::string_view(one.token.owner), one.token.version);
+}
+
+using SettleRun = std::span<const Settlement* const>;
+
+/// Records the settlements in the order of their addresses in `order`, and returns their statuses. Neighbours with
+/// equal keys form a run of at most `longest(first)`. `record` returns false if it did not change every row of its run.
+template <class Longest, class Record>
+std::vector<SettleStatus> settle_in_runs(std::span<const Settlement> settlements, SettleRun order, Batching batching,
+                                         Longest longest, Record record) {
+  std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::applied);
+  for (std::size_t count = 0; !order.empty(); order = order.subspan(count)) {
+    const Settlement& first = *order.front();
+    const std::size_t most = batching == Batching::together ? std::min(longest(first), order.size()) : 1;
+    for (count = 1; count < most && statement_key(*order[count]) == statement_key(first);) ++count;
+    if (record(order.first(count))) continue;
+    if (count > 1) throw SomeFenced{};
+    statuses[static_cast<std::size_t>(&first - settlements.data())] = SettleStatus::fenced;
+  }
+  return statuses;
+}
+
+[[nodiscard]] inline std::vector<const Settlement*> addresses_of(std::span<const Settlement> settlements) {
+  std::vector<const Settlement*> addresses;
+  addresses.reserve(settlements.size());
+  for (const Settlement& one : settlements) addresses.push_back(&one);
+  return addresses;
+}
+
+[[nodiscard]] inline std::int64_t settled_id(const Settlement* one) noexcept { return one->token.id; }
+
+/// Returns the dialect's statement for an outcome, whose name is `settle_` and that of the command.
+[[nodiscard]] inline std::string_view settle_text(const Statements& statements, Command outcome) {
+  return statements.text("settle_" + std::string(to_string(outcome)));
 }
 
 }  // namespace waybill::backends

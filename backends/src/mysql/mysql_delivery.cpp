@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <map>
-#include <tuple>
 #include <unordered_set>
 #include <utility>
 
@@ -18,6 +17,8 @@ namespace waybill::mysql {
 namespace {
 
 namespace queries = sql::mysql;
+
+using backends::Batching;
 
 /// More ids than this are left over from settlements that nobody tried again, and are forgotten.
 constexpr std::size_t kMostApart = 100'000;
@@ -37,12 +38,6 @@ std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
   return parts;
 }
 
-/// Binds the {list} of ids, and then the version and the owner that all the tokens share.
-void add_tokens(Statement& statement, std::span<const Token> tokens) {
-  statement.add_list(tokens, [](const Token& token) { return token.id; });
-  statement.add(tokens.front().version, tokens.front().owner);
-}
-
 std::vector<Token> tokens_of(const std::vector<Event>& events) {
   std::vector<Token> tokens;
   for (const Event& event : events) tokens.push_back(token_of(event));
@@ -54,8 +49,8 @@ std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : by_holder(tokens)) {
     Statement& look = store.rows().get_list(queries::held_rows, part.size());
-    add_tokens(look, part);
-    const Query rows(look);
+    look.add_list(part, [](const Token& token) { return token.id; });
+    const Query rows(look.add(part.front().version, part.front().owner));
     while (rows->next())
       for (const Token& token : part)
         if (token.id == rows->integer(0) && token.version == rows->integer(1)) holding.push_back(token);
@@ -114,78 +109,22 @@ ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
 /// Thrown within this file when a statement times out on an index range lock, which SKIP LOCKED does not reveal.
 struct LockWaitTimedOut {};
 
-/// Settlements that differ in nothing but the event.
-struct Group {
-  const Settlement* first;
-  std::vector<Token> tokens;
-};
-
-struct SettleQuery {
-  Command command;
-  std::string_view text;
-  bool has_time;
-  bool has_reason;
-};
-
-constexpr std::array<SettleQuery, 5> kSettleQueries{{{Command::succeed, queries::settle_succeed, false, false},
-                                                     {Command::fail, queries::settle_fail, true, true},
-                                                     {Command::expire, queries::settle_expire, true, true},
-                                                     {Command::reject, queries::settle_reject, false, true},
-                                                     {Command::release, queries::settle_release, true, false}}};
-
-const SettleQuery& query_of(Command command) {
-  return *std::find_if(kSettleQueries.begin(), kSettleQueries.end(),
-                       [&](const SettleQuery& one) { return one.command == command; });
-}
-
 bool names_one_twice(std::span<const Settlement> settlements) {
   std::unordered_set<std::int64_t> ids;
   return std::any_of(settlements.begin(), settlements.end(),
                      [&](const Settlement& one) { return !ids.insert(one.token.id).second; });
 }
 
-std::vector<Group> grouped(std::span<const Settlement> settlements) {
-  using Key = std::tuple<Command, std::optional<Timestamp>, std::string_view, bool, std::string_view, std::int32_t>;
-  std::map<Key, std::size_t> places;
-  std::vector<Group> groups;
-  for (const Settlement& one : settlements) {
-    const SettleQuery& text = query_of(one.command);
-    const Key key{one.command,
-                  text.has_time ? one.next_retry_time : std::nullopt,
-                  text.has_reason ? std::string_view(one.reason) : std::string_view{},
-                  one.cancel_if_dead,
-                  one.token.owner,
-                  one.token.version};
-    const auto [place, added] = places.try_emplace(key, groups.size());
-    if (added || groups[place->second].tokens.size() == backends::kMostPlaces) {
-      place->second = groups.size();
-      groups.push_back({&one, {}});
-    }
-    groups[place->second].tokens.push_back(one.token);
-  }
-  return groups;
-}
-
-std::uint64_t run_settle(Statements& statements, const Settlement& what, std::span<const Token> tokens) {
-  const SettleQuery& text = query_of(what.command);
+bool record_run(Statements& statements, backends::SettleRun run) {
+  const Settlement& what = *run.front();
   const std::string reason = clip_reason(what.reason);
-  Statement& rows = statements.get_list(text.text, tokens.size());
-  if (text.has_time) rows.add(what.next_retry_time);
-  if (text.has_reason) rows.add(reason);
-  add_tokens(rows, tokens);
-  return rows.run();
-}
-
-void cancel_dead(Statements& statements, std::span<const Token> tokens) {
-  statements.get_list(queries::cancel_dead, tokens.size())
-      .add_list(tokens, [](const Token& token) { return token.id; })
-      .run();
-}
-
-bool applied(Statements& statements, const Settlement& what, std::span<const Token> tokens) {
-  if (run_settle(statements, what, tokens) != tokens.size()) return false;
-  if (what.cancel_if_dead && what.command != Command::succeed && what.command != Command::release)
-    cancel_dead(statements, tokens);
+  Statement& rows = statements.get_list(backends::settle_text(statements, what.command), run.size());
+  if (backends::has_due_time(what.command)) rows.add(what.next_retry_time);
+  if (is_failure(what.command)) rows.add(reason);
+  rows.add_list(run, backends::settled_id).add(what.token.version, what.token.owner);
+  if (rows.run() != run.size()) return false;
+  if (what.cancel_if_dead && is_failure(what.command))
+    statements.get_list(queries::cancel_dead, run.size()).add_list(run, backends::settled_id).run();
   return true;
 }
 
@@ -200,7 +139,7 @@ bool is_settled(const RowState& row, const Settlement& settlement) {
   if (row.version != settlement.token.version) return false;
   const bool cancelled = settlement.cancel_if_dead && row.status == Status::cancelled;
   if (row.status != transition(settlement.command).to && !cancelled) return false;
-  return !query_of(settlement.command).has_reason || row.reason == clip_reason(settlement.reason);
+  return !is_failure(settlement.command) || row.reason == clip_reason(settlement.reason);
 }
 
 // Events that failed in the same way share one statement.
@@ -249,17 +188,16 @@ void trim_attempts(Store& store) noexcept {
   }
 }
 
-std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> settlements, bool together) {
-  std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::applied);
-  if (together) {
-    for (const Group& group : grouped(settlements))
-      if (!applied(store.rows(), *group.first, group.tokens)) throw backends::SomeFenced{};
-    return statuses;
-  }
-  for (std::size_t at = 0; at < settlements.size(); ++at)
-    if (!applied(store.rows(), settlements[at], std::span(&settlements[at].token, 1)))
-      statuses[at] = SettleStatus::fenced;
-  return statuses;
+// Each statement is a round trip, so equal outcomes are brought together, unless two are for the same event.
+std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> settlements, Batching rows) {
+  std::vector<const Settlement*> order = backends::addresses_of(settlements);
+  if (rows == Batching::together && !names_one_twice(settlements))
+    std::stable_sort(order.begin(), order.end(), [](const Settlement* a, const Settlement* b) {
+      return backends::statement_key(*a) < backends::statement_key(*b);
+    });
+  return backends::settle_in_runs(
+      settlements, order, rows, [](const Settlement&) { return backends::kMostPlaces; },
+      [&](backends::SettleRun run) { return record_run(store.rows(), run); });
 }
 
 /// Locks the rows of the settlements with `skip_locked`, and returns the events that others have locked.
@@ -270,20 +208,20 @@ std::set<std::int64_t> locked_among(Store& store, std::span<const Settlement> se
   return store.table().try_lock_rows(ids);
 }
 
-std::vector<SettleStatus> settle_unlocked(Store& store, std::span<const Settlement> settlements, bool together) {
-  std::vector<SettleStatus> statuses = settle_each(store, settlements, together);
+std::vector<SettleStatus> settle_unlocked(Store& store, std::span<const Settlement> settlements, Batching rows) {
+  std::vector<SettleStatus> statuses = settle_each(store, settlements, rows);
   record_attempts(store, settlements, statuses);
   store.table().show_settled(settlements, statuses);
   return statuses;
 }
 
-std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, bool together) {
+std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Batching rows) {
   const std::set<std::int64_t> locked = locked_among(store, settlements);
-  if (locked.empty()) return settle_unlocked(store, settlements, together);
+  if (locked.empty()) return settle_unlocked(store, settlements, rows);
   const auto is_free = [&](const Settlement& one) { return !one.skip_locked || !locked.contains(one.token.id); };
   std::vector<Settlement> free;
   std::copy_if(settlements.begin(), settlements.end(), std::back_inserter(free), is_free);
-  const std::vector<SettleStatus> of_free = settle_unlocked(store, free, together);
+  const std::vector<SettleStatus> of_free = settle_unlocked(store, free, rows);
   std::vector<SettleStatus> statuses;
   auto next = of_free.begin();
   for (const Settlement& one : settlements) statuses.push_back(is_free(one) ? *next++ : SettleStatus::locked);
@@ -302,13 +240,11 @@ void without_lock_retry(std::span<const Settlement> settlements, Work work) {
   }
 }
 
-/// Runs `work(together)` in a transaction, and again row by row if some settlements turn out to be fenced.
+/// Runs `work(batching)` in a transaction, and again row by row if some settlements turn out to be fenced.
 template <class Work>
 void settling(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
-  backends::settle_with_fallback([&](backends::Batching rows) {
-    const bool together = rows == backends::Batching::together && !names_one_twice(settlements);
-    store.transact(doing, [&] { without_lock_retry(settlements, [&] { work(together); }); });
-  });
+  backends::settle_with_fallback(
+      [&](Batching rows) { store.transact(doing, [&] { without_lock_retry(settlements, [&] { work(rows); }); }); });
 }
 
 // A row that is as we would have left it was settled by us. FOR UPDATE waits for a COMMIT that is still running on a
@@ -321,7 +257,7 @@ SettleStatus settle_unless_done(Store& store, const Settlement& settlement) {
     if (!row->next()) return false;
     return is_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))}, settlement);
   }();
-  return was_ours ? SettleStatus::applied : settle_unlocked(store, one, false).front();
+  return was_ours ? SettleStatus::applied : settle_unlocked(store, one, Batching::one_by_one).front();
 }
 
 SettleStatus settle_alone(Store& store, const Settlement& settlement) {
@@ -363,8 +299,7 @@ bool must_settle_apart(Store& store, std::span<const Settlement> settlements) {
 std::vector<SettleStatus> settle_together(Store& store, std::span<const Settlement> settlements) {
   std::vector<SettleStatus> statuses;
   try {
-    settling(store, "settle", settlements,
-             [&](bool together) { statuses = settle_within(store, settlements, together); });
+    settling(store, "settle", settlements, [&](Batching rows) { statuses = settle_within(store, settlements, rows); });
   } catch (const LostCommit& lost) {
     return store.look_up("settle", lost, [&] { return settle_apart(store, settlements); });
   } catch (const LockWaitTimedOut&) {
@@ -423,8 +358,8 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   ExchangeResult result;
   bool claimed_before = false;
   try {
-    settling(store, "exchange", settlements, [&](bool together) {
-      result.settled = settle_within(store, settlements, together);
+    settling(store, "exchange", settlements, [&](Batching rows) {
+      result.settled = settle_within(store, settlements, rows);
       for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
       // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
       const bool outrun = std::exchange(claimed_before, true) && store.connection().in_galera();

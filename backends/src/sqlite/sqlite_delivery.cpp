@@ -67,31 +67,6 @@ std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& ba
           " leaves no room behind it; end long reads and try again; nothing was written");
 }
 
-std::size_t successes_in_front(std::span<const Settlement> settlements) {
-  const Token& first = settlements.front().token;
-  const auto end = std::find_if(settlements.begin(), settlements.end(), [&](const Settlement& one) {
-    return one.command != Command::succeed || one.token.version != first.version || one.token.owner != first.owner;
-  });
-  return static_cast<std::size_t>(end - settlements.begin());
-}
-
-std::string_view settle_query(Command command) {
-  switch (command) {
-    case Command::succeed:
-      return queries::settle_succeed;
-    case Command::fail:
-      return queries::settle_fail;
-    case Command::reject:
-      return queries::settle_reject;
-    case Command::release:
-      return queries::settle_release;
-    case Command::expire:
-      return queries::settle_expire;
-    default:
-      throw StorageError(ErrorCode::invalid, "settle: '" + std::string(to_string(command)) + "' is not an outcome");
-  }
-}
-
 void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
   const std::string reason = clip_reason(settlement.reason);
   Statement& row = store.rows().get(queries::add_attempt);
@@ -152,7 +127,7 @@ bool ends_unwritten(Store& store, const Settlement& settlement) {
 SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
   if (ends_unwritten(store, settlement)) return SettleStatus::applied;
   const Token& token = settlement.token;
-  Statement& row = store.rows().get(settle_query(settlement.command));
+  Statement& row = store.rows().get(backends::settle_text(store.rows(), settlement.command));
   const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
   row.add(token.id, token.version, token.owner, now);
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
@@ -165,32 +140,26 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   return SettleStatus::applied;
 }
 
-void succeed_together(Store& store, std::span<const Settlement> settlements, Timestamp now) {
-  const Token& token = settlements.front().token;
+bool succeed_together(Store& store, backends::SettleRun run, Timestamp now) {
+  const Token& token = run.front()->token;
   Statement& rows = store.rows().get(queries::settle_succeed_rows);
-  rows.add_list(settlements, [](const Settlement& one) { return one.token.id; }).add(token.version, token.owner, now);
-  if (rows.run() != settlements.size()) throw backends::SomeFenced{};
-  for (const Settlement& settlement : settlements) store.scanner().hint(settlement.token.id);
+  if (rows.add_list(run, backends::settled_id).add(token.version, token.owner, now).run() != run.size()) return false;
+  for (const Settlement* settlement : run) store.scanner().hint(settlement->token.id);
+  return true;
 }
 
 std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Batching rows) {
-  std::vector<SettleStatus> statuses;
-  statuses.reserve(settlements.size());
   store.reserve().expect_rows(settlements.size());
   const Timestamp time = store.now();
-  const std::span<const Settlement> all = settlements;
-  while (!settlements.empty()) {
-    const std::size_t run = rows == Batching::together ? successes_in_front(settlements) : 0;
-    if (run > 1) {
-      succeed_together(store, settlements.first(run), time);
-      statuses.insert(statuses.end(), run, SettleStatus::applied);
-      settlements = settlements.subspan(run);
-    } else {
-      statuses.push_back(settle_one(store, settlements.front(), time));
-      settlements = settlements.subspan(1);
-    }
-  }
-  store.table().show_settled(all, statuses);
+  const auto longest = [](const Settlement& one) -> std::size_t {
+    return one.command == Command::succeed ? SIZE_MAX : 1;
+  };
+  std::vector<SettleStatus> statuses =
+      backends::settle_in_runs(settlements, backends::addresses_of(settlements), rows, longest, [&](auto run) {
+        return run.size() > 1 ? succeed_together(store, run, time)
+                              : settle_one(store, *run.front(), time) == SettleStatus::applied;
+      });
+  store.table().show_settled(settlements, statuses);
   return statuses;
 }
 
