@@ -7,6 +7,7 @@
 #include "adopted/seed_statements.hpp"
 #include "mysql/mysql_fixture.hpp"
 #include "mysql/seed_statements.hpp"
+#include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::test {
@@ -17,14 +18,14 @@ MysqlOptions creating(MysqlOptions options) {
   return options;
 }
 
-/// What a database's tables are made of, as the server sees it.
+/// What a database's tables are made of, as the server sees it. Only tables that init creates have a hidden column.
 std::string shape_of(const MysqlOptions& options) {
   PlainClient client(options);
   client.run("SET SESSION group_concat_max_len = 1000000");
   return client.value(
              "SELECT GROUP_CONCAT(CONCAT_WS(' ', table_name, column_name, column_type, collation_name, is_nullable, "
              "column_default, extra) ORDER BY table_name, ordinal_position SEPARATOR '\n') "
-             "FROM information_schema.columns WHERE table_schema = DATABASE()") +
+             "FROM information_schema.columns WHERE table_schema = DATABASE() AND extra NOT LIKE '%INVISIBLE%'") +
          "\n" +
          client.value(
              "SELECT GROUP_CONCAT(CONCAT_WS(' ', table_name, index_name, seq_in_index, column_name, non_unique) "
@@ -40,6 +41,19 @@ TEST_CASE("init may be repeated and keeps the rows", "[schema]") {
     const auto repository = open_mysql(creating(database.options()));
     CHECK(repository->note("kept") == "yes");
   }
+}
+
+TEST_CASE_METHOD(OnPrivateServers, "a new row has hidden room for its lease, and a table works without it",
+                 "[schema]") {
+  const auto store = open();
+  (void)append(*store, make_event("e1"));
+  CHECK(value("SELECT LENGTH(waybill_room) FROM biz_outbox_event") == "56");
+  REQUIRE(store->claim(claim_request()).events.size() == 1);
+  CHECK(value("SELECT waybill_room IS NULL FROM biz_outbox_event") == "1");
+  value("INSERT INTO biz_outbox_event_archive SELECT *, UTC_TIMESTAMP(6) FROM biz_outbox_event");
+  value("ALTER TABLE biz_outbox_event DROP waybill_room");
+  CHECK(mysql_init_plan(options).empty());
+  deliver_one(*store, "e2");
 }
 
 TEST_CASE_METHOD(OnPrivateServers, "init makes what the database has lost, also by several at once, and says what",

@@ -16,7 +16,7 @@ struct Difference {
   std::string_view ours;
 };
 
-/// All there are, but for the comments, and for columns that compare byte by byte.
+/// All there are, but for the comments, the hidden column, and for columns that compare byte by byte.
 constexpr std::array<Difference, 6> kDifferences{{
     {"id BIGINT UNSIGNED NOT NULL", "id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT"},  // an INSERT may leave it out
     {"DATETIME", "DATETIME(6)"},                                                    // times have microseconds,
@@ -34,7 +34,7 @@ std::string shape_of(MysqlDatabase& database, const std::string& table) {
   return database.value(
              "SELECT GROUP_CONCAT(CONCAT_WS(' ', column_name, column_type, is_nullable, column_default, extra) "
              "ORDER BY ordinal_position SEPARATOR '\n') FROM information_schema.columns" +
-             where) +
+             where + " AND extra NOT LIKE '%INVISIBLE%'") +
          "\n" +
          database.value(
              "SELECT GROUP_CONCAT(CONCAT_WS(' ', index_name, seq_in_index, column_name, non_unique) "
