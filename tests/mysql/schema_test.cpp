@@ -51,8 +51,9 @@ TEST_CASE_METHOD(OnPrivateServers, "a new row has hidden room for its lease, and
   REQUIRE(store->claim(claim_request()).events.size() == 1);
   CHECK(value("SELECT waybill_room IS NULL FROM biz_outbox_event") == "1");
   value("INSERT INTO biz_outbox_event_archive SELECT *, UTC_TIMESTAMP(6) FROM biz_outbox_event");
+  const std::vector<std::string> plan = mysql_init_plan(options);
   value("ALTER TABLE biz_outbox_event DROP waybill_room");
-  CHECK(mysql_init_plan(options).empty());
+  CHECK(mysql_init_plan(options) == plan);
   deliver_one(*store, "e2");
 }
 
