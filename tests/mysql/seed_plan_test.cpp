@@ -52,6 +52,7 @@ class FullTable : public SeedTable {
     const bool seed_index = database->options().full_indexes;
     std::string sql = replaced(replaced(std::string(text), "{columns}", "*"), "{lean}", "*");
     sql = replaced(sql, "{order}", "next_retry_time");
+    sql = replaced(replaced(sql, ", {tries}\n", "\n"), "{by_tries}", seed_index ? "retry_count DESC," : "");
     sql = replaced(sql, "{fresh}", seed_index ? "AND retry_count = 0" : "");
     sql = replaced(replaced(sql, "{kept}", "AND deleted = 0"), "{tries}", "= 1");
     sql = replaced(replaced(sql, "{since}", ""), "id >= ?", "id >= 0");
@@ -76,7 +77,8 @@ class FullTable : public SeedTable {
 
 TEST_CASE_METHOD(FullTable, "MySQL plans: a claim walks idx_status_retry_time and sorts nothing", "[seed]") {
   namespace texts = sql::mysql;
-  std::vector<std::string_view> scans{texts::look_new, texts::look_retries, texts::look_scheduled};
+  std::vector<std::string_view> scans{texts::look_new, texts::look_retries, texts::look_scheduled, texts::index_front,
+                                      texts::last_due};
   if (database->options().full_indexes) scans.insert(scans.end(), {texts::next_released, texts::look_released});
   for (const std::string_view text : scans) {
     const Plan claim = own_plan(text);

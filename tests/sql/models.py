@@ -44,6 +44,15 @@ def signs(w):
     return [tuple(map(len, kinds))]
 
 
+def in_claim_index(w, *statuses):
+    return sorted((e for e in w.event if e.publish_status in statuses),
+                  key=lambda e: (e.publish_status, timed(e), e.next_retry_time or 0, e.id))
+
+
+def index_front(w):
+    return [(e.publish_status, int(due(e)) if timed(e) else None) for e in in_claim_index(w, PENDING, FAILED)]
+
+
 def earlier(e):
     return unsettled(e) and aggregate(e) == "aa" and 3 < e.id < 6
 
@@ -65,8 +74,9 @@ case("claim_rows", rows(lambda e: e.id in SOME and e.publish_status in (PENDING,
      sqlite=["me", FAR, NOW, SOME_JSON], mysql=["me", FAR, NOW, NOW])
 case("aggregate_run", run_behind, sqlite=[ONE, 9, NOW], mysql=[ONE, 9, 99])
 case("claimable_counts", signs, mysql=[PAST, PAST], columns=4)
-case("index_front", rows(lambda e: e.publish_status in (PENDING, FAILED)), mysql=[99], names={"tries": "0"})
-case("last_due", rows(lambda e: e.publish_status == PENDING and due(e)), mysql=[99], names={"by_tries": ""})
+case("index_front", index_front, mysql=[99], columns=2, names={"tries": "0"})
+case("last_due", lambda w: [e.id for e in in_claim_index(w, PENDING) if due(e)][::-1], mysql=[99],
+     names={"by_tries": ""})
 case("earlier_unsettled", rows(earlier, lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
 case("earlier_undead", rows(lambda e: earlier(e) and not dead(e), lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])
 case("unsettled", rows(lambda e: unsettled(e) and aggregate(e) == "aa" and e.id <= 9, lambda e: ("a", e.id)),

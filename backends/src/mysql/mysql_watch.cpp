@@ -21,9 +21,9 @@ std::uint64_t hashed_with(std::uint64_t hash, std::int64_t number) {
 
 IndexFront::Kind kind_in_front(const backends::Statement& row) {
   using enum IndexFront::Kind;
-  const bool pending = static_cast<Status>(row.integer(1)) == Status::pending;
-  if (row.is_null(2)) return pending ? fresh : dead;
-  if (row.integer(2) != 0) return pending ? scheduled : retry;
+  const bool pending = static_cast<Status>(row.integer(0)) == Status::pending;
+  if (row.is_null(1)) return pending ? fresh : dead;
+  if (row.integer(1) != 0) return pending ? scheduled : retry;
   return pending ? scheduled_later : retry_later;
 }
 
@@ -39,7 +39,7 @@ IndexFront WorkWatch::read_front() {
       statements_.get(sql::mysql::index_front, nullptr, {{"tries", seed_index_ ? "retry_count" : "0"}});
   IndexFront front;
   front.entries = rows_of(look.add(kFrontEntries), [](const backends::Statement& row) {
-    return IndexFront::Entry{row.integer(0), kind_in_front(row), row.integer(3)};
+    return IndexFront::Entry{row.integer(2), kind_in_front(row), row.integer(3)};
   });
   front.cut_at = front.entries.size() < kFrontEntries ? IndexFront::Kind::end : front.entries.back().kind;
   return front;

@@ -63,7 +63,7 @@ WHERE id IN ({list}) AND {from:claim}
 
 -- name: index_front
 -- ? limit. The first pending and failed events, and whether each is due. It reads the index alone.
-SELECT id, publish_status, next_retry_time <= UTC_TIMESTAMP(6), {tries}
+SELECT publish_status, next_retry_time <= UTC_TIMESTAMP(6), id, {tries}
 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
 WHERE publish_status IN (0, 3)
 ORDER BY publish_status, next_retry_time LIMIT ?
