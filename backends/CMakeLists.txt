@@ -14,6 +14,7 @@ waybill_library(backends SOURCES
   src/common/adopted_values.cpp
   src/common/ages.cpp
   src/common/backups.cpp
+  src/common/claim_passes.cpp
   src/common/clock_watch.cpp
   src/common/column_times.cpp
   src/common/consuming.cpp
@@ -120,6 +121,7 @@ if(WAYBILL_WITH_MYSQL)
     src/mysql/mysql_times.cpp
     src/mysql/mysql_tls.cpp
     src/mysql/mysql_upkeep.cpp
+    src/mysql/mysql_watch.cpp
     src/mysql/mysql_write_once.cpp
     src/mysql/mysql_writer.cpp
     src/mysql/mysql_zone.cpp)

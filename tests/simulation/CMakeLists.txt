@@ -38,7 +38,7 @@ set(core_sources breaker.cpp dispatcher.cpp event_repository.cpp lifecycle.cpp r
   write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
-  sqlite/sqlite_writer.cpp memory/memory_filter.hpp)
+  sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim_passes.cpp)
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)
 # What is replaced must be an object file of its own in its library.

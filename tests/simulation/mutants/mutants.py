@@ -19,6 +19,7 @@ WAITS = "backends/src/memory/memory_waits.hpp"
 FILTER = "backends/src/memory/memory_filter.hpp"
 STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
+PASSES = "backends/src/common/claim_passes.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
 QUEUE = "core/src/write_once/new_event_queue.cpp"
 SETTLEMENTS = "core/src/write_once/settlements.cpp"
@@ -110,7 +111,7 @@ MUTANTS = [
     Mutant("new events leave no place in a claim for failed ones", "shares", "memory sqlite",
            [(SELECTION, "take_due(table_.retries(), shares.retries);",
              "if (!MUTANT) take_due(table_.retries(), shares.retries);"),
-            (SCANNER, "take_timed(Source::retries, std::min(shares.retries, left()));",
+            (PASSES, "take_timed(Source::retries, std::min(shares.retries, left()));",
              "if (!MUTANT) take_timed(Source::retries, std::min(shares.retries, left()));")], seed=6),
     Mutant("a retry by hand keeps the used-up budget", "books", "memory sqlite",
            [(LIFECYCLE, "state.retry_count = 0;", "if (!MUTANT) state.retry_count = 0;")],
