@@ -5,6 +5,7 @@
 
 #include "common/event_row.hpp"
 #include "common/requests.hpp"
+#include "common/rollup.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -34,8 +35,7 @@ constexpr std::size_t kRowsAtOnce = 16;
 constexpr std::string_view kAppendedRow = "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0)";
 
 bool has_triggers(Statements& statements) {
-  constexpr std::string_view kOutbox = "biz_outbox_event";
-  return first_integer(statements.get(texts::has_trigger).add(kOutbox)) != 0;
+  return first_integer(statements.get(texts::has_trigger).add(std::string_view{backends::kMainTable})) != 0;
 }
 
 /// Inserts events in the order in which they are added, several with one statement where it can.
