@@ -47,8 +47,22 @@ class FullTable : public SeedTable {
     const auto& row = answer.rows.front();
     return {row.at("key"), row.at("Extra"), std::stoull(row.at("rows"))};
   }
+  Plan own_plan(std::string_view text) { return plan(own_sql(text)); }
+  /// Runs the statement, and returns how many index entries the server has walked for it.
+  std::uint64_t entries_walked(const std::string& sql) {
+    const auto so_far = [&] {
+      std::uint64_t sum = 0;
+      for (const auto& row :
+           ask("SHOW SESSION STATUS WHERE Variable_name IN ('Handler_read_next', 'Handler_read_prev')").rows)
+        sum += std::stoull(row.at("Value"));
+      return sum;
+    };
+    const std::uint64_t before = so_far();
+    ask(sql);
+    return so_far() - before;
+  }
   /// A statement of waybill's own as the store sends it, with values in its places.
-  Plan own_plan(std::string_view text, const std::string& list = "19001, 19002, 19003") {
+  std::string own_sql(std::string_view text, const std::string& list = "19001, 19002, 19003") {
     const bool seed_index = database->options().full_indexes;
     std::string sql = replaced(replaced(std::string(text), "{columns}", "*"), "{lean}", "*");
     sql = replaced(sql, "{order}", "next_retry_time");
@@ -64,7 +78,7 @@ class FullTable : public SeedTable {
     sql = replaced(sql, "version = ?", "version = 1");
     sql = replaced(replaced(sql, "LIMIT ?", "LIMIT 100"), "id > ?", "id > 0");
     sql = replaced(sql, "id <= ?", "id <= 1000000");
-    return plan(replaced(sql, "?", "'2026-05-13 10:00:00'"));
+    return replaced(sql, "?", "'2026-05-13 10:00:00'");
   }
 
  private:
@@ -77,8 +91,7 @@ class FullTable : public SeedTable {
 
 TEST_CASE_METHOD(FullTable, "MySQL plans: a claim walks idx_status_retry_time and sorts nothing", "[seed]") {
   namespace texts = sql::mysql;
-  std::vector<std::string_view> scans{texts::look_new, texts::look_retries, texts::look_scheduled, texts::index_front,
-                                      texts::last_due};
+  std::vector<std::string_view> scans{texts::look_new, texts::look_retries, texts::look_scheduled, texts::last_due};
   if (database->options().full_indexes) scans.insert(scans.end(), {texts::next_released, texts::look_released});
   for (const std::string_view text : scans) {
     const Plan claim = own_plan(text);
@@ -93,6 +106,17 @@ TEST_CASE_METHOD(FullTable, "MySQL plans: a claim walks idx_status_retry_time an
     INFO(text);
     CHECK(rows.key == "PRIMARY");
     CHECK(rows.rows <= 3);
+  }
+}
+
+// EXPLAIN does not show this: MySQL 8 estimates the ranges of a forced index for it, but not when it runs a statement.
+TEST_CASE_METHOD(FullTable, "MySQL plans: looking for work walks no finished events", "[seed]") {
+  namespace texts = sql::mysql;
+  write("UPDATE biz_outbox_event SET publish_status = 2 WHERE publish_status <> 2");
+  for (const std::string_view text : {texts::index_front, texts::last_due, texts::claimable_counts, texts::look_new,
+                                      texts::look_retries, texts::look_scheduled, texts::next_due}) {
+    INFO(text);
+    CHECK(entries_walked(own_sql(text)) < 100);
   }
 }
 

@@ -74,7 +74,7 @@ case("claim_rows", rows(lambda e: e.id in SOME and e.publish_status in (PENDING,
      sqlite=["me", FAR, NOW, SOME_JSON], mysql=["me", FAR, NOW, NOW])
 case("aggregate_run", run_behind, sqlite=[ONE, 9, NOW], mysql=[ONE, 9, 99])
 case("claimable_counts", signs, mysql=[PAST, PAST], columns=4)
-case("index_front", index_front, mysql=[99], columns=2, names={"tries": "0"})
+case("index_front", index_front, mysql=[99, 99], columns=2, names={"tries": "0"})
 case("last_due", lambda w: [e.id for e in in_claim_index(w, PENDING) if due(e)][::-1], mysql=[99],
      names={"by_tries": ""})
 case("earlier_unsettled", rows(earlier, lambda e: 1, limit=1), sqlite=["a", "a", 3, 6])

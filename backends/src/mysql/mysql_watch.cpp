@@ -38,9 +38,12 @@ IndexFront WorkWatch::read_front() {
   backends::Statement& look =
       statements_.get(sql::mysql::index_front, nullptr, {{"tries", seed_index_ ? "retry_count" : "0"}});
   IndexFront front;
-  front.entries = rows_of(look.add(kFrontEntries), [](const backends::Statement& row) {
+  front.entries = rows_of(look.add(kFrontEntries, kFrontEntries), [](const backends::Statement& row) {
     return IndexFront::Entry{row.integer(2), kind_in_front(row), row.integer(3)};
   });
+  std::stable_sort(front.entries.begin(), front.entries.end(),
+                   [](const IndexFront::Entry& a, const IndexFront::Entry& b) { return a.kind < b.kind; });
+  if (front.entries.size() > kFrontEntries) front.entries.resize(kFrontEntries);
   front.cut_at = front.entries.size() < kFrontEntries ? IndexFront::Kind::end : front.entries.back().kind;
   return front;
 }

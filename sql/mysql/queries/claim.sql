@@ -62,11 +62,13 @@ SET publish_status = {to:claim}, locked_by = ?, lock_until = ?, last_publish_tim
 WHERE id IN ({list}) AND {from:claim}
 
 -- name: index_front
--- ? limit. The first pending and failed events, and whether each is due. It reads the index alone.
-SELECT publish_status, next_retry_time <= UTC_TIMESTAMP(6), id, {tries}
-FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
-WHERE publish_status IN (0, 3)
-ORDER BY publish_status, next_retry_time LIMIT ?
+-- ? ? limits. The first pending and the first failed events, and whether each is due. It reads the index alone.
+-- With `IN (0, 3)`, MySQL 8 would scan the whole index, because FORCE INDEX keeps it from estimating the ranges.
+(SELECT publish_status, next_retry_time <= UTC_TIMESTAMP(6), id, {tries}
+ FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status = 0 ORDER BY next_retry_time LIMIT ?)
+UNION ALL
+(SELECT publish_status, next_retry_time <= UTC_TIMESTAMP(6), id, {tries}
+ FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status = 3 ORDER BY next_retry_time LIMIT ?)
 
 -- name: last_due
 -- ? limit. The last pending events that are due, in the order of either claim index.
