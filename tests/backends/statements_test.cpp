@@ -19,7 +19,7 @@ using sql::sqlite::Named;
 /// Pieces of other statements.
 bool is_fragment(const Named& query) {
   return query.name == "filter" || query.name == "unowed" || query.name.starts_with("copy_n") ||
-         query.name == "create_copy_trigger";
+         query.name == "create_copy_trigger" || query.name == "in_partitions";
 }
 
 void fill_a_buffer() {
@@ -131,7 +131,7 @@ void mend_a_unit() {
 
 /// Those that the store's own connection has.
 void declare_functions(SQLite::Database& database) {
-  for (const char* name : {"waybill_is_utf8", "waybill_text", "waybill_hash"})
+  for (const char* name : {"waybill_is_utf8", "waybill_text", "waybill_hash", "waybill_partition"})
     database.createFunction(name, 1, true, nullptr, [](sqlite3_context*, int, sqlite3_value**) {});
   for (const char* name : {"waybill_time", "waybill_time_like"})
     database.createFunction(name, -1, true, nullptr, [](sqlite3_context*, int, sqlite3_value**) {});
@@ -153,6 +153,8 @@ std::set<std::string> texts_of_a_tour() {
   (void)file.open();
   StoreFile subscribed;
   subscribe_in_every_way(*subscribed.create(), *subscribed.clock);
+  StoreFile written_once;
+  write_once_in_every_way(*written_once.create());
   StoreFile batched;
   append_many(*batched.create(), "M", 16);
   fill_a_buffer();

@@ -9,6 +9,7 @@
 #include "support/skip.hpp"
 #include "support/store_tour.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::test {
 namespace {
@@ -145,6 +146,17 @@ Numbers listed_by_pages(IEventRepository& store, const EventFilter& filter) {
     for (const Event& event : events) numbers.push_back(event.event_no);
     page.after_id = events.back().id;
   }
+}
+
+TEST_CASE_METHOD(OnPrivateServers, "a write-once relay delivers ids from 2^63 too", "[ids]") {
+  const auto relay = WriteOnce({}).wrap(open());
+  (void)relay->append(make_events("first", 4));
+  REQUIRE(succeed_with_all(*relay, claim_request(2)).size() == 4);  // Full batches make it go on without claims.
+  (void)append(*relay, make_event("low"));
+  (void)append(*relay, make_event("high"));
+  value("UPDATE biz_outbox_event SET id = 14411518807585587201 WHERE event_no = 'high'");
+  while (relay->write_deferred()) continue;
+  CHECK(succeed_with_all(*relay) == Numbers{"low", "high"});
 }
 
 TEST_CASE_METHOD(OnPrivateServers, "ids from 0 to beyond 2^63 are delivered in their order", "[ids]") {

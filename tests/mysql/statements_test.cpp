@@ -42,6 +42,13 @@ class Tour : protected OnPrivateServers {
     subscribe_in_every_way(*open_mysql(fresh), *clock);
   }
 
+  void use_write_once() {
+    MysqlOptions fresh = server.new_database(false);
+    fresh.mode = OpenMode::create;
+    fresh.full_indexes = true;
+    write_once_in_every_way(*open_mysql(fresh));
+  }
+
   /// Among so many events that the first of a time are far from both ends.
   void ask_among_many() {
     const MysqlOptions many = server.new_database();
@@ -176,6 +183,7 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   use_store(false);
   ask_among_many();
   use_subscriptions();
+  use_write_once();
   use_others_transactions();
   meet_other_programs();
   use_own_table("seq");
@@ -185,7 +193,9 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   const std::set<std::string> texts = take_sent_statements();
   for (const sql::mysql::Named& query : sql::mysql::kQueries) {
     INFO(query.name << ": no method sends it, or this tour lacks that method");
-    CHECK(was_run(texts, query.name, query.text, query.name != "unowed" && !query.name.starts_with("copy_n")));
+    const bool is_fragment =
+        query.name == "unowed" || query.name == "in_partitions" || query.name.starts_with("copy_n");
+    CHECK(was_run(texts, query.name, query.text, !is_fragment));
   }
 }
 

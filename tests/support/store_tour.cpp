@@ -3,6 +3,7 @@
 #include "support/store_calls.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/consuming_store.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/store_care.hpp"
 #include "waybill/subscription_tables.hpp"
@@ -32,6 +33,28 @@ void keep_notes(IEventRepository& store) {
 }
 
 }  // namespace
+
+void write_once_in_every_way(IEventRepository& store) {
+  IWriteOnceTable& table = *store.write_once_table();
+  const auto deliver = [&](const std::string& number) {
+    append_one(store, make_event(number));
+    const std::vector<std::int64_t> ids = table.list_new({.limit = 1}).ids;
+    REQUIRE(table.read_unclaimed(ids, 0).events.size() == 1);
+    const std::vector<Completion> events{{ids.front(), fingerprint_of_number(number), store.now(), store.now()},
+                                         {1'000'000, 0, store.now(), store.now()}};
+    CHECK(table.complete(events, true) == std::vector{SettleStatus::applied, SettleStatus::fenced});
+  };
+  deliver("purged");
+  REQUIRE(Subscriptions(store).add(subscription_named("tour")));
+  deliver("kept");
+  (void)table.list_new({.partitions = Partitions{1}, .limit = 1});
+  store.set_note("tour", "");
+  table.erase_notes(table.note_names("tour"));
+  const ClaimRestriction restriction{.note = "tour", .allows = [](std::string_view) { return true; }};
+  ClaimRequest request = claim_request();
+  request.restriction = &restriction;
+  (void)store.claim(request);
+}
 
 void subscribe_in_every_way(IEventRepository& store, ManualClock& clock) {
   Subscriptions subscriptions(store);

@@ -16,6 +16,8 @@ std::vector<Settlement> fail_many(IEventRepository& store, const std::string& pr
 void ask_in_every_way(IEventRepository& store, ManualClock& clock);
 /// And purges. For an empty store.
 void subscribe_in_every_way(IEventRepository& store, ManualClock& clock);
+/// Uses each operation of write-once delivery. The store must be empty.
+void write_once_in_every_way(IEventRepository& store);
 /// And purges. Also for an adopted table.
 void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock);
 /// Tables without event numbers, without a status, with a key of two columns, with two filters, and with a row that

@@ -3,7 +3,8 @@
 
 -- name: new_events
 -- One statement, so one snapshot, with rows of four kinds: the id of a new event; a blocker with its aggregate; the
--- id 0 if some new event is not where the index has the others; and the first due times.
+-- id 0 if some new event is not where the index has the others; and the first due times. Without the casts, the ids
+-- would come as DECIMAL, and those from 2^63 could not be read.
 -- ? ? the ids to skip; {ours}; ? limit; ? ? whether dead events block; ? limit; ? whether the index has retry_count.
 (SELECT id, NULL, NULL, CAST(NULL AS DATETIME(6)) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} AND (id < ? OR id > ?) {ours}
@@ -15,13 +16,13 @@ UNION ALL
    AND deleted = 0 AND (? = 1 OR NOT {dead})
  LIMIT ?)
 UNION ALL
-(SELECT 0, NULL, NULL, NULL FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+(SELECT CAST(0 AS UNSIGNED), NULL, NULL, NULL FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE ? = 1 AND publish_status = 0 AND next_retry_time IS NULL AND retry_count <> 0 AND deleted = 0 LIMIT 1)
 UNION ALL
-(SELECT NULL, NULL, NULL, next_retry_time FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+(SELECT CAST(NULL AS UNSIGNED), NULL, NULL, next_retry_time FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE publish_status = 0 AND next_retry_time IS NOT NULL AND deleted = 0 ORDER BY next_retry_time LIMIT 1)
 UNION ALL
-(SELECT NULL, NULL, NULL, next_retry_time FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+(SELECT CAST(NULL AS UNSIGNED), NULL, NULL, next_retry_time FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE publish_status = 3 AND next_retry_time IS NOT NULL AND retry_count < max_retry_count AND deleted = 0
  ORDER BY next_retry_time LIMIT 1)
 
