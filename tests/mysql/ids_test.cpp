@@ -159,6 +159,18 @@ TEST_CASE_METHOD(OnPrivateServers, "a write-once relay delivers ids from 2^63 to
   CHECK(succeed_with_all(*relay) == Numbers{"low", "high"});
 }
 
+TEST_CASE_METHOD(OnSharedServers, "write-once leaves a listed id alone that is reused in another partition", "[ids]") {
+  const auto relay = WriteOnce({}).wrap(open());
+  ClaimRequest request = claim_request(2);
+  request.partitions.bits = std::uint64_t{1} << (Partitions::hash_of("ours") % Partitions::kCount);
+  REQUIRE_FALSE(request.partitions.has("theirs"));
+  for (const char* number : {"1", "2", "3", "4", "5", "6"}) (void)append(*relay, make_event(number, "ours"));
+  REQUIRE(numbers_of(relay->claim(request).events) == Numbers{"1", "2"});
+  REQUIRE(numbers_of(relay->claim(request).events) == Numbers{"3", "4"});  // This lists the ids of all.
+  database.run("UPDATE biz_outbox_event SET event_no = 'other', aggregate_id = 'theirs' WHERE event_no = '5'");
+  CHECK(numbers_of(relay->claim(request).events) == Numbers{"6"});
+}
+
 TEST_CASE_METHOD(OnPrivateServers, "ids from 0 to beyond 2^63 are delivered in their order", "[ids]") {
   options.mode = OpenMode::create;  // with all indexes
   const auto store = open();

@@ -110,7 +110,8 @@ class NewEventQueue::Walk {
       entry.gone = true;
       if (event == events.end() || event->id != entry.id) continue;
       Event& row = *event++;
-      if (is_final(row.publish_status)) continue;
+      // Since the list was made, the id may have gone to an event of another relay's partition.
+      if (is_final(row.publish_status) || !request_.partitions.has(row.aggregate_id)) continue;
       Passed keys{EventKeys(row), row.event_type, row.routing_key.value_or(""),
                   1 + content_bytes(row) / kBytesPerWeight, row.deleted};
       if (!row.deleted && !is_new_event(row)) {
