@@ -1,6 +1,7 @@
 #include "mysql/mysql_fixture.hpp"
 
 #include <ostream>
+#include <thread>
 
 namespace waybill::test {
 namespace {
@@ -71,10 +72,14 @@ MysqlOptions by_url(const MysqlOptions& options, const std::string& query) {
 std::deque<PlainClient> take_connections(const MysqlOptions& user) {
   constexpr std::size_t kMost = 20;
   std::deque<PlainClient> clients;
-  try {
-    while (clients.size() < kMost) clients.emplace_back(user);
-  } catch (const std::runtime_error&) {
-    // Now it is full.
+  // A connection that has just ended keeps its place for a moment, so one refusal does not mean that all are taken.
+  for (int refusals = 0; refusals < 5 && clients.size() < kMost;) {
+    try {
+      clients.emplace_back(user);
+    } catch (const std::runtime_error&) {
+      ++refusals;
+      std::this_thread::sleep_for(std::chrono::milliseconds{20});
+    }
   }
   return clients;
 }

@@ -86,9 +86,12 @@ TEST_CASE_METHOD(OnPrivateServers, "a server without a connection left: unavaila
   administrator.run("KILL " + id);
   const std::string there = "SELECT COUNT(*) FROM information_schema.processlist WHERE id = " + id;
   REQUIRE(eventually([&] { return administrator.value(there) == "0"; }));
-  clients.emplace_back(user);
+  // The server stops listing a connection before it frees its place, so the place is asked for until it is had.
+  std::deque<PlainClient> last;
+  REQUIRE(eventually([&] { return !(last = take_connections(user)).empty(); }));
   CHECK(is(error_of([&] { (void)store->claim(claim_request()); }), ErrorCode::unavailable, {"raise max_connections"}));
   clients.clear();
+  last.clear();
   REQUIRE(eventually([&] { return !error_of([&] { (void)store->backlog(); }); }));
   deliver_one(*store, "e2");
 }
