@@ -91,38 +91,46 @@ if(WAYBILL_WITH_SQLITE)
   add_dependencies(waybill_backends waybill_sql_sqlite)
 endif()
 
+if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
+  target_sources(waybill_backends PRIVATE
+    src/remote/remote_claim.cpp
+    src/remote/remote_clock.cpp
+    src/remote/remote_connection.cpp
+    src/remote/remote_delivery.cpp
+    src/remote/remote_list.cpp
+    src/remote/remote_locks.cpp
+    src/remote/remote_queries.cpp
+    src/remote/remote_rollup.cpp
+    src/remote/remote_store.cpp
+    src/remote/remote_table.cpp
+    src/remote/remote_upkeep.cpp
+    src/remote/remote_watch.cpp
+    src/remote/remote_write_once.cpp
+    src/remote/remote_writer.cpp)
+endif()
+
 if(WAYBILL_WITH_MYSQL)
   # Oracle's library or MariaDB's under either name.
   find_package(PkgConfig REQUIRED)
   pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET mysqlclient libmariadb)
   target_sources(waybill_backends PRIVATE
     src/mysql/mysql_backup.cpp
-    src/mysql/mysql_claim.cpp
-    src/mysql/mysql_clock.cpp
     src/mysql/mysql_cluster.cpp
     src/mysql/mysql_connection.cpp
-    src/mysql/mysql_delivery.cpp
     src/mysql/mysql_diagnose.cpp
     src/mysql/mysql_digits.cpp
     src/mysql/mysql_errors.cpp
     src/mysql/mysql_list.cpp
-    src/mysql/mysql_locks.cpp
     src/mysql/mysql_options.cpp
     src/mysql/mysql_outbox.cpp
-    src/mysql/mysql_queries.cpp
     src/mysql/mysql_repository.cpp
-    src/mysql/mysql_rollup.cpp
     src/mysql/mysql_schema.cpp
     src/mysql/mysql_setup.cpp
     src/mysql/mysql_shape.cpp
     src/mysql/mysql_statement.cpp
     src/mysql/mysql_store.cpp
-    src/mysql/mysql_table.cpp
     src/mysql/mysql_times.cpp
     src/mysql/mysql_tls.cpp
-    src/mysql/mysql_upkeep.cpp
-    src/mysql/mysql_watch.cpp
-    src/mysql/mysql_write_once.cpp
     src/mysql/mysql_writer.cpp
     src/mysql/mysql_zone.cpp)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)

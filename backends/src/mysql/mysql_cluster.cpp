@@ -137,7 +137,7 @@ Finding primary_finding(const ServerFacts& facts) {
 
 std::vector<Finding> topology_findings(Connection& connection) {
   const ServerFacts facts(connection.statements());
-  if (connection.in_galera())
+  if (connection.has_other_primaries())
     return {membership_finding(facts), causality_finding(facts), id_spacing_finding(facts), conflict_finding(facts)};
   if (const auto source = replication_source(connection.statements())) return {replica_finding(facts, *source)};
   if (facts.is_on("log_bin") && facts.text("read_only") == "OFF") return {primary_finding(facts)};

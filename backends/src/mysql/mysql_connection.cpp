@@ -14,7 +14,6 @@ namespace {
 
 namespace texts = sql::mysql;
 
-constexpr std::chrono::seconds kMeasureEvery{1};
 /// Waiting for a lock longer than this is answered by trying again: a deadlock that the server did not see. Shorter
 /// than the time-out of the answer, or a lock would look like a lost server.
 constexpr unsigned kLockWait = 5;  // s
@@ -38,24 +37,14 @@ bool is_galera_node(Statements& statements) {
 
 }  // namespace
 
-Timestamp ServerClock::now(Statements& statements) {
-  const auto asked = std::chrono::steady_clock::now();
-  if (measured_ == std::chrono::steady_clock::time_point{} || asked - measured_ > kMeasureEvery) {
-    const Query query(statements.get(texts::server_time));
-    if (query->next()) base_ = query->time(0);
-    measured_ = asked + (std::chrono::steady_clock::now() - asked) / 2;  // the answer is from about the middle
-  }
-  return base_ + std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now() - measured_);
-}
-
 Connection::Connection(const MysqlOptions& options)
-    : clock_(options.clock), handle_(mysql_init(nullptr)), statements_(driver_of(handle_.get())) {
+    : remote::Connection(options.clock), handle_(mysql_init(nullptr)), statements_(driver_of(handle_.get())) {
   if (handle_ == nullptr) throw StorageError(ErrorCode::unavailable, "connect: out of memory");
   connect(options);
   (void)::fcntl(handle_->net.fd, F_SETFD, FD_CLOEXEC);  // no program that this one starts inherits the login
   set_session(options);
   statements_ =
-      Statements(driver_in_zone(handle_.get(), options.time_zone, clock_ ? clock_->now() : SystemClock{}.now()));
+      Statements(driver_in_zone(handle_.get(), options.time_zone, clock() ? clock()->now() : SystemClock{}.now()));
 }
 
 void Connection::connect(const MysqlOptions& options) {
@@ -104,7 +93,12 @@ unsigned Connection::refusal_under_statement_log() {
   return refused ? mysql_errno(handle_.get()) : 0;
 }
 
-bool Connection::is_read_only() { return statements_.integer(texts::write_settings) != 0; }
+// MySQL allows no less than 1 s, and with 0 MariaDB 10.11 fails a SKIP LOCKED that meets a lock (error 1180).
+void Connection::shorten_lock_wait() {
+  execute("SET @waybill_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1");
+}
+
+void Connection::restore_lock_wait() { execute("SET innodb_lock_wait_timeout = @waybill_lock_wait"); }
 
 void Connection::write_nothing() { execute(kWriteNothing); }
 
@@ -121,45 +115,15 @@ bool Connection::is_mariadb() const noexcept {
   return version != nullptr && std::string_view(version).find("MariaDB") != std::string_view::npos;
 }
 
-Timestamp Connection::now() { return clock_ != nullptr ? clock_->now() : server_clock_.now(statements_); }
-
 void Connection::follow_clock() {
-  if (clock_ == nullptr || clock_->now() == followed_) return;
-  followed_ = clock_->now();
+  if (clock() == nullptr || clock()->now() == followed_) return;
+  followed_ = clock()->now();
   // A little more than the microsecond, because MariaDB cuts the product of a double.
   const std::int64_t count = followed_.time_since_epoch().count();
   char text[64];
   std::snprintf(text, sizeof text, "SET timestamp = %lld.%06lld2", static_cast<long long>(count / 1000000),
                 static_cast<long long>(count % 1000000));
   execute(text);
-}
-
-Transaction::Transaction(Connection& connection) : connection_(connection) {
-  connection_.follow_clock();
-  connection_.execute("BEGIN");
-}
-
-Transaction::~Transaction() {
-  if (!open_) return;
-  try {
-    connection_.execute("ROLLBACK");
-  } catch (const StorageError&) {
-    // The failure that brought us here is the one to tell; a broken connection is rolled back by the server.
-  }
-}
-
-void Transaction::commit() {
-  open_ = false;
-  try {
-    connection_.execute("COMMIT");
-  } catch (const ServerError& error) {
-    // A refusal that names its reason (1290: read-only by now) is an answer, and nothing was written.
-    if (leaves_outcome_open(error.number()))
-      throw LostCommit{StorageError(ErrorCode::outcome_unknown,
-                                    std::string("whether it was committed is not known: ") + error.what())};
-    open_ = true;
-    throw;
-  }
 }
 
 }  // namespace waybill::mysql

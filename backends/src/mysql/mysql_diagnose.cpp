@@ -5,10 +5,10 @@
 #include "common/backups.hpp"
 #include "common/findings.hpp"
 #include "mysql/mysql_cluster.hpp"
-#include "mysql/mysql_operations.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_setup.hpp"
 #include "mysql/mysql_shape.hpp"
+#include "mysql/mysql_store.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -140,7 +140,8 @@ Finding plan_finding(Statements& statements, const std::string& table, bool seed
 
 }  // namespace
 
-std::vector<Finding> outbox_findings(Statements& statements) {
+std::vector<Finding> Connection::outbox_findings() {
+  Statements& statements = statements_;
   std::vector<Finding> findings = drift_findings(statements, shape_rules({}), backends::kJobsName);
   // Rows of an unknown status are among the findings about writers.
   if (Finding rows = checked("rows", [&] { return row_finding(statements); }); !rows.detail.starts_with(kNoStatus))
@@ -151,7 +152,7 @@ std::vector<Finding> outbox_findings(Statements& statements) {
   return findings;
 }
 
-std::vector<Finding> writer_findings_of(Statements& statements) {
+std::vector<Finding> Connection::writer_findings(Statements& statements) {
   std::vector<Finding> findings = own_writer_findings(statements, shape_rules({}));
   if (!statements.texts().is_outbox()) return findings;
   // A table that this can't be asked of has a finding above.
@@ -163,7 +164,7 @@ std::vector<Finding> writer_findings_of(Statements& statements) {
 std::vector<Finding> findings_of(Store& store) {
   Statements& all = store.rows();
   const std::string& table = all.texts().table;
-  const bool seed_index = claim_index_is_the_seeds(all);
+  const bool seed_index = store.connection().claim_index_has_tries(all);
   std::vector<Finding> findings{server_finding(store.connection()),
                                 schema_finding(all),
                                 checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),

@@ -142,12 +142,22 @@ bool leaves_outcome_open(unsigned number) noexcept {
          number == kDuringCommit;
 }
 
+ServerError::ServerError(unsigned number, const std::string& what)
+    : remote::ServerError(error_code_of(number), what,
+                          {.breaks_connection = breaks_connection(number),
+                           .leaves_outcome_open = leaves_outcome_open(number),
+                           .lock_timeout = number == kLockWaitTimeout,
+                           .duplicate = number == kDuplicateEntry,
+                           .refuses_row = refuses_row(number),
+                           .lacks_right = error_code_of(number) == ErrorCode::denied && number != kStatementLog}),
+      number_(number) {}
+
 void throw_error(unsigned number, const std::string& doing, const std::string& message) {
   const Row* row = find_row(number);
   std::string text = doing.empty() ? "" : doing + ": ";
   text += message + " [" + std::to_string(number) + "]";
   if (row != nullptr) text += std::string(" (") + row->advice + ")";
-  throw ServerError(number, error_code_of(number), text);
+  throw ServerError(number, text);
 }
 
 void throw_last_error(MYSQL* mysql, const std::string& doing) {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "mysql/mysql_api.hpp"
-#include "waybill/error.hpp"
+#include "remote/remote_connection.hpp"
 
 namespace waybill::mysql {
 
@@ -16,9 +16,9 @@ inline constexpr unsigned kTlsError = 2026;
 inline constexpr unsigned kCannotConvertString = 3854;
 
 /// A StorageError that remembers the number.
-class ServerError : public StorageError {
+class ServerError : public remote::ServerError {
  public:
-  ServerError(unsigned number, ErrorCode code, const std::string& what) : StorageError(code, what), number_(number) {}
+  ServerError(unsigned number, const std::string& what);
   [[nodiscard]] unsigned number() const noexcept { return number_; }
 
  private:

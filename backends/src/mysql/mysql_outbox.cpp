@@ -97,13 +97,12 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
   require_valid(events, impl.limits);
   if (events.empty()) return {};
   backends::Batch batch{events};
-  mysql::BatchWriter writer(batch, *impl.facts);
   impl.statements.driver().execute(kSavepoint, "append");
   // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
   require_transaction(impl.connection, "append");
   try {
     impl.digits.look(impl.statements, events);
-    return writer.run(impl.statements);
+    return insert_batch(impl.statements, batch, *impl.facts);
   } catch (const mysql::ServerError& error) {
     impl.lost = error.number() == mysql::kDeadlock || error.code() == ErrorCode::unavailable;
     if (!impl.lost) impl.undo();

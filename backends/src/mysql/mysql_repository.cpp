@@ -1,5 +1,5 @@
 #include "common/sql_repository.hpp"
-#include "mysql/mysql_operations.hpp"
+#include "mysql/mysql_store.hpp"
 
 namespace waybill {
 

@@ -227,8 +227,9 @@ std::map<std::string, std::string> indexes_of(Statements& statements, std::strin
   return indexes;
 }
 
-bool claim_index_is_the_seeds(Statements& statements) {
-  const auto indexes = indexes_of(statements, statements.texts().table);
+// The seed has retry_count as the third column.
+bool Connection::claim_index_has_tries(Statements& rows) {
+  const auto indexes = indexes_of(rows, rows.texts().table);
   const auto found = indexes.find("idx_status_retry_time");
   return found != indexes.end() && found->second.find("retry_count") != std::string::npos;
 }

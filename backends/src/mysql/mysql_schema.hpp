@@ -22,8 +22,6 @@ void migrate(Connection& connection, const MysqlOptions& options);
 [[nodiscard]] std::vector<backends::MissingPart> missing_parts(backends::Table& table);
 /// Name -> columns, joined by commas, of the indexes of a table.
 [[nodiscard]] std::map<std::string, std::string> indexes_of(Statements& statements, std::string_view table);
-/// True when idx_status_retry_time has retry_count as its third column, as in the seed.
-[[nodiscard]] bool claim_index_is_the_seeds(Statements& statements);
 
 /// Of their tables, which no migration makes.
 [[nodiscard]] std::vector<backends::MissingPart> missing_for_subscriptions(Statements& statements);

@@ -18,7 +18,5 @@ namespace waybill::mysql {
 [[nodiscard]] backends::ShapeRules shape_rules(const MysqlOptions& options);
 /// Implements InitRun::Steps::mend. The server refuses a change that would truncate a value.
 void mend_table(Statements& statements, const backends::TableDrift& drift);
-/// Implements Table::writer_findings() for biz_outbox_event and biz_message_event. Other tables have none.
-[[nodiscard]] std::vector<Finding> writer_findings_of(Statements& statements);
 
 }  // namespace waybill::mysql

@@ -35,7 +35,7 @@ MYSQL_TIME to_mysql(Timestamp time) {
 /// Other sessions may write dates that no calendar has. Such a date is read as the last moment before it, so that what
 /// is due for the server is due for us.
 Timestamp from_mysql(const MYSQL_TIME& value) {
-  if (value.year == 0) return kFirstTime;
+  if (value.year == 0) return remote::kFirstTime;
   const auto month = std::chrono::year{static_cast<int>(value.year)} / std::chrono::month{std::max(value.month, 1U)};
   if (value.month == 0 || value.day == 0) return std::chrono::sys_days{month / 1} - Duration{1};
   const std::chrono::year_month_day date = month / std::chrono::day{value.day};
@@ -64,9 +64,10 @@ Statement::Type type_of(enum_field_types type) {
 }
 
 // Days as numbers since 1970, which is day 719528 of the server's count.
-constexpr std::array<backends::Substitution, 3> kDayNames{{{"day", "(TO_DAYS(create_time) - 719528)"},
-                                                           {"stat_day", "(TO_DAYS(stat_date) - 719528)"},
-                                                           {"date", "FROM_DAYS(? + 719528)"}}};
+constexpr std::array<backends::Substitution, 4> kTimeNames{{{"now", "UTC_TIMESTAMP(6)"},
+                                                            {"day", "(TO_DAYS(create_time) - 719528)"},
+                                                            {"stat_day", "(TO_DAYS(stat_date) - 719528)"},
+                                                            {"date", "FROM_DAYS(? + 719528)"}}};
 
 /// Throws StorageError `denied` if the user may not read it: the catalogue hides such a table as if it were missing.
 bool can_select(Statements& statements, std::string_view name) {
@@ -310,7 +311,7 @@ backends::Driver driver_of(MYSQL* mysql) {
           .execute = execute,
           .text = [](std::string_view name) { return backends::text_among(sql::mysql::kQueries, name); },
           .migrations = sql::mysql::kSchema.size(),
-          .names = kDayNames,
+          .names = kTimeNames,
           .list_places = true,
           .id_before = id_before,
           .has_table = can_select,

@@ -15,9 +15,6 @@ using backends::Statements;
   return static_cast<std::uint64_t>(a) < static_cast<std::uint64_t>(b);
 }
 
-/// What the zero date is read as.
-inline constexpr Timestamp kFirstTime = std::chrono::sys_days{std::chrono::year{1} / 1 / 1};
-
 [[nodiscard]] backends::Driver driver_of(MYSQL* mysql);
 /// A statement whose DATETIMEs are on the zone's steady clock: it converts the times that it is given, and gives.
 [[nodiscard]] std::unique_ptr<Statement> prepare_in(MYSQL* mysql, const std::string& sql,

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "common/column_times.hpp"
-#include "mysql/mysql_operations.hpp"
+#include "mysql/mysql_store.hpp"
 #include "mysql/mysql_zone.hpp"
 #include "waybill_sql_mysql.hpp"
 

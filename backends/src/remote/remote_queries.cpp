@@ -4,24 +4,21 @@
 #include "common/queries.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
-#include "mysql/mysql_conditions.hpp"
-#include "mysql/mysql_operations.hpp"
-#include "mysql/mysql_schema.hpp"
-#include "waybill_sql_mysql.hpp"
+#include "remote/remote_conditions.hpp"
+#include "remote/remote_operations.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
 
-namespace texts = sql::mysql;
 using backends::Table;
 using backends::View;
 
 /// The user decides when a large table gets an index: without it each page reads the whole table.
 bool has_published_index(Store& store) {
-  if (indexes_of(store.rows(), "biz_outbox_event").contains("idx_published")) return true;
-  if (const LogSink& log = store.options().log; log && !std::exchange(store.memory().slow_replay_told, true))
-    log(LogLevel::warning,
-        "replay reads the whole table for each page; it is quick with: " + std::string(kPublishedIndexSql));
+  const std::string_view remedy = store.missing_replay_index();
+  if (remedy.empty()) return true;
+  if (const LogSink& log = store.settings().log; log && !std::exchange(store.memory().slow_replay_told, true))
+    log(LogLevel::warning, "replay reads the whole table for each page; it is quick with: " + std::string(remedy));
   return false;
 }
 
@@ -30,20 +27,21 @@ bool has_published_index(Store& store) {
 Stats count_events(Store& store, const StatsRequest& request) {
   Statements& all = store.table().view(View::all);
   if (backends::is_about_all(request) && all.texts().has_indexes)
-    return stats_of(store.table(), all.get(texts::count_all));
+    return stats_of(store.table(), all.named("count_all"));
   Conditions conditions;
   conditions.add("deleted = 0");
   conditions.add_if("event_type = ?", request.event_type);
   conditions.add_if("topic = ?", request.topic);
   add_time(conditions, request);
-  const auto counts = all.prepare(texts::count_by_status, {{"conditions", conditions.sql()}});
+  const auto counts = all.prepare(all.text("count_by_status"), {{"conditions", conditions.sql()}});
   return stats_of(store.table(), conditions.bind(*counts));
 }
 
 Backlog count_backlog(Store& store) {
   std::map<Status, std::uint64_t> living;
   std::optional<std::int64_t> oldest;
-  for (const Query rows(store.table().view(View::unfinished).get(texts::count_backlog)); rows->next();) {
+  const auto id_before = store.rows().driver().id_before;
+  for (const Query rows(store.table().view(View::unfinished).named("count_backlog")); rows->next();) {
     living[static_cast<Status>(rows->integer(0))] = rows->count(1) - rows->count(2);
     if (!rows->is_null(3)) oldest = oldest ? std::min(*oldest, rows->integer(3), id_before) : rows->integer(3);
   }
@@ -58,7 +56,8 @@ std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& requ
   if (request.from) conditions.add("stat_date >= {date}", backends::day_number(*request.from));
   if (request.until) conditions.add("stat_date < {date}", backends::day_number(*request.until));
   conditions.add_if("event_type = ?", request.event_type);
-  return daily_counts_of(conditions.bind(*statements.prepare(texts::daily_stats, {{"conditions", conditions.sql()}})));
+  return daily_counts_of(
+      conditions.bind(*statements.prepare(statements.text("daily_stats"), {{"conditions", conditions.sql()}})));
 }
 
 PublishedPage replay(Store& store, const PublishedRequest& request) {
@@ -68,11 +67,11 @@ PublishedPage replay(Store& store, const PublishedRequest& request) {
     const std::string_view index = indexed ? "idx_published" : "PRIMARY";
     const auto published = [&](std::string_view columns, const Position& after, std::size_t limit) -> Statement& {
       Statement& rows =
-          statements.get(texts::published, columns.data(), {{"what", columns}, {"index", index}}, indexed);
+          statements.get(statements.text("published"), columns.data(), {{"what", columns}, {"index", index}}, indexed);
       return rows.add(after.time, after.time).add_id(after.id).add(limit);
     };
     return read_published(statements, request, published);
   });
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

@@ -1,44 +1,41 @@
-// Waybill's own table and an adopted table in a MySQL or MariaDB database.
+// Waybill's own table and an adopted table on a server.
 
 #include "common/adopted_store.hpp"
 #include "common/own_table.hpp"
-#include "mysql/mysql_locks.hpp"
-#include "mysql/mysql_operations.hpp"
-#include "mysql/mysql_shape.hpp"
-#include "mysql/mysql_writer.hpp"
+#include "remote/remote_locks.hpp"
+#include "remote/remote_operations.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
 
 class Own final : public backends::OwnTable {
  public:
-  explicit Own(Statements& statements) : OwnTable(statements), facts_(statements) {}
+  explicit Own(Connection& connection) : OwnTable(connection.statements()), connection_(connection) {}
 
-  std::vector<AppendResult> append(backends::Batch& batch) override { return BatchWriter(batch, facts_).run(rows()); }
-  std::vector<Finding> findings() override { return outbox_findings(rows()); }
-  std::vector<Finding> writer_findings() override { return writer_findings_of(rows()); }
+  std::vector<AppendResult> append(backends::Batch& batch) override { return connection_.append(batch); }
+  std::vector<Finding> findings() override { return connection_.outbox_findings(); }
+  std::vector<Finding> writer_findings() override { return connection_.writer_findings(rows()); }
   std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
-    return mysql::try_lock_rows(rows(), ids);
+    return remote::try_lock_rows(rows(), ids);
   }
 
  private:
-  InsertFacts facts_;
+  Connection& connection_;
 };
 
 class Adopted final : public backends::AdoptedStore {
  public:
-  Adopted(Connection& connection, const TableModel& model, const MysqlOptions& options)
+  Adopted(Connection& connection, const TableModel& model, const Settings& settings)
       : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model),
-                     {.writable = options.mode != OpenMode::read_only, .log = options.log}),
-        connection_(connection),
-        facts_(connection.statements()) {}
+                     {.writable = settings.mode != OpenMode::read_only, .log = settings.log}),
+        connection_(connection) {}
 
   std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
-    return mysql::try_lock_rows(rows(), ids, text("adopted_lockable_rows"), text("adopted_present_rows"));
+    return remote::try_lock_rows(rows(), ids, text("adopted_lockable_rows"), text("adopted_present_rows"));
   }
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = AdoptedStore::writer_findings();
-    for (Finding& finding : writer_findings_of(upkeep())) findings.push_back(std::move(finding));
+    for (Finding& finding : connection_.writer_findings(upkeep())) findings.push_back(std::move(finding));
     return findings;
   }
   bool shows_claims() const override { return table().shows_claims(); }
@@ -61,41 +58,40 @@ class Adopted final : public backends::AdoptedStore {
       return first_integer(lock.add(name)).has_value();
     } catch (const ServerError& error) {
       // A database user who may only read notes can still deliver.
-      if (error.code() != ErrorCode::denied || error.number() == kStatementLog) throw;
+      if (!error.traits().lacks_right) throw;
       return true;
     }
   }
 
   bool is_refusal(const StorageError& error) const override {
     const auto* of_server = dynamic_cast<const ServerError*>(&error);
-    return of_server != nullptr && refuses_row(of_server->number());
+    return of_server != nullptr && of_server->traits().refuses_row;
   }
 
   Timestamp now() override { return connection_.now(); }
 
   bool insert(Statement& row, const NewEvent& event) override {
-    facts_.require_room(event);
+    connection_.require_room(event);
     try {
       row.run();
       return true;
     } catch (const ServerError& error) {
       // The server undid this statement only; the transaction goes on.
-      if (error.number() == kDuplicateEntry) return false;
+      if (error.traits().duplicate) return false;
       if (error.code() != ErrorCode::invalid) throw;
       throw InvalidEvent("event_payload", event.event_no + ": the server refused it: " + error.what());
     }
   }
 
   Connection& connection_;
-  InsertFacts facts_;
 };
 
 }  // namespace
 
-std::unique_ptr<backends::Table> open_table(Connection& connection, const MysqlOptions& options) {
-  require_current(connection.statements(), "'" + options.database + "'");
-  if (!options.table) return std::make_unique<Own>(connection.statements());
-  return std::make_unique<Adopted>(connection, *options.table, options);
+std::unique_ptr<backends::Table> open_table(Connection& connection, const Settings& settings) {
+  require_current(connection.statements(), "'" + settings.database + "'");
+  if (!settings.table) return std::make_unique<Own>(connection);
+  return std::make_unique<Adopted>(connection, *settings.table, settings);
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

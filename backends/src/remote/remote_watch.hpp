@@ -1,5 +1,5 @@
 #pragma once
-// A server announces no commits, so a relay asks for work many times a second. These questions are kept cheap.
+// No server announces every change, so a relay asks for work many times a second. These questions are kept cheap.
 
 #include <chrono>
 #include <cstdint>
@@ -7,7 +7,7 @@
 
 #include "common/statements.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 
 /// The first few pending and failed events of the claim index. In a quiet store these are all there are, and this one
 /// read replaces the scans of a claim. A value that was not read knows nothing.
@@ -65,4 +65,4 @@ class WorkWatch {
   std::chrono::steady_clock::time_point count_again_{};
 };
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

@@ -3,9 +3,9 @@
 
 #include <set>
 
-#include "mysql/mysql_connection.hpp"
+#include "remote/remote_connection.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 
 /// Locks the rows with these ids to the end of the transaction, and returns those that somebody else has locked.
 /// `lockable` selects the ids of a {list} with SKIP LOCKED, and `present` selects the same without a lock.
@@ -14,8 +14,7 @@ namespace waybill::mysql {
 /// Does the same for the rows that hold the delivery state.
 [[nodiscard]] std::set<std::int64_t> try_lock_rows(Statements& statements, std::span<const std::int64_t> ids);
 
-/// Limits the connection's lock waits to 1 s while it lives. MySQL allows no less, and with 0 MariaDB 10.11 fails a
-/// SKIP LOCKED that meets a lock (error 1180).
+/// Makes the connection give up soon where it waits for a lock, as long as this lives. Use it in a transaction.
 class ShortLockWait {
  public:
   explicit ShortLockWait(Connection& connection);
@@ -27,4 +26,4 @@ class ShortLockWait {
   Connection& connection_;
 };
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

@@ -1,12 +1,11 @@
-#include "mysql/mysql_watch.hpp"
+#include "remote/remote_watch.hpp"
 
 #include <algorithm>
 
 #include "waybill/detail/hash.hpp"
 #include "waybill/event.hpp"
-#include "waybill_sql_mysql.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
 
 constexpr std::size_t kFrontEntries = 32;
@@ -36,7 +35,7 @@ bool IndexFront::lacks(Kind kind) const noexcept {
 
 IndexFront WorkWatch::read_front() {
   backends::Statement& look =
-      statements_.get(sql::mysql::index_front, nullptr, {{"tries", seed_index_ ? "retry_count" : "0"}});
+      statements_.get(statements_.text("index_front"), nullptr, {{"tries", seed_index_ ? "retry_count" : "0"}});
   IndexFront front;
   front.entries = rows_of(look.add(kFrontEntries, kFrontEntries), [](const backends::Statement& row) {
     return IndexFront::Entry{row.integer(2), kind_in_front(row), row.integer(3)};
@@ -62,8 +61,7 @@ WorkSigns WorkWatch::signs_of(const IndexFront& front) {
   count_again_ = {};
   if (!front.has_all(scheduled)) {
     counts_ = 0;
-    for (const backends::Query row(statements_.get(sql::mysql::claimable_counts).add(claimed_at_, claimed_at_));
-         row->next();)
+    for (const backends::Query row(statements_.named("claimable_counts").add(claimed_at_, claimed_at_)); row->next();)
       for (int column = 0; column < row->columns(); ++column) counts_ = hashed_with(counts_, row->integer(column));
     count_again_ = std::chrono::steady_clock::now() + kCountEvery;
     return crowded_signs();
@@ -79,10 +77,10 @@ WorkSigns WorkWatch::signs_of(const IndexFront& front) {
 
 WorkSigns WorkWatch::crowded_signs() {
   backends::Statement& look =
-      statements_.get(sql::mysql::last_due, nullptr, {{"by_tries", seed_index_ ? "retry_count DESC," : ""}});
+      statements_.get(statements_.text("last_due"), nullptr, {{"by_tries", seed_index_ ? "retry_count DESC," : ""}});
   WorkSigns signs{.due = counts_};
   for (const std::int64_t id : integers(look.add(kFrontEntries))) signs.due = hashed_with(signs.due, id);
   return signs;
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

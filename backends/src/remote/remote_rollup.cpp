@@ -1,22 +1,19 @@
-// The daily counts in a MySQL or MariaDB database.
+// The daily counts on a server.
 
 #include <algorithm>
 
 #include "common/counters.hpp"
 #include "common/rollup.hpp"
-#include "mysql/mysql_operations.hpp"
-#include "waybill_sql_mysql.hpp"
+#include "remote/remote_operations.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
 
-namespace texts = sql::mysql;
-
 constexpr std::string_view kCursor = "rollup_cursor";
-constexpr Day kLastDay{std::chrono::year{9999} / 12 / 31};  ///< of a DATETIME
+constexpr Day kLastDay{std::chrono::year{9999} / 12 / 31};  ///< of a stored time
 constexpr std::int64_t kPart = 100000;                      ///< rows looked through by one statement: some 100 ms
 
-/// What comes after it may be no DATETIME.
+/// What comes after it may be no time that a server can store.
 Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration{1}; }
 
 // A statement for each day, so that none grows with the table. The archive comes second: an event that moves meanwhile
@@ -24,14 +21,14 @@ Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration
 backends::DayTotals present_totals(Statements& statements) {
   backends::DayTotals totals;
   for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
-    const auto about = [&](std::string_view text) -> Statement& {
-      return statements.get(text, table, {{"table", table}});
+    const auto about = [&](std::string_view name) -> Statement& {
+      return statements.get(statements.text(name), table, {{"table", table}});
     };
     for (Day day = day_of(kFirstTime); day <= kLastDay; day += std::chrono::days{1}) {
-      const std::optional<Timestamp> first = first_time(about(texts::first_created).add(Timestamp{day}));
+      const std::optional<Timestamp> first = first_time(about("first_created").add(Timestamp{day}));
       if (!first) break;
       day = std::max(day, day_of(*first));  // A date that no calendar has is read as an earlier one.
-      totals[day] += first_integer(about(texts::rows_created).add(Timestamp{day}, last_moment_of(day))).value_or(0);
+      totals[day] += first_integer(about("rows_created").add(Timestamp{day}, last_moment_of(day))).value_or(0);
     }
   }
   return totals;
@@ -44,12 +41,14 @@ class Days final : public backends::DaySearch {
 
   // The archive comes second: an event that moves meanwhile is seen at least once.
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
+    const auto id_before = statements_.driver().id_before;
     std::int64_t highest = cursor;
     for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
       std::int64_t seen = kPart;
       for (std::int64_t after = cursor; seen == kPart;) {
         seen = 0;
-        const Query rows(statements_.get(texts::new_days, table, {{"table", table}}).add_id(after).add(kPart));
+        const Query rows(
+            statements_.get(statements_.text("new_days"), table, {{"table", table}}).add_id(after).add(kPart));
         while (rows->next()) {
           days.insert(day_at(*rows));
           after = std::max(after, rows->integer(1), id_before);
@@ -65,7 +64,7 @@ class Days final : public backends::DaySearch {
   Statement& counting(Day day) override {
     const Timestamp first = day;
     const Timestamp last = last_moment_of(day);
-    return statements_.get(texts::count_day).add(first, last, first, last);
+    return statements_.named("count_day").add(first, last, first, last);
   }
 
  private:
@@ -109,4 +108,4 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority /*prior
   return store.write_repeatable("rollup", [&] { return run_rollup(table(), undercounted, limit); });
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

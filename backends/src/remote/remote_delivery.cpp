@@ -1,4 +1,5 @@
-// Appends, claims and settlements in MySQL. Equal outcomes are recorded in one statement, by primary key and version.
+// Appends, claims and settlements on a server. Equal outcomes are recorded in one statement, by primary key and
+// version.
 
 #include <algorithm>
 #include <array>
@@ -8,15 +9,12 @@
 
 #include "common/settling.hpp"
 #include "common/subscription_changes.hpp"
-#include "mysql/mysql_locks.hpp"
-#include "mysql/mysql_operations.hpp"
+#include "remote/remote_locks.hpp"
+#include "remote/remote_operations.hpp"
 #include "waybill/detail/write_once_table.hpp"
-#include "waybill_sql_mysql.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
-
-namespace queries = sql::mysql;
 
 using backends::Batching;
 
@@ -48,7 +46,7 @@ std::vector<Token> tokens_of(const std::vector<Event>& events) {
 std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : by_holder(tokens)) {
-    Statement& look = store.rows().get_list(queries::held_rows, part.size());
+    Statement& look = store.rows().get_list(store.rows().text("held_rows"), part.size());
     look.add_list(part, [](const Token& token) { return token.id; });
     const Query rows(look.add(part.front().version, part.front().owner));
     while (rows->next())
@@ -124,7 +122,7 @@ bool record_run(Statements& statements, backends::SettleRun run) {
   rows.add_list(run, backends::settled_id).add(what.token.version, what.token.owner);
   if (rows.run() != run.size()) return false;
   if (what.cancel_if_dead && is_failure(what.command))
-    statements.get_list(queries::cancel_dead, run.size()).add_list(run, backends::settled_id).run();
+    statements.get_list(statements.text("cancel_dead"), run.size()).add_list(run, backends::settled_id).run();
   return true;
 }
 
@@ -162,7 +160,7 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
     const Failure& failure = entry.first;
     const std::string reason = clip_reason(failure.reason);
     backends::in_parts(std::span{entry.second}, [&](std::span<const std::int64_t> part) {
-      Statement& rows = store.rows().get_list(queries::add_attempts, part.size());
+      Statement& rows = store.rows().get_list(store.rows().text("add_attempts"), part.size());
       rows.add(store.table().traits().name, to_string(failure.command), failure.route);
       rows.add(failure.took.count(), reason).add_list(part).run();
       store.memory().newest_attempt = rows.inserted_id();
@@ -174,13 +172,13 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
 void trim_attempts(Store& store) noexcept {
   // Trimming scans all attempts that stay, so it runs less often when more are kept.
   if (store.memory().newest_attempt <
-      store.memory().trimmed_at + std::max<std::int64_t>(backends::kTrimEvery, store.options().attempts / 16))
+      store.memory().trimmed_at + std::max<std::int64_t>(backends::kTrimEvery, store.settings().attempts / 16))
     return;
   try {
-    if (store.memory().newest_attempt > store.options().attempts)
+    if (store.memory().newest_attempt > store.settings().attempts)
       store.write("trim", [&] {
-        const auto last = first_integer(store.rows().get(queries::last_attempt_to_go).add(store.options().attempts));
-        if (last) store.rows().get(queries::trim_attempts).add_id(*last).run();
+        const auto last = first_integer(store.rows().named("last_attempt_to_go").add(store.settings().attempts));
+        if (last) store.rows().named("trim_attempts").add_id(*last).run();
       });
     store.memory().trimmed_at = store.memory().newest_attempt;
   } catch (const std::exception&) {
@@ -235,7 +233,7 @@ void without_lock_retry(std::span<const Settlement> settlements, Work work) {
     work();
   } catch (const ServerError& error) {
     const auto skips = [](const Settlement& one) { return one.skip_locked; };
-    if (error.number() != kLockWaitTimeout || std::none_of(settlements.begin(), settlements.end(), skips)) throw;
+    if (!error.traits().lock_timeout || std::none_of(settlements.begin(), settlements.end(), skips)) throw;
     throw LockWaitTimedOut{};
   }
 }
@@ -253,7 +251,8 @@ SettleStatus settle_unless_done(Store& store, const Settlement& settlement) {
   const std::span one(&settlement, 1);
   if (!locked_among(store, one).empty()) return SettleStatus::locked;
   const bool was_ours = [&] {
-    const Query row(store.rows().get_list(queries::outcome_rows, 1).add_list(std::array{settlement.token.id}));
+    const Query row(
+        store.rows().get_list(store.rows().text("outcome_rows"), 1).add_list(std::array{settlement.token.id}));
     if (!row->next()) return false;
     return is_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))}, settlement);
   }();
@@ -280,17 +279,6 @@ void put_apart(Store& store, std::span<const Settlement> settlements) {
   for (const Settlement& one : settlements) apart.insert(one.token.id);
 }
 
-// The slow path, after a COMMIT without an answer or a lock timeout. Each settlement gets its own transaction, and may
-// have been recorded already. Those that are locked take this path again next time.
-std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements) {
-  put_apart(store, settlements);  // A failure leaves them all in doubt.
-  std::vector<SettleStatus> statuses;
-  for (const Settlement& one : settlements) statuses.push_back(settle_alone(store, one));
-  for (std::size_t at = 0; at < settlements.size(); ++at)
-    if (statuses[at] != SettleStatus::locked) store.memory().settled_apart.erase(settlements[at].token.id);
-  return statuses;
-}
-
 bool must_settle_apart(Store& store, std::span<const Settlement> settlements) {
   return std::any_of(settlements.begin(), settlements.end(),
                      [&](const Settlement& one) { return store.memory().settled_apart.contains(one.token.id); });
@@ -310,10 +298,21 @@ std::vector<SettleStatus> settle_together(Store& store, std::span<const Settleme
 
 }  // namespace
 
+// The slow path, after a COMMIT without an answer or a lock timeout. Each settlement gets its own transaction, and may
+// have been recorded already. Those that are locked take this path again next time.
+std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements) {
+  put_apart(store, settlements);  // A failure leaves them all in doubt.
+  std::vector<SettleStatus> statuses;
+  for (const Settlement& one : settlements) statuses.push_back(settle_alone(store, one));
+  for (std::size_t at = 0; at < settlements.size(); ++at)
+    if (statuses[at] != SettleStatus::locked) store.memory().settled_apart.erase(settlements[at].token.id);
+  return statuses;
+}
+
 // After a lost COMMIT, the committed events are recognised by their ids, and the others are inserted again.
 std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
   auto results = store.write_repeatable("append", [&] {
-    store.memory().digits.look(store.table().upkeep(), batch.events);
+    store.before_append(batch.events);
     return store.table().append(batch);
   });
   store.memory().signs.reset();
@@ -322,17 +321,17 @@ std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
 
 ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   ClaimResult claimed;
-  int runs_in_galera = 0;
+  int runs_in_cluster = 0;
   try {
     return store.transact("claim", [&] {
-      if (store.connection().in_galera()) ++runs_in_galera;
+      if (store.connection().has_other_primaries()) ++runs_in_cluster;
       return claimed = claim_within(store, request);
     });
   } catch (const LostCommit& lost) {
     return store.look_up("claim", lost, [&] { return claim_after_lost_commit(store, claimed); });
   } catch (const StorageError& error) {
     // A node that can't catch up is also busy, but already at BEGIN, and that error is passed on.
-    if (error.code() != ErrorCode::busy || runs_in_galera < 2) throw;
+    if (error.code() != ErrorCode::busy || runs_in_cluster < 2) throw;
     return lost_race();
   }
 }
@@ -362,7 +361,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
       result.settled = settle_within(store, settlements, rows);
       for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
       // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
-      const bool outrun = std::exchange(claimed_before, true) && store.connection().in_galera();
+      const bool outrun = std::exchange(claimed_before, true) && store.connection().has_other_primaries();
       result.claimed = outrun ? lost_race() : claim_within(store, request);
     });
   } catch (const LostCommit& lost) {
@@ -389,7 +388,7 @@ std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tok
     std::erase_if(free, [&](const Token& token) { return locked.contains(token.id); });
     const std::vector<Token> ours = held(store, free);
     if (!ours.empty()) {
-      Statement& rows = store.rows().get_list(queries::extend, ours.size());
+      Statement& rows = store.rows().get_list(store.rows().text("extend"), ours.size());
       rows.add(lease.count());
       rows.add_list(ours, [](const Token& token) { return token.id; }).run();
     }
@@ -404,4 +403,4 @@ std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tok
   });
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

@@ -11,10 +11,10 @@
 
 #include "common/claim_passes.hpp"
 #include "common/table.hpp"
-#include "mysql/mysql_connection.hpp"
-#include "mysql/mysql_watch.hpp"
+#include "remote/remote_connection.hpp"
+#include "remote/remote_watch.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 
 /// One relay's view of the claimable rows. Thread-confined; claim() runs within a transaction.
 ///
@@ -102,12 +102,18 @@ class ClaimScanner final : public backends::ClaimPasses {
   /// Those of the chosen that nobody else holds, `most` at most.
   std::size_t lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most);
   void take(std::vector<Event> events);
+  /// Returns a comparison of ids in the order of the table.
+  [[nodiscard]] auto in_id_order() const {
+    return [this](const auto& a, const auto& b) { return id_before_(a.id, b.id); };
+  }
+  Statement& add_range(Statement& look, std::int64_t after, std::int64_t until) const;
   [[nodiscard]] std::string_view fresh() const { return seed_index_ ? "AND retry_count = 0" : ""; }
 
   Connection& connection_;
   backends::Table& table_;
   Statements& statements_;
   bool seed_index_;
+  bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   // Of the running claim:
   IndexFront index_front_;
   std::vector<Candidate> fresh_;  ///< the new events to take, unless some have to be passed over
@@ -123,4 +129,4 @@ class ClaimScanner final : public backends::ClaimPasses {
   bool timed_empty_{false};
 };
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

@@ -1,4 +1,4 @@
-#include "mysql/mysql_claim.hpp"
+#include "remote/remote_claim.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -6,18 +6,14 @@
 
 #include "common/event_row.hpp"
 #include "waybill/detail/write_once_table.hpp"
-#include "waybill_sql_mysql.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
 
-namespace texts = sql::mysql;
-
 constexpr std::string_view kLean =
-    "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key, "
-    "CRC32(aggregate_id)";
+    "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
 constexpr std::string_view kId = "id";
-constexpr std::string_view kIdAndHash = "id, CRC32(aggregate_id)";
+constexpr std::string_view kIdAndAggregate = "id, aggregate_id";
 constexpr int kTimeColumn = 27;  // behind kEventColumns: the server's time
 constexpr std::size_t kSmallestPage = 50;
 /// Claims from this size on take short cuts; smaller ones gain nothing by them.
@@ -25,14 +21,11 @@ constexpr std::size_t kLargeClaim = 32;
 constexpr int kRestPerLook = 20;  ///< times as long as the claim that looked
 constexpr std::chrono::milliseconds kShortestRest{200};
 constexpr std::chrono::seconds kLongestRest{5};
-constexpr std::int64_t kHighestId = -1;  ///< see id_before()
 constexpr std::int32_t kIntEnd = std::numeric_limits<std::int32_t>::max();
 constexpr std::string_view kSoOften = "= ?";
 constexpr std::string_view kSoOftenOrMore = ">= ?";
 constexpr std::size_t kMostRuns = 32;           ///< of released events; the last has all beyond, and must be sorted
 constexpr std::size_t kMostBlockers = 100'000;  ///< about 20 MB; beyond, all are forgotten and found again
-
-constexpr auto kInIdOrder = [](const auto& a, const auto& b) { return id_before(a.id, b.id); };
 
 /// Candidates are dear with ordering, where each one's front is read: only as many as are wanted, and when they do not
 /// do, so many that the rows to pass over take few round trips.
@@ -40,13 +33,14 @@ std::size_t page_size(std::size_t last, std::size_t most, std::size_t passed) {
   return std::min(last == 0 ? std::max(most, kSmallestPage) : 4 * last, backends::NewEventCursor::kQuantum - passed);
 }
 
-/// The places of `id >= ? AND id <= ?`. After 0 is from the beginning, where a row may have that very id.
-Statement& add_range(Statement& look, std::int64_t after, std::int64_t until) {
-  const auto first = static_cast<std::int64_t>(static_cast<std::uint64_t>(after) + (after == 0 ? 0 : 1));
-  return look.add_id(first).add_id(until == std::numeric_limits<std::int64_t>::max() ? kHighestId : until);
-}
-
 }  // namespace
+
+/// The places of `id >= ? AND id <= ?`. After 0 is from the beginning, where a row may have that very id.
+Statement& ClaimScanner::add_range(Statement& look, std::int64_t after, std::int64_t until) const {
+  const std::uint64_t lowest = id_before_(-1, 0) ? std::uint64_t{1} << 63U : 0;
+  look.add_id(static_cast<std::int64_t>(after == 0 ? lowest : static_cast<std::uint64_t>(after) + 1));
+  return look.add_id(until == kNoEnd ? static_cast<std::int64_t>(lowest - 1) : until);
+}
 
 void ClaimScanner::start_over() noexcept {
   ClaimPasses::start_over();
@@ -82,7 +76,7 @@ bool ClaimScanner::take_new() {
 void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
   backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
     std::vector<Event> locked =
-        read_locked(statements_.get_list(texts::lock_rows, part.size()).add_list(part).add(part.size()));
+        read_locked(statements_.get_list(statements_.text("lock_rows"), part.size()).add_list(part).add(part.size()));
     std::erase_if(locked, [](const Event& event) { return !is_new_event(event); });
     take(std::move(locked));
   });
@@ -94,15 +88,15 @@ void ClaimScanner::end_passes() {
     look_again_ = {};
   }
   const bool none_waits = index_front_.lacks(Kind::scheduled_later) && index_front_.lacks(Kind::retry_later);
-  if (left() > 0 && !result_.more && !none_waits) result_.next_due = first_time(statements_.get(texts::next_due));
+  if (left() > 0 && !result_.more && !none_waits) result_.next_due = first_time(statements_.named("next_due"));
   // A look walks all entries that are settled but not purged: none, or millions while an old snapshot is open.
   if (const auto ended = std::chrono::steady_clock::now(); looking_)
     look_again_ =
         ended + std::clamp<std::chrono::nanoseconds>(kRestPerLook * (ended - begun_), kShortestRest, kLongestRest);
-  std::sort(result_.events.begin(), result_.events.end(), kInIdOrder);
+  std::sort(result_.events.begin(), result_.events.end(), in_id_order());
   if (!request_->partitions.all())
     for (const Event& event : result_.events)
-      if (!event.next_retry_time) newest_taken_ = std::max(newest_taken_, event.id, id_before);
+      if (!event.next_retry_time) newest_taken_ = std::max(newest_taken_, event.id, id_before_);
 }
 
 std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
@@ -124,11 +118,11 @@ std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
 // By the primary key: a range over the claim index would lock rows that others hold.
 void ClaimScanner::take(std::vector<Event> events) {
   if (events.empty()) return;
-  Statement& rows = statements_.get_list(texts::claim_rows, events.size());
+  Statement& rows = statements_.get_list(statements_.text("claim_rows"), events.size());
   rows.add(request_->owner, now_ + request_->lease, now_, now_);
   rows.add_list(events, [](const Event& event) { return event.id; });
   if (rows.run() != events.size())
-    throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; run CHECK TABLE");
+    throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; check and repair the table");
   for (Event& event : events) {
     event.version %= kIntEnd;  // as the statement does
     event.retry_count = std::min(event.retry_count, kIntEnd - 1);
@@ -145,7 +139,7 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_timed(Source source, Pla
   const bool midway = constrained_ && from.time > kFirstTime;
   const std::string_view since = midway ? "next_retry_time >= ? AND " : "";
   Statement& look =
-      statements_.get(source == Source::retries ? texts::look_retries : texts::look_scheduled,
+      statements_.get(statements_.text(source == Source::retries ? "look_retries" : "look_scheduled"),
                       midway ? since.data() : order.data(), {{"lean", kLean}, {"order", order}, {"since", since}});
   if (midway) look.add(from.time);
   return read_candidates(look.add(std::max(from.time, kFirstTime)).add_id(from.id).add(most));
@@ -202,17 +196,17 @@ std::size_t ClaimScanner::take_fresh(const std::vector<Candidate>& fresh) {
   const std::size_t taken = lock_and_take(chosen, wanted);
   const std::int64_t last = taken < wanted && left() > 0 ? fresh.back().id : result_.events.back().id;
   const auto seen = std::upper_bound(fresh.begin(), fresh.end(), last,
-                                     [](std::int64_t id, const Candidate& one) { return id_before(id, one.id); });
+                                     [&](std::int64_t id, const Candidate& one) { return id_before_(id, one.id); });
   spare_ = std::min(static_cast<std::size_t>(seen - fresh.begin()) - taken, kQuantum);
-  newest_taken_ = std::max(newest_taken_, last, id_before);
+  newest_taken_ = std::max(newest_taken_, last, id_before_);
   if (left() > 0 && (fresh.size() >= request_->limit || seen != fresh.end()))
-    newest_taken_ = std::max(newest_taken_, walk(last, kNoEnd, left()).last_id, id_before);
+    newest_taken_ = std::max(newest_taken_, walk(last, kNoEnd, left()).last_id, id_before_);
   return result_.events.size() - before;
 }
 
 std::vector<ClaimScanner::Candidate> ClaimScanner::look_new(std::int64_t after, std::int64_t until, std::size_t most) {
   if (index_front_.lacks(Kind::fresh)) return {};
-  Statement& look = statements_.get(texts::look_new, kLean.data(),
+  Statement& look = statements_.get(statements_.text("look_new"), kLean.data(),
                                     {{"lean", kLean}, {"fresh", fresh()}, {"kept", "AND deleted = 0"}});
   add_range(look, after, until).add(most);
   return with_released(read_candidates(look), after, until, most);
@@ -225,15 +219,16 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_ids(std::int64_t after, 
   if (index_front_.has_all(Kind::fresh) && (partitions.all() || index_front_.lacks(Kind::fresh))) {
     for (const IndexFront::Entry& one : index_front_.entries)
       if (one.kind == Kind::fresh && one.tries == 0) candidates.push_back(Candidate{.id = one.id});
-    std::sort(candidates.begin(), candidates.end(), kInIdOrder);
+    std::sort(candidates.begin(), candidates.end(), in_id_order());
     if (candidates.size() > most) candidates.resize(most);
     return candidates;
   }
-  const std::string_view lean = partitions.all() ? kId : kIdAndHash;
+  const std::string_view lean = partitions.all() ? kId : kIdAndAggregate;
   const auto own = static_cast<std::size_t>(std::max(std::popcount(partitions.bits), 1));
   const std::size_t rows_read =
       partitions.all() ? most : (most + most / 4 + kSmallestPage / 2) * Partitions::kCount / own;
-  Statement& look = statements_.get(texts::look_new, lean.data(), {{"lean", lean}, {"fresh", fresh()}, {"kept", ""}});
+  Statement& look =
+      statements_.get(statements_.text("look_new"), lean.data(), {{"lean", lean}, {"fresh", fresh()}, {"kept", ""}});
   const Query rows(add_range(look, after, kNoEnd).add(rows_read));
   while (candidates.size() < most && rows->next())
     if (is_ours(*rows, 1)) candidates.push_back(Candidate{.id = rows->integer(0)});
@@ -241,7 +236,7 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::look_ids(std::int64_t after, 
 }
 
 bool ClaimScanner::is_ours(const Statement& row, int column) const {
-  return request_->partitions.all() || request_->partitions.has_hash(row.count(column));
+  return request_->partitions.all() || request_->partitions.has(row.text(column));
 }
 
 /// With the seed's index, new events that were tried before (and released, or set back by hand) stand in runs of their
@@ -253,7 +248,7 @@ void ClaimScanner::find_released() {
       std::none_of(index_front_.entries.begin(), index_front_.entries.end(), is_released))
     return;
   while (seed_index_ && released_.size() < kMostRuns) {
-    const Query next(statements_.get(texts::next_released).add(released_.empty() ? -kNoEnd : released_.back()));
+    const Query next(statements_.named("next_released").add(released_.empty() ? -kNoEnd : released_.back()));
     if (!next->next()) return;
     released_.push_back(next->integer(0));
   }
@@ -265,12 +260,13 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::with_released(std::vector<Can
   if (released_.empty()) return fresh;
   for (std::size_t run = 0; run < released_.size(); ++run) {
     const std::string_view tries = run + 1 == kMostRuns ? kSoOftenOrMore : kSoOften;
-    Statement& look = statements_.get(texts::look_released, tries.data(), {{"lean", kLean}, {"tries", tries}});
+    Statement& look =
+        statements_.get(statements_.text("look_released"), tries.data(), {{"lean", kLean}, {"tries", tries}});
     add_range(look.add(released_[run]), after, until).add(most);
     std::vector<Candidate> found = read_candidates(look);
     std::move(found.begin(), found.end(), std::back_inserter(fresh));
   }
-  std::sort(fresh.begin(), fresh.end(), kInIdOrder);
+  std::sort(fresh.begin(), fresh.end(), in_id_order());
   if (fresh.size() > most) fresh.resize(most);
   return fresh;
 }
@@ -286,7 +282,7 @@ std::vector<ClaimScanner::Candidate> ClaimScanner::read_candidates(Statement& sc
                           rows->optional_text(5),
                           std::string(rows->text(6)),
                           rows->optional_text(7).value_or(""),
-                          is_ours(*rows, 8)});
+                          is_ours(*rows, 3)});
   return candidates;
 }
 
@@ -310,7 +306,7 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 }
 
 std::size_t ClaimScanner::follow(std::int64_t event_id, std::int64_t until, std::size_t most) {
-  Statement& look = statements_.get(texts::aggregate_run, kLean.data(), {{"lean", kLean}});
+  Statement& look = statements_.get(statements_.text("aggregate_run"), kLean.data(), {{"lean", kLean}});
   look.add_id(event_id).add_id(until).add(most);
   const std::size_t fit = fitting(most);
   const std::size_t taken = take_candidates(read_candidates(look), most, 0).taken;
@@ -348,13 +344,13 @@ ClaimScanner::Fronts ClaimScanner::read_fronts(const std::vector<Candidate>& can
   std::int64_t last = 0;
   for (const Candidate& one : candidates) {
     if (!one.ours) continue;
-    last = std::max(last, one.id, id_before);
+    last = std::max(last, one.id, id_before_);
     const auto known = blockers_.find(one.aggregate);
-    if (known != blockers_.end() && id_before(known->second, one.id) && standing.count(known->second) != 0) continue;
+    if (known != blockers_.end() && id_before_(known->second, one.id) && standing.count(known->second) != 0) continue;
     if (fronts.try_emplace(one.aggregate).second) by_type[one.aggregate.first].push_back(one.aggregate.second);
   }
   for (const auto& [type, ids] : by_type) {
-    Statement& look = statements_.get_list(texts::unsettled, ids.size());
+    Statement& look = statements_.get_list(statements_.text("unsettled"), ids.size());
     look.add(type).add_list(ids);
     const Query rows(look.add_id(last));
     while (rows->next())
@@ -363,7 +359,7 @@ ClaimScanner::Fronts ClaimScanner::read_fronts(const std::vector<Candidate>& can
   }
   for (auto& [key, front] : fronts)
     std::sort(front.events.begin(), front.events.end(),
-              [](const auto& a, const auto& b) { return id_before(a.first, b.first); });
+              [&](const auto& a, const auto& b) { return id_before_(a.first, b.first); });
   return fronts;
 }
 
@@ -376,7 +372,7 @@ std::unordered_set<std::int64_t> ClaimScanner::standing_blockers(const std::vect
   if (ids.empty()) return standing;
   std::sort(ids.begin(), ids.end());
   ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
-  Statement& look = statements_.get_list(texts::unsettled_rows, ids.size());
+  Statement& look = statements_.get_list(statements_.text("unsettled_rows"), ids.size());
   const Query rows(look.add_list(ids));
   while (rows->next())
     if (taken_.count(rows->integer(0)) == 0 && (request_->dead_head == DeadHead::block || rows->integer(1) == 0))
@@ -414,7 +410,8 @@ std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& cho
   if (table_.shows_claims())
     std::erase_if(ids, [others = table_.try_lock_rows(ids)](std::int64_t id) { return others.contains(id); });
   if (ids.empty()) return 0;
-  std::vector<Event> locked = read_locked(statements_.get_list(texts::lock_rows, ids.size()).add_list(ids).add(most));
+  std::vector<Event> locked =
+      read_locked(statements_.get_list(statements_.text("lock_rows"), ids.size()).add_list(ids).add(most));
   if (request_->ordering == Ordering::aggregate) {
     std::unordered_set<std::int64_t> got;
     for (const Event& event : locked) got.insert(event.id);
@@ -423,11 +420,11 @@ std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& cho
     for (const Candidate* one : chosen) {
       if (got.count(one->id) != 0) continue;
       std::int64_t& first = missing.try_emplace(one->aggregate, one->id).first->second;
-      first = std::min(first, one->id, id_before);
+      first = std::min(first, one->id, id_before_);
     }
     const auto stands_behind = [&](const Event& event) {
       const auto gap = missing.find({event.aggregate_type, event.aggregate_id});
-      return gap != missing.end() && id_before(gap->second, event.id);
+      return gap != missing.end() && id_before_(gap->second, event.id);
     };
     locked.erase(std::remove_if(locked.begin(), locked.end(), stands_behind), locked.end());
   }
@@ -436,4 +433,4 @@ std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& cho
   return count;
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

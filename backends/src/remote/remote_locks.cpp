@@ -1,8 +1,6 @@
-#include "mysql/mysql_locks.hpp"
+#include "remote/remote_locks.hpp"
 
-#include "waybill_sql_mysql.hpp"
-
-namespace waybill::mysql {
+namespace waybill::remote {
 
 std::set<std::int64_t> try_lock_rows(Statements& statements, std::span<const std::int64_t> ids,
                                      std::string_view lockable, std::string_view present) {
@@ -18,19 +16,17 @@ std::set<std::int64_t> try_lock_rows(Statements& statements, std::span<const std
 }
 
 std::set<std::int64_t> try_lock_rows(Statements& statements, std::span<const std::int64_t> ids) {
-  return try_lock_rows(statements, ids, sql::mysql::lockable_rows, sql::mysql::present_rows);
+  return try_lock_rows(statements, ids, statements.text("lockable_rows"), statements.text("present_rows"));
 }
 
-ShortLockWait::ShortLockWait(Connection& connection) : connection_(connection) {
-  connection_.execute("SET @waybill_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1");
-}
+ShortLockWait::ShortLockWait(Connection& connection) : connection_(connection) { connection_.shorten_lock_wait(); }
 
 ShortLockWait::~ShortLockWait() {
   try {
-    connection_.execute("SET innodb_lock_wait_timeout = @waybill_lock_wait");
+    connection_.restore_lock_wait();
   } catch (const StorageError&) {
     // The connection is broken, which the next statement finds out; a new one has the usual time-out.
   }
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

@@ -1,14 +1,13 @@
-// Implements WaitRows (clock_watch.hpp) for a MySQL store.
+// Implements WaitRows (clock_watch.hpp) for a store on a server.
 
 #include <deque>
 #include <map>
 
 #include "common/queries.hpp"
 #include "common/stored_waits.hpp"
-#include "mysql/mysql_operations.hpp"
-#include "waybill_sql_mysql.hpp"
+#include "remote/remote_operations.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
 
 /// One scan of the events in progress remembers up to so many expired leases for the following checks.
@@ -46,7 +45,7 @@ class Waits final : public backends::StoredWaits {
     if (noted_.size() >= kFewestNoted) leases = first_noted(limit);
     if (leases.size() == limit) return leases;
     const std::vector<std::int64_t> ids = store_.guarded(
-        "expired", [&] { return integers(store_.rows().get(sql::mysql::expired).add(std::max(limit, kMostNoted))); });
+        "expired", [&] { return integers(store_.rows().named("expired").add(std::max(limit, kMostNoted))); });
     noted_.assign(ids.begin(), ids.end());
     if (!spared_.empty()) {
       const std::set<std::int64_t> over(ids.begin(), ids.end());
@@ -71,9 +70,9 @@ class Waits final : public backends::StoredWaits {
 
   std::vector<ExpiredLease> recoverable(const std::vector<std::int64_t>& ids) {
     std::vector<ExpiredLease> leases = store_.guarded("expired", [&] {
-      return rows_of(store_.rows().get_list(sql::mysql::expired_rows, ids.size()).add_list(ids), read_lease);
+      return rows_of(store_.rows().get_list(store_.rows().text("expired_rows"), ids.size()).add_list(ids), read_lease);
     });
-    if (leases.empty() || store_.options().mode == OpenMode::read_only) return leases;
+    if (leases.empty() || store_.settings().mode == OpenMode::read_only) return leases;
     // Outside of a transaction the locks that this takes end with their statement.
     const std::set<std::int64_t> locked = store_.guarded("expired", [&] { return store_.table().try_lock_rows(ids); });
     const Timestamp time = store_.now();
@@ -119,4 +118,4 @@ class Waits final : public backends::StoredWaits {
 
 std::unique_ptr<backends::WaitRows> waits_of(Store& store) { return std::make_unique<Waits>(store); }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

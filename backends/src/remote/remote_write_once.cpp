@@ -1,20 +1,19 @@
-// Write-once delivery from MySQL: see common/write_once_rows.hpp.
+// Write-once delivery from a server: see common/write_once_rows.hpp.
 
 #include <limits>
 
 #include "common/write_once_rows.hpp"
-#include "mysql/mysql_operations.hpp"
-#include "waybill_sql_mysql.hpp"
+#include "remote/remote_operations.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 
 NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
   return store.read("claim", [&] {
     const bool has_all = request.partitions.all();
     // Without a condition on the aggregate, the index alone answers.
-    const std::string_view ours = has_all ? "" : sql::mysql::in_partitions;
+    const std::string_view ours = has_all ? "" : store.rows().text("in_partitions");
     Statement& list =
-        store.rows().get(sql::mysql::new_events, nullptr,
+        store.rows().get(store.rows().text("new_events"), nullptr,
                          {{"fresh", store.seed_index() ? "AND retry_count = 0" : ""}, {"ours", ours}}, has_all ? 0 : 1);
     list.add_id(request.skip_first).add_id(request.skip_last);
     if (!has_all) list.add_id(static_cast<std::int64_t>(request.partitions.bits));
@@ -38,4 +37,4 @@ std::vector<SettleStatus> complete_events(Store& store, std::span<const Completi
       "settle", [&] { return backends::complete_rows(store.table(), events, purge ? cursor : nullptr); });
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

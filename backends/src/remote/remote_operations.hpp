@@ -1,17 +1,18 @@
 #pragma once
-// The operations of the MySQL store. common/sql_repository.hpp calls them and describes their contract.
+// The operations of a store on a server. common/sql_repository.hpp calls them and describes their contract.
 
 #include "common/clock_watch.hpp"
-#include "common/store_times.hpp"
-#include "mysql/mysql_store.hpp"
+#include "remote/remote_store.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/glance.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 
 [[nodiscard]] std::vector<AppendResult> append_events(Store& store, backends::Batch batch);
 [[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements);
+/// Records settlements that a transaction whose outcome is unknown may have recorded already.
+[[nodiscard]] std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements);
 [[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
                                              const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease);
@@ -20,7 +21,6 @@ namespace waybill::mysql {
                                                     std::size_t max_bytes);
 [[nodiscard]] std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge);
 [[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
-[[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
 
 [[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
 [[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
@@ -28,9 +28,6 @@ namespace waybill::mysql {
 [[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
 [[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
-[[nodiscard]] std::vector<Finding> findings_of(Store& store);
-/// Returns the findings for `doctor` that concern biz_outbox_event alone.
-[[nodiscard]] std::vector<Finding> outbox_findings(Statements& statements);
 
 std::size_t change_events(Store& store, const EventFilter& filter, Command command, std::string_view reason,
                           std::size_t limit);
@@ -42,4 +39,4 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
 /// Locks out other rollups and purges until the transaction ends, and returns the rollup cursor.
 [[nodiscard]] std::int64_t lock_rollup_cursor(Statements& statements);
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

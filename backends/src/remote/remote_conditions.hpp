@@ -9,10 +9,10 @@
 #include <variant>
 #include <vector>
 
-#include "mysql/mysql_statement.hpp"
+#include "remote/remote_connection.hpp"
 #include "waybill/time.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 
 /// Conditions joined by "and", with their values in order. Their texts are constants, never from outside.
 class Conditions {
@@ -58,4 +58,4 @@ void add_time(Conditions& conditions, const Filter& filter) {
   conditions.add_if("create_time < ?", filter.created_until);
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

@@ -3,27 +3,25 @@
 #include "common/rollup.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
-#include "mysql/mysql_operations.hpp"
+#include "remote/remote_operations.hpp"
 #include "waybill/lifecycle.hpp"
-#include "waybill_sql_mysql.hpp"
 
-namespace waybill::mysql {
+namespace waybill::remote {
 namespace {
-
-namespace texts = sql::mysql;
 
 /// The first finished events that may leave the table, locked.
 std::vector<std::int64_t> removable(backends::Table& events, Timestamp before, std::size_t limit) {
-  return still_unowed(events,
-                      integers(unless_owed(events.upkeep(), texts::finished, unowed(events)).add(before, limit)));
+  return still_unowed(
+      events,
+      integers(unless_owed(events.upkeep(), events.upkeep().text("finished"), unowed(events)).add(before, limit)));
 }
 
 /// Row by row only where the archive has one's id or number already.
 void copy_to_archive(Statements& statements, std::span<const std::int64_t> ids) {
   try {
-    statements.get_list(texts::archive_copy, ids.size()).add_list(ids).run();
+    statements.get_list(statements.text("archive_copy"), ids.size()).add_list(ids).run();
   } catch (const ServerError& error) {
-    if (error.number() != kDuplicateEntry) throw;
+    if (!error.traits().duplicate) throw;
     // The server undid this statement only; the transaction goes on.
     for (const std::int64_t id : ids) archive_apart(statements, id);
   }
@@ -38,7 +36,7 @@ std::size_t purge_booked(backends::Table& events, Timestamp before, std::size_t 
     return ids.size();
   };
   const std::size_t count =
-      purge(backends::EventTable::archive, integers(statements.get(texts::old_archived).add(before, limit)));
+      purge(backends::EventTable::archive, integers(statements.named("old_archived").add(before, limit)));
   if (count == limit) return count;
   return count + purge(backends::EventTable::main, removable(events, before, limit - count));
 }
@@ -54,7 +52,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
     const std::vector<std::int64_t> ids = store.table().to_change(filter, command, limit, ask);
     std::size_t count = 0;
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
-      Statement& rows = store.rows().get_list(requeue ? texts::requeue_rows : texts::cancel_rows, part.size());
+      Statement& rows = store.rows().get_list(store.rows().text(requeue ? "requeue_rows" : "cancel_rows"), part.size());
       if (!requeue) rows.add(kept);
       count += rows.add_list(part).run();
     });
@@ -71,7 +69,7 @@ std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, ba
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
       note_gone(statements, part);
       copy_to_archive(statements, part);
-      statements.remove(texts::delete_rows, part);
+      statements.remove(statements.text("delete_rows"), part);
     });
     return ids.size();
   });
@@ -86,9 +84,8 @@ std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, back
     return count;
   });
   if (purged < limit)
-    store.write("purge",
-                [&] { store.rows().get(texts::forget_attempts).add(before, store.table().traits().name).run(); });
+    store.write("purge", [&] { store.rows().named("forget_attempts").add(before, store.table().traits().name).run(); });
   return purged;
 }
 
-}  // namespace waybill::mysql
+}  // namespace waybill::remote

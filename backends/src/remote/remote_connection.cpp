@@ -1,0 +1,42 @@
+#include "remote/remote_connection.hpp"
+
+namespace waybill::remote {
+
+Timestamp Connection::now() {
+  using std::chrono::steady_clock;
+  if (clock_ != nullptr) return clock_->now();
+  const auto asked = steady_clock::now();
+  if (measured_ == steady_clock::time_point{} || asked - measured_ > std::chrono::seconds{1}) {
+    server_time_ = first_time(statements().named("server_time")).value_or(server_time_);
+    measured_ = asked + (steady_clock::now() - asked) / 2;  // The answer is from about the middle.
+  }
+  return server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - measured_);
+}
+
+Transaction::Transaction(Connection& connection) : connection_(connection) {
+  connection_.follow_clock();
+  connection_.begin();
+}
+
+Transaction::~Transaction() {
+  if (!open_) return;
+  try {
+    connection_.roll_back();
+  } catch (const StorageError&) {
+    // The failure that brought us here is the one to tell; a broken connection is rolled back by the server.
+  }
+}
+
+void Transaction::commit() {
+  try {
+    connection_.commit();
+    open_ = false;
+  } catch (const ServerError& error) {
+    // A refusal that names its reason, such as a server that is read-only by now, means that nothing was written.
+    open_ = !error.traits().leaves_outcome_open;
+    if (open_) throw;
+    throw LostCommit(error);
+  }
+}
+
+}  // namespace waybill::remote

@@ -1,0 +1,130 @@
+#pragma once
+// What a store needs of a connection to a database server, whichever that is.
+
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include "common/table.hpp"
+
+namespace waybill::remote {
+
+using backends::Query;
+using backends::Statement;
+using backends::Statements;
+
+/// Times before the year 1, such as MySQL's zero date, are read as this.
+inline constexpr Timestamp kFirstTime = std::chrono::sys_days{std::chrono::year{1} / 1 / 1};
+
+/// An error of a server or of its client library. Within a transaction it undoes only its statement, unless it is
+/// `busy` or breaks the connection.
+class ServerError : public StorageError {
+ public:
+  struct Traits {
+    bool breaks_connection{false};    ///< Only another connection can do better.
+    bool leaves_outcome_open{false};  ///< A COMMIT that ends so may have been carried out.
+    bool lock_timeout{false};
+    bool duplicate{false};    ///< A unique key has refused a row.
+    bool refuses_row{false};  ///< A key, a constraint, a trigger or a column's type has refused a row.
+    bool lacks_right{false};
+  };
+
+  ServerError(ErrorCode code, const std::string& what, Traits traits) : StorageError(code, what), traits_(traits) {}
+  [[nodiscard]] const Traits& traits() const noexcept { return traits_; }
+
+ private:
+  Traits traits_;
+};
+
+/// COMMIT was sent and its answer lost.
+struct LostCommit {
+  explicit LostCommit(const ServerError& cause)
+      : error(ErrorCode::outcome_unknown, std::string("whether it was committed is not known: ") + cause.what()) {}
+  StorageError error;
+};
+
+/// Work went on after a failed statement, but the server had aborted the whole transaction. The store runs it again,
+/// and then the connection undoes failed statements one by one.
+struct RepeatTransaction {};
+
+/// Thread-confined. Closing it drops its prepared statements with it.
+class Connection {
+ public:
+  /// Says how a store that waits for work is to sleep.
+  struct Listening {
+    int socket{-1};  ///< It becomes readable when the server announces a commit, or is -1.
+    std::optional<Duration> longest_sleep{};
+  };
+
+  explicit Connection(std::shared_ptr<const IClock> clock) : clock_(std::move(clock)) {}
+  virtual ~Connection() = default;
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  /// Returns the statements on biz_outbox_event.
+  [[nodiscard]] virtual Statements& statements() noexcept = 0;
+  /// These begin and end a transaction at READ COMMITTED. Use Transaction.
+  virtual void begin() = 0;
+  virtual void commit() = 0;
+  virtual void roll_back() = 0;
+  /// Use ShortLockWait.
+  virtual void shorten_lock_wait() = 0;
+  virtual void restore_lock_wait() {}
+
+  /// Returns the server's time, or that of the store's own clock. It asks the server at most once a second.
+  [[nodiscard]] Timestamp now();
+  /// The next now() asks the server, whose clock may have been set.
+  void forget_time() noexcept { measured_ = {}; }
+  /// With a clock of its own (tests), makes the time in statements that of the clock.
+  virtual void follow_clock() {}
+
+  /// Whether the server or this session is set read-only. An administrator may be allowed to write all the same.
+  [[nodiscard]] bool is_read_only() { return statements().integer(statements().text("write_settings")) != 0; }
+  /// Changes no row, and fails as a write would.
+  virtual void write_nothing() = 0;
+  /// Then other nodes take writes too, and their locks are not seen here: of two conflicting transactions one is rolled
+  /// back, at any statement or at its COMMIT.
+  [[nodiscard]] virtual bool has_other_primaries() const noexcept { return false; }
+  /// Returns whether the claim index of that table has retry_count before the id.
+  [[nodiscard]] virtual bool claim_index_has_tries(Statements& /*rows*/) { return false; }
+
+  /// Asks the server to announce the commits of new events from now on, if it can.
+  virtual void listen() {}
+  /// Call it once before each sleep.
+  [[nodiscard]] virtual Listening listening() noexcept { return {}; }
+
+  /// Implements Table::append() for biz_outbox_event.
+  [[nodiscard]] virtual std::vector<AppendResult> append(backends::Batch& batch) = 0;
+  /// Throws InvalidEvent for an event that no statement can carry.
+  virtual void require_room(const NewEvent& /*event*/) {}
+  /// Returns the findings for `doctor` that concern biz_outbox_event alone.
+  [[nodiscard]] virtual std::vector<Finding> outbox_findings() = 0;
+  /// Implements Table::writer_findings() for biz_outbox_event and biz_message_event. Other tables have none.
+  [[nodiscard]] virtual std::vector<Finding> writer_findings(Statements& table) = 0;
+
+ protected:
+  /// It is nullptr if the store uses the server's clock.
+  [[nodiscard]] const IClock* clock() const noexcept { return clock_.get(); }
+
+ private:
+  std::shared_ptr<const IClock> clock_;
+  Timestamp server_time_{};
+  std::chrono::steady_clock::time_point measured_{};
+};
+
+/// BEGIN … COMMIT; rolls back when it goes out of scope before commit().
+class Transaction {
+ public:
+  explicit Transaction(Connection& connection);
+  ~Transaction();
+  Transaction(const Transaction&) = delete;
+  Transaction& operator=(const Transaction&) = delete;
+  /// Throws LostCommit when the connection broke at it: the outcome is unknown.
+  void commit();
+
+ private:
+  Connection& connection_;
+  bool open_{true};
+};
+
+}  // namespace waybill::remote

@@ -1,0 +1,110 @@
+#include "remote/remote_list.hpp"
+
+#include <algorithm>
+
+#include "common/glance_row.hpp"
+#include "common/page_rows.hpp"
+#include "common/requests.hpp"
+#include "remote/remote_operations.hpp"
+
+namespace waybill::remote {
+namespace {
+
+using backends::View;
+
+constexpr std::string_view kDue =
+    "publish_status IN (0, 3) AND NOT {dead} AND (next_retry_time IS NULL OR next_retry_time <= {now})";
+
+std::string status_list(const std::vector<Status>& statuses) {
+  std::string text;
+  for (const Status status : statuses) text += (text.empty() ? "" : ", ") + std::to_string(static_cast<int>(status));
+  return "publish_status IN (" + text + ")";
+}
+
+Statements& listed_view(Store& store, const EventFilter& filter) {
+  const bool by_key = filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id);
+  const bool any = by_key || may_have(filter, Status::succeeded) || may_have(filter, Status::cancelled);
+  return store.table().view(any ? View::listed : View::listed_unfinished);
+}
+
+std::vector<Event> read_listed(Store& store, const EventFilter& filter, const Page& page, std::string_view columns) {
+  Statements& view = listed_view(store, filter);
+  if (view.texts().has_indexes) return store.read_indexed(view, filter, page, columns);
+  return read_parts(view, {{conditions_of(filter, page, store.table().traits().signed_ids), ""}}, page, columns);
+}
+
+}  // namespace
+
+Conditions conditions_of(const EventFilter& filter, const Page& page, bool signed_ids) {
+  Conditions conditions;
+  conditions.add("deleted = 0");
+  const std::string_view behind = page.newest_first ? "id < ?" : "id > ?";
+  if (signed_ids)
+    conditions.add_if(behind, page.after_id);
+  else if (page.after_id)
+    conditions.add_id(behind, *page.after_id);
+  if (filter.ids) conditions.add_ids(*filter.ids, signed_ids);
+  if (!filter.statuses.empty()) conditions.add(status_list(filter.statuses));
+  if (filter.dead) conditions.add(*filter.dead ? "{dead}" : "NOT {dead}");
+  if (filter.due) conditions.add(kDue);
+  if (filter.lease_expired) conditions.add("publish_status = 1 AND lock_until <= {now}");
+  conditions.add_if("event_no = ?", filter.event_no);
+  conditions.add_if("aggregate_type = ?", filter.aggregate_type);
+  conditions.add_if("aggregate_id = ?", filter.aggregate_id);
+  conditions.add_if("event_type = ?", filter.event_type);
+  conditions.add_if("topic = ?", filter.topic);
+  conditions.add_if("publish_channel = ?", filter.publish_channel);
+  conditions.add_if("trace_id = ?", filter.trace_id);
+  add_time(conditions, filter);
+  if (filter.min_retry_count) conditions.add("retry_count >= ?", std::int64_t{*filter.min_retry_count});
+  return conditions;
+}
+
+bool may_have(const EventFilter& filter, Status status) { return backends::possible_statuses(filter).contains(status); }
+
+std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& parts, const Page& page,
+                              std::string_view columns) {
+  std::string text;
+  for (const Part& part : parts) {
+    std::vector<backends::Substitution> names{{"columns", columns},
+                                              {"index", part.hint},
+                                              {"conditions", part.conditions.sql()},
+                                              {"direction", page.newest_first ? "DESC" : "ASC"}};
+    names.insert(names.end(), statements.driver().names.begin(), statements.driver().names.end());
+    const std::string one = statements.texts().render(statements.text("list"), std::move(names));
+    if (parts.size() == 1)
+      text = one;
+    else
+      text.append(text.empty() ? "(" : " UNION ALL (").append(one).append(")");
+  }
+  const auto list = statements.prepare_rendered(std::move(text));
+  for (const Part& part : parts) part.conditions.bind(*list).add(page.limit);
+  const auto id_before = statements.driver().id_before;
+  return backends::page_among(*list, page, [&](const Event& a, const Event& b) {
+    return parts.size() > 1 && (page.newest_first ? id_before(b.id, a.id) : id_before(a.id, b.id));
+  });
+}
+
+std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page) {
+  if (page.limit == 0) return {};
+  return read_listed(store, filter, page, listed_view(store, filter).texts().listed_columns(page.payloads));
+}
+
+// The client library holds a whole result, so it comes in parts: small ones first, as most searches end early.
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
+  constexpr std::size_t kFirstPart = 128;
+  constexpr std::size_t kLargestPart = 8192;
+  const std::string columns = backends::glance_columns(listed_view(store, filter).texts());
+  for (std::size_t rows = kFirstPart; rest.limit > 0; rows = std::min(4 * rows, kLargestPart)) {
+    const Page part{std::min(rows, rest.limit), rest.newest_first, rest.after_id, false};
+    const std::vector<Event> events = read_listed(store, filter, part, columns);
+    for (const Event& event : events) {
+      rest.after_id = event.id;
+      --rest.limit;
+      if (!visit(glance_at(event))) return;
+    }
+    if (events.size() < part.limit) return;
+  }
+}
+
+}  // namespace waybill::remote

@@ -1,0 +1,22 @@
+#pragma once
+// Reads pages of events by a filter.
+
+#include "remote/remote_conditions.hpp"
+#include "waybill/event_repository.hpp"
+
+namespace waybill::remote {
+
+[[nodiscard]] Conditions conditions_of(const EventFilter& filter, const Page& page, bool signed_ids = false);
+[[nodiscard]] bool may_have(const EventFilter& filter, Status status);
+
+/// One way to events of the page.
+struct Part {
+  Conditions conditions;
+  std::string hint;  ///< It tells the server which index to use. If it is empty, the server chooses.
+};
+
+/// Reads all parts as of one moment, and merges them into the page.
+[[nodiscard]] std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& parts, const Page& page,
+                                            std::string_view columns);
+
+}  // namespace waybill::remote

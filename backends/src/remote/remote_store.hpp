@@ -1,0 +1,165 @@
+#pragma once
+// An open database on a server, with its retries and its handling of a lost COMMIT.
+
+#include "common/open_store.hpp"
+#include "remote/remote_claim.hpp"
+#include "remote/remote_connection.hpp"
+#include "waybill/registry.hpp"
+
+namespace waybill::remote {
+
+/// The options that all stores on a server have.
+struct Settings {
+  template <class Options>
+  Settings(std::string name, const Options& options)
+      : database(std::move(name)),
+        mode(options.mode),
+        limits(options.limits),
+        attempts(options.attempts),
+        table(options.table),
+        timeout(options.timeout),
+        look_every(options.look_every),
+        clock(options.clock),
+        log(options.log) {}
+
+  std::string database;  ///< The name for messages.
+  OpenMode mode;
+  Limits limits;
+  std::uint32_t attempts;
+  std::optional<TableModel> table;
+  Duration timeout;
+  Duration look_every;
+  std::shared_ptr<const IClock> clock;
+  LogSink log;
+};
+
+/// Opens the table that the settings name. Throws StorageError `schema` if waybill can't work on it.
+[[nodiscard]] std::unique_ptr<backends::Table> open_table(Connection& connection, const Settings& settings);
+
+/// One connection to a server. In read(), each statement sees its own snapshot.
+///
+/// Every write is one short transaction at READ COMMITTED. A deadlock or a lock wait time-out is repeated here with
+/// jitter; a connection that breaks is opened again at once, and by the next call when that fails or the server kept
+/// silent for the whole time-out. A COMMIT whose answer was lost is looked up: append by its ids, claim and settle by
+/// their tokens. A store that may write leaves a read-only server as soon as its address leads to a writable one.
+class Store : public backends::OpenStore {
+ public:
+  /// State that the store's operations keep between calls, even across a reconnect.
+  struct Memory {
+    /// Events whose settlement lost its COMMIT or timed out on a lock, and is not known to be recorded yet.
+    std::set<std::int64_t> settled_apart{};
+    std::int64_t newest_attempt{0};
+    std::int64_t trimmed_at{0};        ///< The value of newest_attempt at the last trim.
+    bool short_claim{false};           ///< The last claim saw everything and got fewer events than its limit.
+    std::optional<WorkSigns> signs{};  ///< From the last claim or wait. If empty, the next wait ends at once.
+    bool slow_replay_told{false};
+  };
+
+  ~Store() override;
+  Store(const Store&) = delete;
+  Store& operator=(const Store&) = delete;
+
+  [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
+  [[nodiscard]] StoreTraits traits() const {
+    return {.has_existing_table = settings_.table.has_value(), .limits = settings_.limits};
+  }
+  [[nodiscard]] bool keeps_attempts() const noexcept { return settings_.attempts != 0; }
+  [[nodiscard]] Memory& memory() noexcept { return memory_; }
+  [[nodiscard]] Connection& connection() { return *session_->connection; }
+  [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }
+  /// Returns whether the claim index has retry_count as its third column.
+  [[nodiscard]] bool seed_index() const { return session_->seed_index; }
+  backends::Table& table() override { return *session_->table; }
+  void start_over() override;
+  [[nodiscard]] WorkWatch& watch() { return session_->watch; }
+  [[nodiscard]] WorkSigns signs();
+  [[nodiscard]] Timestamp now();
+  bool wait_for_work(Duration timeout);
+  /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
+  void wait_for_commit(Duration timeout);
+  /// Like now(), but it never reopens the connection.
+  [[nodiscard]] Timestamp now_in_transaction() { return settings_.clock ? settings_.clock->now() : connection().now(); }
+  [[nodiscard]] static std::optional<std::int64_t> commits() { return std::nullopt; }
+  void wake() noexcept;
+
+  /// Is called in the transaction of each append.
+  virtual void before_append(std::span<const NewEvent> /*events*/) {}
+  /// Reads a page from a table that has waybill's indexes.
+  [[nodiscard]] virtual std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
+                                                        std::string_view columns) = 0;
+  /// Returns the statement that creates the index for replays, or nothing if that exists.
+  [[nodiscard]] virtual std::string_view missing_replay_index() = 0;
+
+  /// Like write(), but throws LostCommit if the COMMIT gets no answer, so that the caller can look up its outcome.
+  template <class Work>
+  auto transact(const char* doing, Work work) {
+    return result_of(work, [&](const Task& task) { run_transaction(doing, task); });
+  }
+  /// Calls `look` to find out what became of a lost COMMIT. If that fails, the outcome is reported as unknown.
+  template <class Look>
+  auto look_up(const char* doing, const LostCommit& lost, Look look) -> decltype(look()) {
+    try {
+      return look();
+    } catch (const LostCommit&) {
+      rethrow_with(doing, lost.error);
+    } catch (const StorageError& error) {
+      throw StorageError(ErrorCode::outcome_unknown, lost.error.what() + std::string("; then ") + error.what());
+    }
+  }
+  /// Like write(), for work that is safe to repeat after a lost COMMIT, whether or not that took effect.
+  template <class Work>
+  auto write_repeatable(const char* doing, Work work) {
+    try {
+      return transact(doing, work);
+    } catch (const LostCommit& lost) {
+      return look_up(doing, lost, [&] { return transact(doing, work); });
+    }
+  }
+
+ protected:
+  explicit Store(Settings settings);
+  /// Opens the store. The constructor of the derived class calls it last. Throws StorageError.
+  void start();
+
+ private:
+  /// The state of one connection, which is rebuilt after it breaks.
+  struct Session {
+    Session(std::unique_ptr<Connection> opened, const Settings& settings);
+    std::unique_ptr<Connection> connection;
+    std::unique_ptr<backends::Table> table;
+    bool seed_index;
+    ClaimScanner scanner;
+    WorkWatch watch;
+  };
+
+  [[nodiscard]] virtual std::unique_ptr<Connection> connect() = 0;
+  /// Creates the tables or brings them up to date, on a connection of its own.
+  virtual void migrate() = 0;
+
+  /// Retries the task after failures that are known to have written nothing.
+  void run_guarded(const char* doing, const Task& task) override;
+  void run_read(const char* doing, const Task& task) override { run_guarded(doing, task); }
+  void run_write(const char* doing, const Task& task) override;
+  void run_transaction(const char* doing, const Task& task);
+  void open();
+  void follow_primary();
+  void require_primary();
+  /// Sleeps until then, or until the server sends something. Returns true if wake() was called.
+  bool sleep_until(std::chrono::steady_clock::time_point until);
+  [[noreturn]] void rethrow_with(const char* doing, const StorageError& error) const;
+
+  Settings settings_;
+  std::unique_ptr<Session> session_;
+  bool broken_{false};
+  int depth_{0};           ///< The number of tasks that are running. A task may call the store again.
+  bool read_only_{false};  ///< The server was read-only when it was last asked.
+  std::chrono::steady_clock::time_point ask_role_again_{};
+  Memory memory_;
+  // The server's time at its last answer.
+  std::optional<Timestamp> known_time_;
+  std::chrono::steady_clock::time_point known_time_at_{};
+  std::chrono::steady_clock::time_point ask_time_again_{};
+  int wake_file_;  ///< An eventfd, so that one call waits for wake() and for the server.
+};
+
+}  // namespace waybill::remote

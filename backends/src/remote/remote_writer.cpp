@@ -1,0 +1,152 @@
+#include "remote/remote_writer.hpp"
+
+#include <algorithm>
+#include <map>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+
+#include "common/event_row.hpp"
+#include "common/requests.hpp"
+
+namespace waybill::remote {
+namespace {
+
+constexpr std::size_t kMostRows = 128;      // of one INSERT
+constexpr std::size_t kRowOverhead = 4096;  // all columns but payload and headers, at their widest in practice
+constexpr int kMostRounds = 16;
+constexpr std::string_view kRow =
+    "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, {now}), {now}, 0, 0, 0, 0)";
+
+void add_row(Statement& rows, const NewEvent& event) {
+  rows.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type);
+  rows.add(event.event_version, event.event_source, event.publish_channel, event.topic);
+  rows.add(event.routing_key, event.event_payload, event.event_headers, event.trace_id, event.remark);
+  rows.add(event.max_retry_count, event.next_retry_time, event.create_time);
+}
+
+}  // namespace
+
+std::size_t BatchWriter::bytes_of(const NewEvent& event) {
+  return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0) + kRowOverhead;
+}
+
+BatchWriter::BatchWriter(backends::Batch& batch, std::size_t statement_bytes)
+    : events_(batch.events), statement_bytes_(statement_bytes), given_ids_(batch.given_ids) {
+  given_ids_.resize(events_.size());
+  std::unordered_map<std::string_view, std::size_t> seen;
+  for (std::size_t index = 0; index < events_.size(); ++index)
+    (seen.try_emplace(events_[index].event_no, index).second ? firsts_ : repeated_).push_back(index);
+}
+
+std::vector<AppendResult> BatchWriter::run(Statements& statements) {
+  results_.assign(events_.size(), AppendResult{});
+  const std::vector<std::int64_t> earlier_ids = given_ids_;
+  Rows missing = firsts_;
+  for (int round = 0; !insert(statements, missing); ++round) {
+    // Somebody may take a number away again (archive, purge) between our two looks.
+    if (round == kMostRounds) throw StorageError(ErrorCode::busy, "append: others change the same events; try again");
+    missing = compare(statements, missing, round == 0 ? "find_numbers" : "find_numbers_now");
+  }
+  if (archive_in_use_) withdraw_archived(statements, earlier_ids);
+  judge_repeated(statements);
+  return results_;
+}
+
+/// Takes out again what turns out to be in the archive. Before the INSERT nobody could say: an event may move there
+/// until its number can be inserted, and only then the move is seen for certain.
+void BatchWriter::withdraw_archived(Statements& statements, const std::vector<std::int64_t>& earlier_ids) {
+  Rows inserted;
+  for (const std::size_t index : firsts_)
+    if (results_[index].status == AppendStatus::inserted) inserted.push_back(index);
+  const std::vector<std::int64_t> new_ids = std::exchange(given_ids_, earlier_ids);
+  const Rows staying = compare(statements, inserted, "find_archived_numbers");
+  for (const std::size_t index : staying) given_ids_[index] = new_ids[index];
+  for (const std::size_t index : inserted)
+    if (!std::binary_search(staying.begin(), staying.end(), index))
+      statements.remove(statements.text("delete_rows"), std::span(&new_ids[index], 1));
+}
+
+BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& rows, std::string_view find) const {
+  Stored stored;
+  for (std::size_t begin = 0; begin < rows.size(); begin += kMostRows) {
+    const auto part = std::span(rows).subspan(begin, std::min(kMostRows, rows.size() - begin));
+    Statement& look = statements.get_list(statements.text(find), part.size());
+    look.add_list(part, [&](std::size_t index) { return std::string_view(events_[index].event_no); });
+    const Query found(look);
+    while (found->next()) {
+      Event event = backends::read_event(*found);
+      stored.insert_or_assign(event.event_no, std::move(event));
+    }
+  }
+  return stored;
+}
+
+/// Judges those that are there; returns the others.
+BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows, std::string_view find) {
+  const Stored stored = look_up(statements, rows, find);
+  Rows missing;
+  for (const std::size_t index : rows) {
+    const auto found = stored.find(events_[index].event_no);
+    if (found == stored.end())
+      missing.push_back(index);
+    else
+      judge(found->second, index);
+  }
+  return missing;
+}
+
+void BatchWriter::judge(const Event& stored, std::size_t index) {
+  const bool ours = given_ids_[index] != 0 && stored.id == given_ids_[index];
+  results_[index] =
+      ours ? AppendResult{AppendStatus::inserted, stored.id, {}} : backends::repetition_of(stored, events_[index]);
+}
+
+/// A number that the batch gives again is compared with what its first became.
+void BatchWriter::judge_repeated(Statements& statements) {
+  for (const std::size_t index : repeated_) {
+    const Rows one{index};
+    if (compare(statements, one, "find_numbers").empty()) continue;
+    if (compare(statements, one, "find_archived_numbers").empty()) continue;
+    (void)compare(statements, one, "find_numbers_now");
+  }
+}
+
+/// False: a number was there. What went in before it stays; its rows are compared with themselves later.
+bool BatchWriter::insert(Statements& statements, const Rows& rows) {
+  for (std::size_t begin = 0; begin < rows.size();) {
+    std::size_t count = 0;
+    for (std::size_t bytes = 0; count < kMostRows && begin + count < rows.size(); ++count) {
+      bytes += bytes_of(events_[rows[begin + count]]);
+      if (count > 0 && bytes > statement_bytes_) break;
+    }
+    if (!insert_rows(statements, std::span(rows).subspan(begin, count))) return false;
+    begin += count;
+  }
+  return true;
+}
+
+bool BatchWriter::insert_rows(Statements& statements, std::span<const std::size_t> rows) {
+  Statement& statement = statements.get_rows(statements.text("append"), rows.size(), kRow);
+  for (const std::size_t index : rows) add_row(statement, events_[index]);
+  try {
+    return run_insert(statements, statement, rows);
+  } catch (const ServerError& error) {
+    // The server undid this statement only; the transaction goes on.
+    if (error.traits().duplicate) return false;
+    if (error.code() != ErrorCode::invalid) throw;
+    if (rows.size() == 1)
+      throw InvalidEvent("event_payload", events_[rows.front()].event_no + ": the server refused it: " + error.what());
+    // Which row was it?
+    for (std::size_t at = 0; at < rows.size(); ++at)
+      if (!insert_rows(statements, rows.subspan(at, 1))) return false;
+    return true;
+  }
+}
+
+void BatchWriter::note_inserted(std::size_t index, std::int64_t id) {
+  results_[index] = {AppendStatus::inserted, id, {}};
+  given_ids_[index] = id;
+}
+
+}  // namespace waybill::remote
