@@ -10,6 +10,7 @@ endif()
 
 option(WAYBILL_WITH_SQLITE "Build the SQLite store" ON)
 option(WAYBILL_WITH_MYSQL "Build the MySQL and MariaDB store" ON)
+option(WAYBILL_WITH_POSTGRES "Build the PostgreSQL store" ON)
 option(WAYBILL_WITH_HTTP "Build the HTTP transport" ON)
 option(WAYBILL_WITH_OTLP "Build the command's OpenTelemetry export; needs libcurl" ${WAYBILL_WITH_HTTP})
 option(WAYBILL_WITH_ZMQ "Build the ZeroMQ transports and the subscriber" ON)

@@ -139,6 +139,27 @@ if(WAYBILL_WITH_MYSQL)
   add_dependencies(waybill_backends waybill_sql_mysql)
 endif()
 
+if(WAYBILL_WITH_POSTGRES)
+  find_package(PkgConfig REQUIRED)
+  pkg_check_modules(WAYBILL_POSTGRES REQUIRED IMPORTED_TARGET libpq>=14)
+  target_sources(waybill_backends PRIVATE
+    src/postgres/postgres_claim.cpp
+    src/postgres/postgres_connection.cpp
+    src/postgres/postgres_diagnose.cpp
+    src/postgres/postgres_errors.cpp
+    src/postgres/postgres_floors.cpp
+    src/postgres/postgres_options.cpp
+    src/postgres/postgres_outbox.cpp
+    src/postgres/postgres_pipeline.cpp
+    src/postgres/postgres_schema.cpp
+    src/postgres/postgres_statement.cpp
+    src/postgres/postgres_store.cpp)
+  target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_POSTGRES=1)
+  # PUBLIC: a program that uses postgres_outbox.hpp opens the connection itself.
+  target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_POSTGRES PRIVATE $<BUILD_INTERFACE:waybill::sql>)
+  add_dependencies(waybill_backends waybill_sql_postgres)
+endif()
+
 waybill_cold_sources(waybill_backends backup builtin diagnose drift errors init_run open options quarantine rollup schema
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer
   mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units)

@@ -8,6 +8,9 @@
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
 #endif
+#ifdef WAYBILL_WITH_POSTGRES
+#include "waybill/backends/postgres.hpp"
+#endif
 #ifdef WAYBILL_WITH_SQLITE
 #include "waybill/backends/sqlite.hpp"
 #endif
@@ -88,6 +91,13 @@ void register_builtin_backends(BackendRegistry& registry) {
     registry.add(scheme,
                  {[](const Url& url, const OpenContext& context) { return open_mysql(mysql_options(url, context)); },
                   std::string(scheme) + "://USER@HOST[:PORT]/DATABASE", "MySQL or MariaDB", mysql_option_specs()});
+#endif
+#ifdef WAYBILL_WITH_POSTGRES
+  for (const char* scheme : {"postgres", "postgresql"})
+    registry.add(scheme, {[](const Url& url, const OpenContext& context) {
+                            return open_postgres(postgres_options(url, context));
+                          },
+                          std::string(scheme) + "://USER@HOST[:PORT]/DATABASE", "PostgreSQL", postgres_option_specs()});
 #endif
 }
 

@@ -15,6 +15,9 @@
 #ifdef WAYBILL_WITH_MYSQL
 #include "support/mysql_server.hpp"
 #endif
+#ifdef WAYBILL_WITH_POSTGRES
+#include "support/postgres_server.hpp"
+#endif
 
 namespace waybill::test {
 namespace {
@@ -138,6 +141,25 @@ class MysqlMessageDatabase final : public MysqlTestDatabase {
 };
 #endif
 
+#ifdef WAYBILL_WITH_POSTGRES
+class PostgresTestDatabase : public TestDatabase {
+ public:
+  explicit PostgresTestDatabase(const StoreSettings& settings) {
+    options_.clock = shared_clock();
+    options_.limits = settings.limits;
+  }
+  std::unique_ptr<IEventRepository> open() override { return open_postgres(options_); }
+  bool set_status_by_hand(Status status) override {
+    database_.run(status_update(options_.table, status));
+    return true;
+  }
+
+ protected:
+  PostgresDatabase database_;
+  PostgresOptions options_{database_.options()};
+};
+#endif
+
 template <class Database>
 StoreKind kind(std::string name) {
   return {std::move(name), [](const StoreSettings& settings) { return std::make_unique<Database>(settings); }};
@@ -168,6 +190,11 @@ const std::vector<StoreKind>& store_kinds() {
                          return std::make_unique<MysqlTestDatabase>(server, settings, own_table);
                        },
                        !own_table, false, server.name != "mysql", own_table ? 15 : 30});
+#endif
+#ifdef WAYBILL_WITH_POSTGRES
+    all.push_back(kind<PostgresTestDatabase>("postgres"));
+    all.back().can_be_bounded = false;
+    all.back().share_percent = 30;
 #endif
     return all;
   }();

@@ -24,6 +24,8 @@ class ClaimPasses : protected NewEventCursor::Rows {
   }
   /// Forgets all cursors, because something in front of them may have changed.
   virtual void start_over() noexcept;
+  /// Counts a claim that the store has done without the passes, since small claims take turns (see ClaimShares).
+  void count_turn() noexcept { ++turn_; }
   [[nodiscard]] NewEventCursor& cursor() noexcept { return cursor_; }
 
  protected:

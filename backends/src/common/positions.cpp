@@ -6,11 +6,6 @@
 #include "common/event_row.hpp"
 
 namespace waybill::backends {
-namespace {
-
-constexpr std::string_view kReplayedNote = "replayed";
-
-}  // namespace
 
 void mark_replayed(OpenStore& store) {
   try {

@@ -10,6 +10,7 @@
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "mysql/mysql_zone.hpp"
+#include "remote/remote_writer.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill {
@@ -42,14 +43,6 @@ void require_utf8mb4(mysql::Statements& statements) {
     throw StorageError(ErrorCode::invalid, "the connection's character set is " + std::string(name) +
                                                ", which can't carry every event; call mysql_set_character_set(mysql, "
                                                "\"utf8mb4\") after connecting");
-}
-
-/// A session that is not strict would make it fit, and then take another event for this one.
-void require_whole(const char* name, std::string_view text) {
-  constexpr std::size_t kWidth = 64;  // of both columns of the inbox
-  if (utf8_length(text).value_or(kWidth + 1) > kWidth)
-    throw StorageError(ErrorCode::invalid,
-                       std::string("consume_once: ") + name + " must be UTF-8 of at most 64 characters");
 }
 
 }  // namespace
@@ -132,8 +125,7 @@ bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_
   // Asked afresh: after a failure (a deadlock in a statement of the caller's) the library does not know.
   impl_->statements.driver().execute("DO 0", "consume_once");
   require_transaction(impl_->connection, "consume_once");
-  require_whole("consumer", consumer);
-  require_whole("event_no", event_no);
+  remote::require_inbox_key(consumer, event_no);
   try {
     return impl_->statements.get(texts::inbox_add).add(consumer).add(event_no).run() == 1;
   } catch (const mysql::ServerError& error) {

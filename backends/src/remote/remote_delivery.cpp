@@ -79,10 +79,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
                            ? claim_watching(store, request)
                            : store.table().claim(request, [&] { return store.scanner().claim(request, {}); });
   backends::note_claimed(store.table(), result.events);
-  // If the server's clock was set since it was last read, the retry times of these events must use the new one.
-  Connection& connection = store.connection();
-  if (!result.events.empty() && std::chrono::abs(result.events.back().update_time - connection.now()) > kClockTolerance)
-    connection.forget_time();
+  follow_server_time(store, result);
   return result;
 }
 
@@ -297,6 +294,12 @@ std::vector<SettleStatus> settle_together(Store& store, std::span<const Settleme
 }
 
 }  // namespace
+
+void follow_server_time(Store& store, const ClaimResult& result) {
+  Connection& connection = store.connection();
+  if (!result.events.empty() && std::chrono::abs(result.events.back().update_time - connection.now()) > kClockTolerance)
+    connection.forget_time();
+}
 
 // The slow path, after a COMMIT without an answer or a lock timeout. Each settlement gets its own transaction, and may
 // have been recorded already. Those that are locked take this path again next time.

@@ -11,6 +11,8 @@ namespace waybill::remote {
 [[nodiscard]] std::vector<AppendResult> append_events(Store& store, backends::Batch batch);
 [[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements);
+/// If the server's clock was set since it was last read, makes the retry times of the claimed events use the new one.
+void follow_server_time(Store& store, const ClaimResult& result);
 /// Records settlements that a transaction whose outcome is unknown may have recorded already.
 [[nodiscard]] std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements);
 [[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,

@@ -1,0 +1,40 @@
+#pragma once
+// The PostgreSQL store. What a program calls inside its own transaction is in postgres_outbox.hpp.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "waybill/event_repository.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/registry.hpp"
+#include "waybill/table_model.hpp"
+
+namespace waybill {
+
+struct PostgresOptions {
+  /// A URI or `key=value` pairs, as libpq takes them. What it leaves out comes from the `PG*` variables and `.pgpass`.
+  std::string connection{};
+  std::string schema{};  ///< The schema of the tables. If it is empty, the role's search_path decides.
+  Duration timeout{std::chrono::seconds{30}};          ///< How long to wait for the answer to a statement.
+  Duration look_every{std::chrono::milliseconds{20}};  ///< How often wait_for_work() looks without a notification.
+  OpenMode mode{OpenMode::read_write};
+  Limits limits{};
+  bool full_indexes{false};               ///< `init` also creates the indexes for searching large tables.
+  std::uint32_t attempts{10000};          ///< How many failed deliveries are remembered.
+  std::optional<TableModel> table{};      ///< A table of the user's to deliver from, instead of biz_outbox_event.
+  std::string time_zone{};                ///< The zone of that table's `timestamp` columns.
+  std::shared_ptr<const IClock> clock{};  ///< If it is empty, the server's clock counts.
+  LogSink log{};
+};
+
+/// Throws StorageError `schema` (no database, no tables, or those of another version), `denied` or `unavailable`.
+[[nodiscard]] std::unique_ptr<IEventRepository> open_postgres(const PostgresOptions& options);
+/// Reads `postgres://user[:password]@host[:port]/database?options`. Throws ConfigError.
+[[nodiscard]] PostgresOptions postgres_options(const Url& url, const OpenContext& context);
+/// Returns the table of URL options, for help and docs.
+[[nodiscard]] std::span<const OptionSpec> postgres_option_specs() noexcept;
+
+}  // namespace waybill

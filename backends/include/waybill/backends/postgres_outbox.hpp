@@ -1,0 +1,59 @@
+#pragma once
+// What a program calls inside its own PostgreSQL transaction.
+
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "waybill/event_repository.hpp"
+#include "waybill/limits.hpp"
+
+struct pg_conn;  // It is libpq's PGconn.
+
+namespace waybill {
+
+/// Appends within the caller's transaction, which it never begins or ends. It is thread-confined like its connection.
+/// That must outlive it, have the client encoding UTF8, not be in pipeline mode, and have no result waiting to be read.
+/// It leaves nothing in the session, so it works behind a pooler.
+class PostgresOutbox {
+ public:
+  struct Options {
+    Limits limits{};
+    std::string schema{};  ///< The store's `schema`. If it is empty, the connection's search_path decides.
+  };
+  /// Throws StorageError `schema` if the tables are missing (`waybill init`), and `invalid` for another encoding.
+  explicit PostgresOutbox(pg_conn* connection) : PostgresOutbox(connection, Options{}) {}
+  PostgresOutbox(pg_conn* connection, const Options& options);
+  ~PostgresOutbox();
+  PostgresOutbox(PostgresOutbox&&) noexcept;
+  PostgresOutbox& operator=(PostgresOutbox&&) noexcept;
+
+  /// A duplicate, a conflict and an InvalidEvent leave the transaction as it was. So does StorageError `busy` above
+  /// READ COMMITTED, for a duplicate that is newer than the transaction's snapshot. Any other error of the server
+  /// aborts the transaction, as that of any statement does. Throws StorageError `invalid` if no transaction is open.
+  [[nodiscard]] AppendResult append(const NewEvent& event);
+  [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
+
+ private:
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+/// The consumer's side, for effects that happen exactly once. It treats connection and errors as PostgresOutbox does.
+class PostgresInbox {
+ public:
+  explicit PostgresInbox(pg_conn* connection, const std::string& schema = {});
+  ~PostgresInbox();
+  /// Returns true the first time that this consumer sees the event: do the work then, and commit both.
+  [[nodiscard]] bool consume_once(std::string_view consumer, std::string_view event_no);
+  /// Forgets at most `limit` entries that are older than `before`, and returns their number.
+  [[nodiscard]] std::size_t forget(Timestamp before, std::size_t limit);
+
+ private:
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace waybill

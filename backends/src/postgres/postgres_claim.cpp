@@ -1,0 +1,156 @@
+// Settles and claims in one round trip. That serves the usual case: all deliveries have succeeded, and the first new
+// events may be taken as they stand. The statement `claim_new` takes nothing otherwise, and remote/ does the claim.
+
+#include <algorithm>
+#include <unordered_set>
+
+#include "common/event_row.hpp"
+#include "common/positions.hpp"
+#include "postgres/postgres_store.hpp"
+#include "waybill/subscription_tables.hpp"
+#include "waybill_sql_postgres.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+constexpr int kPlainColumn = 27;  // It stands behind kEventColumns.
+constexpr unsigned kLongestPause = 64;
+
+struct Direct {
+  std::vector<SettleStatus> settled;
+  std::optional<ClaimResult> claimed;  ///< It is empty if the claim is still to be done.
+};
+
+void refresh_floors(Store& store) {
+  // The rows of a user's table get into its delivery table in any order, so that has no floor.
+  if (store.table().traits().other_writers) store.connection().floors().refresh(store.rows());
+}
+
+bool may_go_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+  const auto is_plain = [&](const Settlement& one) {
+    const Token& first = settlements.front().token;
+    return one.command == Command::succeed && one.token.version == first.version && one.token.owner == first.owner &&
+           !store.memory().settled_apart.contains(one.token.id);
+  };
+  unsigned& skipped = store.direct_claims().skipped;
+  if (skipped != 0) return --skipped, false;
+  return store.table().traits().other_writers && request.restriction == nullptr && !request.probe &&
+         request.partitions.all() && accepts_all(request.routes) && !store.scanner().cursor().engaged() &&
+         std::all_of(settlements.begin(), settlements.end(), is_plain);
+}
+
+std::optional<ClaimResult> read_claimed(Statement& claim, const ClaimRequest& request) {
+  ClaimResult result;
+  for (const Query row(claim); row->next();) {
+    if (row->integer(kPlainColumn) == 0) return std::nullopt;
+    if (!row->is_null(0)) result.events.push_back(backends::read_event(*row));
+    result.next_due = row->optional_time(kPlainColumn + 1);
+  }
+  if (result.events.size() == request.limit) result.next_due.reset();
+  std::sort(result.events.begin(), result.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
+  return result;
+}
+
+Direct run_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+  auto& settle = static_cast<Prepared&>(store.rows().get(sql::postgres::settle_successes));
+  auto& claim = static_cast<Prepared&>(store.rows().get(sql::postgres::claim_new));
+  std::vector<Request*> requests;
+  if (!settlements.empty()) {
+    std::string ids;
+    for (const Settlement& one : settlements) ids += (ids.empty() ? "{" : ",") + std::to_string(one.token.id);
+    settle.add(ids + "}", settlements.front().token.version, settlements.front().token.owner);
+    requests.push_back(&settle.request());
+  }
+  claim.add(request.limit, std::min<std::uint64_t>(ByteBudget(request.max_bytes).left(), INT64_MAX), request.owner);
+  claim.add(request.lease.count(), request.ordering != Ordering::none, backends::kReplayedNote, kSubscriptionsNote);
+  requests.push_back(&claim.request());
+  Connection& connection = store.connection();
+  connection.pipeline().require_alive();
+  connection.stop_listening();
+  try {
+    // A row that somebody has locked is left to the usual way, which does not wait for it.
+    connection.pipeline().run(requests, settlements.empty() ? "" : "SELECT set_config('lock_timeout', '100', true)");
+  } catch (const ServerError& error) {
+    if (error.traits().leaves_outcome_open) throw remote::LostCommit(error);
+    if (error.traits().breaks_connection) throw;
+    return {};
+  }
+  Direct done{{}, read_claimed(claim.fetched(), request)};
+  if (settlements.empty()) return done;
+  const std::vector<std::int64_t> ids = integers(settle.fetched());
+  std::unordered_set<std::int64_t> applied(ids.begin(), ids.end());
+  for (const Settlement& one : settlements)
+    done.settled.push_back(applied.erase(one.token.id) != 0 ? SettleStatus::applied : SettleStatus::fenced);
+  return done;
+}
+
+// The ids went with the answer. No other connection claims under this owner's name, so its newest leases are those.
+Direct after_lost_answer(Store& store, std::span<const Settlement> settlements, const std::string& owner,
+                         Timestamp since) {
+  Direct done{remote::settle_apart(store, settlements), ClaimResult{}};
+  done.claimed->more = true;
+  done.claimed->events = store.read("claim", [&] {
+    return rows_of(store.rows().get(sql::postgres::claimed_since).add(owner, since), backends::read_event);
+  });
+  return done;
+}
+
+/// Keeps what the usual way would have: whose turn it is, what counts as news for a wait, and the server's time.
+void note_direct(Store& store, const ClaimRequest& request, const ClaimResult& result) {
+  store.scanner().count_turn();
+  remote::Store::Memory& memory = store.memory();
+  memory.short_claim = result.events.size() < request.limit && !result.more;
+  if (result.events.empty()) return;
+  if (memory.signs) memory.signs->due = 0;
+  remote::follow_server_time(store, result);
+}
+
+Direct try_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+  const char* doing = settlements.empty() ? "claim" : "exchange";
+  Store::DirectClaims& state = store.direct_claims();
+  Timestamp since{};
+  const auto attempt = [&] {
+    if (std::exchange(state.full_scan, request.full_scan) != request.full_scan)
+      store.connection().floors().sweep_soon();
+    refresh_floors(store);
+    if (!may_go_direct(store, settlements, request)) return Direct{};
+    since = std::max(state.last_claim, store.connection().now() - kClockTolerance);
+    Direct done = run_direct(store, settlements, request);
+    state.skipped = state.pause = done.claimed ? 0 : std::min(2 * state.pause + 1, kLongestPause);
+    if (done.claimed) note_direct(store, request, *done.claimed);
+    return done;
+  };
+  try {
+    return store.guarded(doing, attempt);
+  } catch (const remote::LostCommit& lost) {
+    return store.look_up(doing, lost, [&] { return after_lost_answer(store, settlements, request.owner, since); });
+  }
+}
+
+}  // namespace
+
+ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+  Direct done = try_direct(store, settlements, request);
+  ExchangeResult result;
+  if (done.settled.size() != settlements.size())
+    result = remote::exchange_events(store, settlements, request);
+  else
+    result = {std::move(done.settled), done.claimed ? std::move(*done.claimed) : remote::claim_events(store, request)};
+  for (const Event& event : result.claimed.events)
+    store.direct_claims().last_claim = std::max(store.direct_claims().last_claim, event.update_time);
+  return result;
+}
+
+ClaimResult claim_events(Store& store, const ClaimRequest& request) {
+  return exchange_events(store, {}, request).claimed;
+}
+
+NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
+  store.guarded("claim", [&] {
+    store.connection().stop_listening();
+    refresh_floors(store);
+  });
+  return remote::list_new_events(store, request);
+}
+
+}  // namespace waybill::postgres

@@ -1,0 +1,134 @@
+#include "postgres/postgres_connection.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "common/adopted_columns.hpp"
+#include "common/time_zone.hpp"
+#include "remote/remote_writer.hpp"
+#include "waybill_sql_postgres.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+using std::chrono::milliseconds;
+
+/// Waiting longer for a lock is answered by trying again.
+constexpr milliseconds kLongestLockWait{5000};
+constexpr std::size_t kStatementBytes = 16U << 20U;
+
+/// What the connection text says wins over the keys before it, and those give way to libpq's variables.
+PGconn* connect_to(const PostgresOptions& options) {
+  const auto unless_set = [](const char* variable, const char* value) {
+    return std::getenv(variable) == nullptr ? value : nullptr;
+  };
+  const std::array<const char*, 6> keys{
+      "fallback_application_name", "connect_timeout", "target_session_attrs", "dbname", "client_encoding", nullptr};
+  const std::array<const char*, 6> values{
+      "waybill",
+      unless_set("PGCONNECT_TIMEOUT", "5"),
+      unless_set("PGTARGETSESSIONATTRS", options.mode == OpenMode::read_only ? "any" : "read-write"),
+      options.connection.c_str(),
+      "UTF8",
+      nullptr};
+  return PQconnectdbParams(keys.data(), values.data(), 1);
+}
+
+class Writer final : public remote::BatchWriter {
+ public:
+  using BatchWriter::BatchWriter;
+
+ private:
+  bool run_insert(Statements& statements, Statement& insert, std::span<const std::size_t> rows) override {
+    std::unordered_map<std::string, std::int64_t> ids;
+    for (const Query row(insert); row->next();) ids.emplace(row->text(0), row->integer(1));
+    for (const std::size_t index : rows)
+      if (const auto id = ids.find(events_[index].event_no); id != ids.end()) note_inserted(index, id->second);
+    // The INSERT's own snapshot would not show an event that was archived while it waited for that number.
+    archive_in_use_ = archive_in_use_ || statements.integer(sql::postgres::archive_in_use) != 0;
+    return ids.size() == rows.size();
+  }
+};
+
+}  // namespace
+
+Connection::Connection(const PostgresOptions& options)
+    : remote::Connection(options.clock),
+      handle_(connect_to(options), PQfinish),
+      statements_([&] {
+        backends::Driver driver = driver_of(pipeline_, values_);
+        driver.writers_zone = backends::TimeZone::named(options.time_zone);
+        return driver;
+      }()),
+      watched_table_(options.table ? options.table->table : "biz_outbox_event") {
+  if (PQstatus(handle()) != CONNECTION_OK) throw failed_connection(handle());
+  if (constexpr int kOldest = 140000; PQserverVersion(handle()) < kOldest)
+    throw StorageError(ErrorCode::schema, "the server is older than PostgreSQL 14, which waybill needs");
+  PQsetNoticeProcessor(
+      handle(), [](void* /*unused*/, const char* /*notice*/) {}, nullptr);
+  (void)PQsetnonblocking(handle(), 1);  // A server that stops reading must not block a write for ever.
+  set_session(options);
+}
+
+void Connection::set_session(const PostgresOptions& options) {
+  const auto planner = [](bool is_report, std::string_view local) {
+    return render(sql::postgres::set_planner,
+                  {{"scans", is_report ? "on" : "off"}, {"plans", is_report ? "custom" : "generic"}, {"local", local}});
+  };
+  Pipeline::Session session{options.timeout, false, {}, planner(true, "true"), planner(false, "true")};
+  pipeline_.own(session);
+  // A pooler makes up the process id that it tells its clients.
+  session.is_pooled = is_pooled_ = statements_.integer(sql::postgres::backend_pid) != PQbackendPID(handle());
+  const auto timeout = std::chrono::ceil<milliseconds>(options.timeout);
+  const std::string lock_wait = std::to_string(std::min(timeout / 2, kLongestLockWait).count());
+  const std::string_view local = is_pooled_ ? "true" : "false";
+  const std::string limit = std::to_string(timeout.count());
+  std::vector settings{
+      render(sql::postgres::set_session, {{"local", local}, {"lock_wait", lock_wait}, {"timeout", limit}}),
+      planner(false, local)};
+  if (!options.schema.empty())
+    settings.push_back((is_pooled_ ? "SET LOCAL search_path = " : "SET search_path = ") + in_quotes(options.schema));
+  if (is_pooled_)
+    session.settings = std::move(settings);
+  else
+    pipeline_.execute(backends::list_of(settings, ";\n"));
+  pipeline_.own(std::move(session));
+}
+
+void Connection::begin() {
+  stop_listening();
+  pipeline_.begin();
+}
+
+void Connection::listen() {
+  if (!watched_oid_) {
+    Statement& trigger = statements_.get(sql::postgres::wake_trigger).add(watched_table_);
+    const std::int64_t oid = is_pooled_ ? 0 : first_integer(trigger).value_or(0);
+    if (oid != 0) pipeline_.execute("LISTEN waybill_" + std::to_string(oid));
+    watched_oid_ = oid;
+  }
+  if (watched_oid_ == 0 || has_wake_lock_) return;
+  const auto holder = first_integer(statements_.get(sql::postgres::take_wake_lock).add(*watched_oid_));
+  has_wake_lock_ = holder == 2;
+  // Most writers commit within moments. Each try in vain doubles the pause, which the store limits.
+  const Duration pause = std::min<Duration>(2 * next_try_.value_or(Duration{500}), std::chrono::seconds{1});
+  next_try_ = holder == 0 ? std::optional(pause) : std::nullopt;
+}
+
+void Connection::stop_listening() {
+  if (std::exchange(has_wake_lock_, false)) pipeline_.defer("SELECT pg_advisory_unlock_all()");
+}
+
+Connection::Listening Connection::listening() noexcept {
+  if (watched_oid_.value_or(0) == 0) return {};
+  return {PQsocket(handle()), pipeline_.was_notified() ? Duration{0} : next_try_};
+}
+
+std::vector<AppendResult> Connection::append(backends::Batch& batch) { return insert_batch(statements_, batch); }
+
+std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch) {
+  return Writer(batch, kStatementBytes).run(statements);
+}
+
+}  // namespace waybill::postgres

@@ -1,0 +1,52 @@
+#pragma once
+// One connection of ours: how it is opened, what its session is set to, and how it hears of commits.
+
+#include "postgres/postgres_floors.hpp"
+#include "waybill/backends/postgres.hpp"
+
+namespace waybill::postgres {
+
+class Connection final : public remote::Connection {
+ public:
+  /// Throws StorageError.
+  explicit Connection(const PostgresOptions& options);
+
+  [[nodiscard]] PGconn* handle() const noexcept { return handle_.get(); }
+  [[nodiscard]] Pipeline& pipeline() noexcept { return pipeline_; }
+  [[nodiscard]] Floors& floors() noexcept { return floors_; }
+  /// Returns true behind a pooler, where nothing may be left in the session.
+  [[nodiscard]] bool is_pooled() const noexcept { return is_pooled_; }
+  /// Lets writers commit without notifying, from the next statement on.
+  void stop_listening();
+
+  Statements& statements() noexcept override { return statements_; }
+  void begin() override;
+  void commit() override { pipeline_.commit(); }
+  void roll_back() override { pipeline_.roll_back(); }
+  void shorten_lock_wait() override { pipeline_.execute("SET LOCAL lock_timeout = '1s'"); }
+  void write_nothing() override { pipeline_.execute("UPDATE waybill_note SET value = value WHERE false"); }
+  void listen() override;
+  Listening listening() noexcept override;
+  std::vector<AppendResult> append(backends::Batch& batch) override;
+  std::vector<Finding> outbox_findings() override;
+  std::vector<Finding> writer_findings(Statements& table) override;
+
+ private:
+  void set_session(const PostgresOptions& options);
+
+  std::unique_ptr<PGconn, decltype(&PQfinish)> handle_;
+  Pipeline pipeline_{handle_.get()};
+  SessionValues values_{clock()};
+  Statements statements_;
+  Floors floors_{values_};
+  bool is_pooled_{false};
+  std::string watched_table_;
+  std::optional<std::int64_t> watched_oid_;  ///< It is 0 if writers do not notify, and empty until that is known.
+  bool has_wake_lock_{false};
+  std::optional<Duration> next_try_;  ///< It is set while an open writer keeps this connection from getting the lock.
+};
+
+/// Appends one batch within a transaction, as remote::BatchWriter describes.
+[[nodiscard]] std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch);
+
+}  // namespace waybill::postgres

@@ -1,0 +1,38 @@
+#pragma once
+// Keeps the scans of a claim short. Each settled event leaves dead entries at the front of the indexes. They stay
+// until a vacuum, and while an old snapshot is open, each costs every scan a visit to the table.
+
+#include <chrono>
+#include <set>
+
+#include "postgres/postgres_statement.hpp"
+
+namespace waybill::postgres {
+
+/// Raises the lower bounds of one connection's scans of biz_outbox_event. It is thread-confined.
+///
+/// A floor passes an id only when that can't appear any more: its row is settled, or every transaction has ended that
+/// was writing to the table when a higher id was visible. So a late commit is neither missed nor overtaken. A sweep
+/// from the front, once a second or less if it is slow, finds rows that got there otherwise: by an id of the writer's
+/// own, or by a status that was set by hand.
+class Floors {
+ public:
+  explicit Floors(SessionValues& values) : values_(values) {}
+
+  /// Call it before a claim, outside of a transaction.
+  void refresh(Statements& statements);
+  void sweep_soon() noexcept { sweep_at_ = refresh_at_ = {}; }
+
+ private:
+  void follow_writers(std::int64_t highest, std::string_view writers);
+
+  SessionValues& values_;
+  std::optional<std::int64_t> lowest_seen_;
+  std::int64_t complete_{kLowestId};  ///< All rows up to this id are committed or rolled back.
+  std::int64_t awaited_{kLowestId};   ///< That holds for this id, too, once `writers_` have ended.
+  std::set<std::string> writers_;
+  std::chrono::steady_clock::time_point refresh_at_{};
+  std::chrono::steady_clock::time_point sweep_at_{};
+};
+
+}  // namespace waybill::postgres

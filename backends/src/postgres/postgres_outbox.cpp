@@ -1,0 +1,118 @@
+// Appending, and remembering what was consumed, within the caller's transaction.
+
+#include "waybill/backends/postgres_outbox.hpp"
+
+#include "common/schema.hpp"
+#include "postgres/postgres_connection.hpp"
+#include "remote/remote_writer.hpp"
+#include "waybill_sql_postgres.hpp"
+
+namespace waybill {
+namespace postgres {
+
+/// A connection of the caller's.
+class Borrowed {
+ public:
+  Borrowed(PGconn* connection, const std::string& schema)
+      : connection_(connection), pipeline_(connection), statements_(driver_in(schema)) {
+    const char* encoding = PQparameterStatus(connection, "client_encoding");
+    if (encoding == nullptr || std::string_view(encoding) != "UTF8")
+      throw StorageError(ErrorCode::invalid,
+                         "the connection is not open with the client encoding UTF8; call "
+                         "PQsetClientEncoding(connection, \"UTF8\") after connecting");
+    require_current(statements_, schema.empty() ? "this database" : "the schema '" + schema + "'");
+  }
+
+  [[nodiscard]] Statements& statements() noexcept { return statements_; }
+
+  /// Above READ COMMITTED, a duplicate that the snapshot does not show is an error, so a savepoint is set. It is left
+  /// out otherwise, because many subtransactions slow down a whole server.
+  template <class Work>
+  auto in_transaction(const std::string& doing, Work work) {
+    if (PQtransactionStatus(connection_) == PQTRANS_IDLE)
+      throw StorageError(ErrorCode::invalid, doing +
+                                                 ": no transaction is open on this connection; begin one (BEGIN), " +
+                                                 "write your data and this in it, and commit both");
+    if (statements_.integer(sql::postgres::reads_committed) != 0) return work();
+    pipeline_.execute("SAVEPOINT waybill_append");
+    try {
+      auto result = work();
+      pipeline_.execute("RELEASE waybill_append");
+      return result;
+    } catch (const StorageError&) {
+      if (PQstatus(connection_) == CONNECTION_OK)
+        PQclear(PQexec(connection_, "ROLLBACK TO waybill_append; RELEASE waybill_append"));
+      throw;
+    }
+  }
+
+ private:
+  /// The caller's search_path stays as it is, so the statements name the schema.
+  backends::Driver driver_in(const std::string& schema) {
+    backends::Driver driver = driver_of(pipeline_, values_);
+    if (schema.empty()) return driver;
+    driver.prepare = [prepare = driver.prepare, prefix = in_quotes(schema) + "."](std::string sql) {
+      sql = backends::replaced_everywhere(std::move(sql), "to_regclass(", "to_regclass(" + literal(prefix) + " || ");
+      for (const std::string before : {"FROM ", "INTO "})
+        for (const std::string name : {"biz_", "waybill_"})
+          sql = backends::replaced_everywhere(std::move(sql), before + name, before + prefix + name);
+      return prepare(sql);
+    };
+    return driver;
+  }
+  static std::string literal(const std::string& text) {
+    return "E'" + backends::replaced_everywhere(backends::replaced_everywhere(text, "\\", "\\\\"), "'", "''") + "'";
+  }
+
+  PGconn* connection_;
+  Pipeline pipeline_;
+  SessionValues values_;
+  Statements statements_;
+};
+
+}  // namespace postgres
+
+struct PostgresOutbox::Impl : postgres::Borrowed {
+  using Borrowed::Borrowed;
+  Limits limits{};
+};
+
+PostgresOutbox::PostgresOutbox(pg_conn* connection, const Options& options)
+    : impl_(std::make_unique<Impl>(connection, options.schema)) {
+  impl_->limits = options.limits;
+}
+
+PostgresOutbox::~PostgresOutbox() = default;
+PostgresOutbox::PostgresOutbox(PostgresOutbox&&) noexcept = default;
+PostgresOutbox& PostgresOutbox::operator=(PostgresOutbox&&) noexcept = default;
+
+AppendResult PostgresOutbox::append(const NewEvent& event) { return append(std::span(&event, 1)).front(); }
+
+std::vector<AppendResult> PostgresOutbox::append(std::span<const NewEvent> events) {
+  require_valid(events, impl_->limits);
+  backends::Batch batch{events};
+  return impl_->in_transaction("append", [&] { return postgres::insert_batch(impl_->statements(), batch); });
+}
+
+struct PostgresInbox::Impl : postgres::Borrowed {
+  using Borrowed::Borrowed;
+};
+
+PostgresInbox::PostgresInbox(pg_conn* connection, const std::string& schema)
+    : impl_(std::make_unique<Impl>(connection, schema)) {}
+
+PostgresInbox::~PostgresInbox() = default;
+
+bool PostgresInbox::consume_once(std::string_view consumer, std::string_view event_no) {
+  remote::require_inbox_key(consumer, event_no);
+  return impl_->in_transaction("consume_once", [&] {
+    return impl_->statements().get(sql::postgres::inbox_add).add(consumer, event_no).run() == 1;
+  });
+}
+
+std::size_t PostgresInbox::forget(Timestamp before, std::size_t limit) {
+  const auto most = std::min<std::uint64_t>(limit, INT64_MAX);
+  return impl_->statements().get(sql::postgres::inbox_forget).add(before, most).run();
+}
+
+}  // namespace waybill

@@ -1,0 +1,228 @@
+#include "postgres/postgres_pipeline.hpp"
+
+#include <poll.h>
+
+#include <array>
+#include <cerrno>
+#include <utility>
+
+namespace waybill::postgres {
+namespace {
+
+constexpr int kBinaryResults = 1;
+
+}  // namespace
+
+void Pipeline::lose(const std::string& why) {
+  // The server may have said why before it hung up.
+  lost_ = lost_connection(error_ ? std::string_view(error_->what()) : why);
+  if (error_ && error_->traits().leaves_outcome_open) lost_ = error_;
+  expected_.clear();
+  throw ServerError(*lost_);
+}
+
+void Pipeline::require_alive() {
+  if (lost_) throw ServerError(*lost_);
+  // The first read may get only the server's last words.
+  for (int reads = 0; reads < 2; ++reads)
+    if (PQconsumeInput(connection_) == 0) lose(PQerrorMessage(connection_));
+}
+
+void Pipeline::wait() {
+  const int unsent = PQflush(connection_);
+  pollfd file{PQsocket(connection_), static_cast<short>(unsent == 1 ? POLLIN | POLLOUT : POLLIN), 0};
+  if (unsent < 0 || file.fd < 0) lose(PQerrorMessage(connection_));
+  // The server's own statement_timeout comes first, and tells more.
+  const auto limit =
+      session_ ? std::chrono::ceil<std::chrono::milliseconds>(session_->timeout).count() * 11 / 10 : std::int64_t{-1};
+  int ready = 0;
+  do ready = ::poll(&file, 1, static_cast<int>(limit));
+  while (ready < 0 && errno == EINTR);
+  if (ready == 0) lose("the server has not answered within the store's timeout");
+  if (PQconsumeInput(connection_) == 0) lose(PQerrorMessage(connection_));
+}
+
+Result Pipeline::receive() {
+  while (PQisBusy(connection_) != 0) wait();
+  Result result(PQgetResult(connection_), PQclear);
+  if (PQstatus(connection_) != CONNECTION_OK) lose(PQerrorMessage(connection_));
+  return result;
+}
+
+Pipeline::Frame Pipeline::frame(bool is_report) {
+  if (lost_) throw ServerError(*lost_);
+  const PGTransactionStatusType status = PQtransactionStatus(connection_);
+  if (status == PQTRANS_INERROR && !session_)
+    throw StorageError(ErrorCode::invalid, "an error has aborted the transaction; roll it back" + last_failure_);
+  if (status == PQTRANS_INERROR) {
+    uses_savepoints_ = true;
+    throw remote::RepeatTransaction{};
+  }
+  Frame frame{std::exchange(deferred_, {})};
+  if (!session_) return frame;
+  if (status == PQTRANS_IDLE && (wants_transaction_ || session_->is_pooled)) {
+    std::vector<std::string> begin{"BEGIN ISOLATION LEVEL READ COMMITTED"};
+    begin.insert(begin.end(), session_->settings.begin(), session_->settings.end());
+    frame.before.insert(frame.before.begin(), begin.begin(), begin.end());
+    if (!wants_transaction_) frame = {std::move(frame.before), {"COMMIT"}, "ROLLBACK"};
+  }
+  if (wants_transaction_ && uses_savepoints_) {
+    frame.before.emplace_back("SAVEPOINT waybill");
+    frame = {std::move(frame.before), {"RELEASE waybill"}, "ROLLBACK TO waybill; RELEASE waybill"};
+  }
+  if (is_report) frame.before.push_back(session_->report_planner);
+  if (is_report && wants_transaction_) frame.after.push_back(session_->usual_planner);
+  return frame;
+}
+
+void Pipeline::send_request(Request& request) {
+  std::vector<const char*> values;
+  values.reserve(request.values.size());
+  for (const std::optional<std::string>& value : request.values) values.push_back(value ? value->c_str() : nullptr);
+  const int count = static_cast<int>(values.size());
+  std::string name = request.name;
+  if (std::exchange(request.was_sent, true) && name.empty() && session_ && !session_->is_pooled) {
+    name = "waybill_" + std::to_string(++names_);
+    if (PQsendPrepare(connection_, name.c_str(), request.sql.c_str(), count, request.types.data()) == 0)
+      lose(PQerrorMessage(connection_));
+    expected_.push_back({&request, name});
+  }
+  const int sent = name.empty() ? PQsendQueryParams(connection_, request.sql.c_str(), count, request.types.data(),
+                                                    values.data(), nullptr, nullptr, kBinaryResults)
+                                : PQsendQueryPrepared(connection_, name.c_str(), count, values.data(), nullptr, nullptr,
+                                                      kBinaryResults);
+  if (sent == 0) lose(PQerrorMessage(connection_));
+  expected_.push_back({&request});
+}
+
+void Pipeline::send(std::span<Request* const> requests, const std::string& first) {
+  Frame around = frame(requests.front()->is_report);
+  if (!first.empty()) around.before.push_back(first);
+  after_error_ = std::move(around.after_error);
+  const auto send_all = [&](const std::vector<std::string>& statements) {
+    for (const std::string& sql : statements) {
+      if (PQsendQueryParams(connection_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) == 0)
+        lose(PQerrorMessage(connection_));
+      expected_.push_back({nullptr});
+    }
+  };
+  if (PQenterPipelineMode(connection_) == 0)
+    throw StorageError(ErrorCode::invalid, "the connection has a result that has not been read");
+  send_all(around.before);
+  for (Request* request : requests) send_request(*request);
+  send_all(around.after);
+  if (PQpipelineSync(connection_) == 0) lose(PQerrorMessage(connection_));
+}
+
+void Pipeline::note(Result result, const Expected& expected) {
+  const ExecStatusType status = PQresultStatus(result.get());
+  if (status == PGRES_FATAL_ERROR && !error_) error_ = error_of(result.get());
+  if (expected.request == nullptr) return;
+  if (expected.name.empty())
+    expected.request->result = std::move(result);
+  else if (status == PGRES_COMMAND_OK)
+    expected.request->name = expected.name;
+}
+
+void Pipeline::read_until(const Request* streamed) {
+  for (; !expected_.empty(); expected_.pop_front()) {
+    if (streamed != nullptr && expected_.front().request == streamed && expected_.front().name.empty()) return;
+    while (Result result = receive()) note(std::move(result), expected_.front());
+  }
+}
+
+// Rows arrive before the commit of an implicit transaction, which can still fail.
+void Pipeline::finish() {
+  read_until(nullptr);
+  for (Result result = receive(); PQresultStatus(result.get()) != PGRES_PIPELINE_SYNC; result = receive())
+    if (result) note(std::move(result), {nullptr});
+  if (PQexitPipelineMode(connection_) == 0) lose(PQerrorMessage(connection_));
+  throw_if_failed();
+}
+
+// Those on a connection of the caller's are the caller's.
+void Pipeline::take_notifications() noexcept {
+  while (PGnotify* notification = session_ ? PQnotifies(connection_) : nullptr) {
+    PQfreemem(notification);
+    was_notified_ = true;
+  }
+}
+
+void Pipeline::throw_if_failed() {
+  take_notifications();
+  if (!error_) return;
+  const ServerError error = *std::exchange(error_, std::nullopt);
+  has_failed_ = true;
+  last_failure_ = std::string(" (") + error.what() + ")";
+  if (const std::string recovery = std::exchange(after_error_, {});
+      !recovery.empty() && PQtransactionStatus(connection_) == PQTRANS_INERROR)
+    run_simple(recovery);
+  throw ServerError(error);
+}
+
+void Pipeline::run(std::span<Request* const> requests, const std::string& first) {
+  send(requests, first);
+  finish();
+}
+
+void Pipeline::stream(Request& request) {
+  send(std::array{&request}, {});
+  read_until(&request);
+  (void)PQsetSingleRowMode(connection_);  // It fails after an error, and then there are no rows.
+}
+
+bool Pipeline::next_row(Request& request) {
+  if (expected_.empty()) return false;
+  note(receive(), {&request});
+  if (PQresultStatus(request.result.get()) == PGRES_SINGLE_TUPLE) return true;
+  finish();
+  return false;
+}
+
+void Pipeline::drain() noexcept {
+  try {
+    if (!expected_.empty()) finish();
+  } catch (const StorageError&) {
+    // The caller has the rows that it wanted. The next statement meets a broken connection or transaction.
+  }
+}
+
+void Pipeline::run_simple(const std::string& sql) {
+  if (lost_) throw ServerError(*lost_);
+  if (PQsendQuery(connection_, sql.c_str()) == 0) lose(PQerrorMessage(connection_));
+  while (Result result = receive()) note(std::move(result), {nullptr});
+  throw_if_failed();
+}
+
+void Pipeline::execute(const std::string& sql) {
+  Frame around = frame(false);
+  std::string script;
+  for (const std::string& statement : around.before) script += statement + ";\n";
+  script += sql;
+  for (const std::string& statement : around.after) script += "\n;" + statement;
+  after_error_ = std::move(around.after_error);
+  run_simple(script);
+}
+
+// COMMIT of an aborted transaction would succeed, with the tag ROLLBACK.
+void Pipeline::commit() {
+  if (PQtransactionStatus(connection_) == PQTRANS_INERROR) (void)frame(false);
+  uses_savepoints_ = uses_savepoints_ && has_failed_;
+  wants_transaction_ = has_failed_ = false;
+  after_error_.clear();
+  if (lost_ || PQtransactionStatus(connection_) != PQTRANS_IDLE) run_simple("COMMIT");
+}
+
+void Pipeline::roll_back() {
+  wants_transaction_ = has_failed_ = false;
+  after_error_.clear();
+  if (PQtransactionStatus(connection_) != PQTRANS_IDLE) run_simple("ROLLBACK");
+}
+
+bool Pipeline::was_notified() noexcept {
+  if (lost_ || PQconsumeInput(connection_) == 0) return false;
+  take_notifications();
+  return std::exchange(was_notified_, false);
+}
+
+}  // namespace waybill::postgres

@@ -1,0 +1,103 @@
+#pragma once
+// Sends statements over a libpq connection, several in one round trip, and reads their results.
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "postgres/postgres_errors.hpp"
+
+namespace waybill::postgres {
+
+using Result = std::unique_ptr<PGresult, decltype(&PQclear)>;
+
+/// A statement with its parameters as text. Its results are binary, so no setting of the session changes them.
+struct Request {
+  std::string sql{};
+  std::vector<Oid> types{};
+  std::vector<std::optional<std::string>> values{};
+  bool is_report{false};  ///< It runs with the planner's defaults.
+  bool was_sent{false};
+  std::string name{};  ///< From its second run on, the server keeps it under this name.
+  Result result{nullptr, PQclear};
+};
+
+/// Thread-confined. It does not own the connection. Throws ServerError, and within a transaction RepeatTransaction.
+///
+/// BEGIN, settings and savepoints travel with the statement that needs them, and cost no round trip.
+class Pipeline {
+ public:
+  /// A connection of the caller's has none of these, and is left as it is between calls.
+  struct Session {
+    Duration timeout;
+    bool is_pooled;                     ///< Each transaction may get another server session.
+    std::vector<std::string> settings;  ///< If so, these begin each one.
+    std::string report_planner;
+    std::string usual_planner;
+  };
+
+  explicit Pipeline(PGconn* connection) : connection_(connection) {}
+  void own(Session session) { session_ = std::move(session); }
+
+  /// Runs the requests in one round trip and, outside of a transaction, as one. `first` is run before them.
+  void run(std::span<Request* const> requests, const std::string& first = {});
+  /// Runs the request for its rows one by one. Call next_row() until it returns false, or else drain().
+  void stream(Request& request);
+  [[nodiscard]] bool next_row(Request& request);
+  void drain() noexcept;
+  /// Runs any number of statements without parameters.
+  void execute(const std::string& sql);
+
+  void begin() noexcept { wants_transaction_ = true; }
+  void commit();
+  void roll_back();
+  /// Has the statement run with the next request.
+  void defer(std::string sql) { deferred_.push_back(std::move(sql)); }
+  /// Reads what has arrived, and returns whether a notification has since the last call.
+  [[nodiscard]] bool was_notified() noexcept;
+  /// Throws if the connection is known to be broken, so that nothing is sent on it.
+  void require_alive();
+
+ private:
+  /// The statements around a request, and those that end them after an error.
+  struct Frame {
+    std::vector<std::string> before{};
+    std::vector<std::string> after{};
+    std::string after_error{};
+  };
+  struct Expected {
+    Request* request;
+    std::string name{};  ///< If it is not empty, the result is that of preparing the request under it.
+  };
+
+  [[nodiscard]] Frame frame(bool is_report);
+  void send(std::span<Request* const> requests, const std::string& first);
+  void send_request(Request& request);
+  void read_until(const Request* streamed);
+  void finish();
+  void note(Result result, const Expected& expected);
+  void take_notifications() noexcept;
+  void throw_if_failed();
+  void run_simple(const std::string& sql);
+  [[nodiscard]] Result receive();
+  void wait();
+  [[noreturn]] void lose(const std::string& why);
+
+  PGconn* connection_;
+  std::optional<Session> session_;
+  std::vector<std::string> deferred_;
+  std::deque<Expected> expected_;
+  std::string after_error_;
+  std::optional<ServerError> error_;  ///< The first of this round trip.
+  std::optional<ServerError> lost_;
+  std::string last_failure_;
+  std::uint64_t names_{0};
+  bool wants_transaction_{false};
+  bool uses_savepoints_{false};  ///< It lasts until a transaction has no failed statement.
+  bool has_failed_{false};       ///< A statement of this transaction has.
+  bool was_notified_{false};
+};
+
+}  // namespace waybill::postgres

@@ -1,0 +1,214 @@
+#include "postgres/postgres_statement.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <utility>
+
+#include "waybill/fitted.hpp"
+#include "waybill/limits.hpp"
+#include "waybill_sql_postgres.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+// These are the oids of pg_type.
+constexpr Oid kBool = 16;
+constexpr Oid kBytea = 17;
+constexpr Oid kInt8 = 20;
+constexpr Oid kInt2 = 21;
+constexpr Oid kInt4 = 23;
+constexpr Oid kTimestamptz = 1184;
+
+constexpr Timestamp kServerEpoch = std::chrono::sys_days{std::chrono::year{2000} / 1 / 1};
+constexpr Timestamp kLastTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1} - Duration{1};
+
+constexpr std::array<backends::Substitution, 16> kNames{{
+    {"now", "$now"},
+    // sql/postgres/schema/0001_outbox.sql explains the spelling of these four.
+    {"is_new", "publish_status + 0 = 0 AND next_retry_time IS NULL AND deleted + 0 = 0"},
+    {"is_leased", "publish_status + 0 = 1 AND deleted + 0 = 0"},
+    {"is_waiting",
+     "(publish_status + 0 = 3 OR (publish_status + 0 = 0 AND next_retry_time IS NOT NULL)) AND deleted + 0 = 0"},
+    {"is_unsettled", "publish_status IN (0, 1, 3) AND deleted = 0"},
+    {"first_scheduled",
+     "SELECT MIN(next_retry_time) FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0"},
+    {"first_retry",
+     "SELECT MIN(next_retry_time) FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3 "
+     "AND retry_count < max_retry_count"},
+    // No counter may leave its type, now or when the event is settled: the statement would fail for all its rows.
+    {"counted_claim", "version = version % 2147483647 + 1, retry_count = LEAST(retry_count, 2147483646)"},
+    {"lease_ended", "update_time = $now, locked_by = NULL, lock_until = NULL"},
+    {"status_counts",
+     "publish_status, COUNT(*), COUNT(*) FILTER (WHERE {dead}), MIN(id) FILTER (WHERE publish_status = 0)"},
+    // Days are numbers since 1970.
+    {"day", "(LEAST(GREATEST(create_time::date, '0001-01-01'), '9999-12-31') - DATE 'epoch')"},
+    {"stat_day", "(stat_date - DATE 'epoch')"},
+    {"date", "(DATE 'epoch' + ?::integer)"},
+    {"wake_lock", "1463899468"},
+    {"eager_vacuum",
+     "autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,\n"
+     "    autovacuum_analyze_scale_factor = 0.05, vacuum_index_cleanup = on, vacuum_truncate = off"},
+    {"queue_storage", "fillfactor = 45, {eager_vacuum}"},
+}};
+
+}  // namespace
+
+Prepared::Prepared(Pipeline& pipeline, const SessionValues& session, std::string_view sql)
+    : pipeline_(pipeline), session_(session) {
+  // The session's values are numbered after all others, so the first pass only counts.
+  const auto translate = [&] {
+    std::string text;
+    std::size_t marks = 0;
+    for (std::size_t at = 0, end = 0; at < sql.size(); at = end) {
+      const char c = sql[at];
+      end = c == '\'' || c == '"' ? std::min(sql.find(c, at + 1), sql.size() - 1) + 1
+            : c == '$' ? std::min(sql.find_first_not_of("0123456789_abcdefghijklmnopqrstuvwxyz", at + 1), sql.size())
+                       : at + 1;
+      const std::string_view word = sql.substr(at, end - at);
+      if (word == "$now" && session_.clock == nullptr) {
+        text += "statement_timestamp()";
+      } else if (word == "$now" || word == "$new_floor" || word == "$open_floor") {
+        const auto found = std::find(named_.begin(), named_.end(), word);
+        text += "$" + std::to_string(places_ + static_cast<std::size_t>(found - named_.begin()) + 1);
+        if (found == named_.end()) named_.emplace_back(word);
+      } else {
+        c == '?' ? text += "$" + std::to_string(++marks) : text += word;
+        if (c == '$')
+          places_ = std::max<std::size_t>(places_, std::strtoul(std::string(word).c_str() + 1, nullptr, 10));
+      }
+    }
+    places_ = std::max(places_, marks);
+    return text;
+  };
+  (void)translate();
+  request_.sql = translate();
+  request_.is_report = sql.find("/* report */") != std::string_view::npos;
+  request_.types.resize(places_ + named_.size());
+  request_.values.resize(request_.types.size());
+}
+
+void Prepared::place(Oid type, std::optional<std::string> value) {
+  if (const std::size_t at = added_++; at < request_.types.size()) {
+    request_.types[at] = type;
+    request_.values[at] = std::move(value);
+  }
+}
+
+void Prepared::put(std::int64_t value) { place(kInt8, std::to_string(value)); }
+
+// The server refuses a text with a NUL or one that is not UTF-8. Such a value can only be searched for, in vain.
+void Prepared::put(std::string_view value) {
+  std::string text(value);
+  if (value.find('\0') != std::string_view::npos || !utf8_length(value))
+    std::replace_if(
+        text.begin(), text.end(), [](unsigned char c) { return c == 0 || c > 0x7F; }, '\x1A');
+  place(0, std::move(text));
+}
+
+void Prepared::put(Timestamp value) {
+  place(kTimestamptz, value < remote::kFirstTime ? "-infinity" : value > kLastTime ? "infinity" : format_time(value));
+}
+
+Statement& Prepared::add_bytes(std::string_view bytes) {
+  std::string text = "\\x";
+  for (const unsigned char c : std::span(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size()))
+    text += {"0123456789abcdef"[c >> 4U], "0123456789abcdef"[c & 15U]};
+  place(kBytea, std::move(text));
+  return *this;
+}
+
+Request& Prepared::request() {
+  if (added_ < places_) throw StorageError(ErrorCode::invalid, "a statement got fewer values than it has places for");
+  added_ = places_;
+  for (const std::string& name : named_)
+    name == "$now" ? put(session_.clock->now()) : put(name == "$new_floor" ? session_.new_floor : session_.open_floor);
+  return request_;
+}
+
+std::size_t Prepared::run() {
+  pipeline_.run(std::array{&request()});
+  row_ = 0;
+  return static_cast<std::size_t>(std::strtoull(PQcmdTuples(request_.result.get()), nullptr, 10));
+}
+
+void Prepared::open_rows() {
+  const Source source = std::exchange(next_source_, Source::whole);
+  if (source == Source::streamed) pipeline_.stream(request());
+  if (source == Source::whole) run();
+  streamed_ = source == Source::streamed;
+  row_ = streamed_ ? 0 : -1;
+}
+
+bool Prepared::next() { return streamed_ ? pipeline_.next_row(request_) : ++row_ < rows(); }
+
+void Prepared::close_rows() noexcept {
+  if (std::exchange(streamed_, false)) pipeline_.drain();
+  request_.result.reset();
+}
+
+std::string_view Prepared::bytes(int column) const {
+  const PGresult* result = request_.result.get();
+  return {PQgetvalue(result, row_, column), static_cast<std::size_t>(PQgetlength(result, row_, column))};
+}
+
+Statement::Type Prepared::type(int column) const {
+  if (PQgetisnull(request_.result.get(), row_, column) != 0) return Type::null;
+  const Oid oid = PQftype(request_.result.get(), column);
+  if (oid == kBool || oid == kInt2 || oid == kInt4 || oid == kInt8) return Type::integer;
+  return oid == kBytea ? Type::bytes : oid == kTimestamptz ? Type::other : Type::text;
+}
+
+// Numbers and times come in network byte order, in as many bytes as their type has.
+std::int64_t Prepared::integer(int column) const {
+  const std::string_view value = bytes(column);
+  if (type(column) == Type::text) return std::strtoll(value.data(), nullptr, 10);  // libpq ends each value with a NUL.
+  std::uint64_t number = !value.empty() && (static_cast<unsigned char>(value.front()) & 0x80U) != 0 ? ~0ULL : 0;
+  for (const char c : value) number = number << 8U | static_cast<unsigned char>(c);
+  return static_cast<std::int64_t>(number);
+}
+
+std::string_view Prepared::text(int column) const {
+  if (type(column) != Type::integer) return bytes(column);
+  return digits_ = std::to_string(integer(column));
+}
+
+Timestamp Prepared::time(int column) const {
+  if (is_null(column)) return {};
+  return kServerEpoch +
+         std::clamp(Duration{integer(column)}, remote::kFirstTime - kServerEpoch, kLastTime - kServerEpoch);
+}
+
+std::string render(std::string_view text, std::vector<backends::Substitution> more) {
+  more.insert(more.end(), kNames.begin(), kNames.end());
+  return backends::render_sql(text, more);
+}
+
+std::string in_quotes(std::string_view name) {
+  return '"' + backends::replaced_everywhere(std::string(name), "\"", "\"\"") + '"';
+}
+
+backends::Driver driver_of(Pipeline& pipeline, const SessionValues& session) {
+  const auto execute = [&pipeline](const std::string& sql, const std::string& doing) {
+    try {
+      pipeline.execute(sql);
+    } catch (const ServerError& error) {
+      throw ServerError(error.code(), doing + ": " + error.what(), error.traits());
+    }
+  };
+  const auto has_table = [](Statements& statements, std::string_view name) {
+    return first_integer(statements.get(sql::postgres::has_relation).add(name)) == 1;
+  };
+  return {.dialect = backends::Dialect::mysql,
+          .prepare = [&](const std::string& sql) { return std::make_unique<Prepared>(pipeline, session, sql); },
+          .execute = execute,
+          .text = [](std::string_view name) { return backends::text_among(sql::postgres::kQueries, name); },
+          .migrations = sql::postgres::kSchema.size(),
+          .names = kNames,
+          .list_places = true,
+          .id_before = [](std::int64_t a, std::int64_t b) { return a < b; },
+          .has_table = has_table,
+          .kept_name = fitted};
+}
+
+}  // namespace waybill::postgres

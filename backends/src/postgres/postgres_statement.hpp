@@ -1,0 +1,89 @@
+#pragma once
+// Statements and their rows, on a connection that is ours or the caller's.
+
+#include <limits>
+
+#include "postgres/postgres_pipeline.hpp"
+
+namespace waybill::postgres {
+
+using backends::Query;
+using backends::Statement;
+using backends::Statements;
+
+inline constexpr std::int64_t kLowestId = std::numeric_limits<std::int64_t>::min();
+
+/// The values that a text names with `$`, and that its callers do not bind.
+struct SessionValues {
+  const IClock* clock{nullptr};  ///< `$now`. If it is nullptr, that is the server's time.
+  std::int64_t new_floor{kLowestId};
+  std::int64_t open_floor{kLowestId};
+};
+
+/// Its parameters are `?` or `$1`, `$2` and so on. Values beyond the last of them are ignored. Preparing it sends
+/// nothing, so a missing table shows when it runs.
+class Prepared final : public Statement {
+ public:
+  Prepared(Pipeline& pipeline, const SessionValues& session, std::string_view sql);
+
+  /// Returns the statement with its values, for Pipeline::run().
+  [[nodiscard]] Request& request();
+  /// Makes the next Query read the result of that run.
+  Statement& fetched() {
+    next_source_ = Source::fetched;
+    return *this;
+  }
+
+  Statement& add_bytes(std::string_view bytes) override;
+  Statement& streamed() override {
+    next_source_ = Source::streamed;
+    return *this;
+  }
+  std::size_t run() override;
+  /// The text must end with `RETURNING id`.
+  [[nodiscard]] std::int64_t inserted_id() const override { return row_ < rows() ? integer(0) : 0; }
+  bool next() override;
+  [[nodiscard]] int columns() const override { return PQnfields(request_.result.get()); }
+  [[nodiscard]] Type type(int column) const override;
+  [[nodiscard]] std::int64_t integer(int column) const override;
+  [[nodiscard]] std::string_view text(int column) const override;
+  [[nodiscard]] Timestamp time(int column) const override;
+
+ private:
+  enum class Source { whole, streamed, fetched };
+
+  void put(std::nullptr_t) override { place(0, std::nullopt); }
+  void put(std::int64_t value) override;
+  void put(std::string_view value) override;
+  void put(Timestamp value) override;
+  void put_list(std::span<const std::int64_t> ids) override { put_padded(ids); }
+  void put_list(std::span<const std::string_view> items) override { put_padded(items); }
+  template <class Item>
+  void put_padded(std::span<const Item> items) {
+    for (std::size_t at = 0; at < padded(items.size()); ++at) put(items[std::min(at, items.size() - 1)]);
+  }
+  void open_rows() override;
+  void close_rows() noexcept override;
+  void place(Oid type, std::optional<std::string> value);
+  [[nodiscard]] int rows() const { return PQntuples(request_.result.get()); }
+  [[nodiscard]] std::string_view bytes(int column) const;
+
+  Pipeline& pipeline_;
+  const SessionValues& session_;
+  Request request_;
+  std::size_t places_{0};
+  std::vector<std::string> named_;  ///< The session's values that follow those of the caller.
+  int row_{0};
+  bool streamed_{false};
+  Source next_source_{Source::whole};
+  mutable std::string digits_;
+};
+
+/// Both must outlive the driver and its statements.
+[[nodiscard]] backends::Driver driver_of(Pipeline& pipeline, const SessionValues& session);
+/// Fills in the names in braces that all texts of sql/postgres may use.
+[[nodiscard]] std::string render(std::string_view text, std::vector<backends::Substitution> more = {});
+/// Returns the name of a schema or a table in double quotes.
+[[nodiscard]] std::string in_quotes(std::string_view name);
+
+}  // namespace waybill::postgres

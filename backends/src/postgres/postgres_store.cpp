@@ -1,0 +1,83 @@
+#include "postgres/postgres_store.hpp"
+
+#include <cstdlib>
+
+#include "common/column_times.hpp"
+#include "common/sql_repository.hpp"
+#include "remote/remote_list.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+/// Returns the name for messages, which must not show the rest of the connection text.
+std::string database_of(const PostgresOptions& options) {
+  const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> parts(
+      PQconninfoParse(options.connection.c_str(), nullptr), PQconninfoFree);
+  // libpq's own message would quote the text, and with it a password.
+  if (!parts) throw ConfigError("the store's connection is neither a URI nor key=value pairs that libpq knows");
+  const char* name = std::getenv("PGDATABASE");
+  for (const PQconninfoOption* part = parts.get(); part->keyword != nullptr; ++part)
+    if (std::string_view(part->keyword) == "dbname" && part->val != nullptr) name = part->val;
+  return std::string(name != nullptr ? name : "PostgreSQL") + (options.schema.empty() ? "" : "." + options.schema);
+}
+
+class Times final : public backends::StoreTimes {
+ public:
+  explicit Times(Store& store) : store_(store) {}
+
+  [[nodiscard]] std::string place() const override {
+    const PostgresOptions& options = store_.options();
+    return options.connection + " " + options.schema + " " + (options.table ? options.table->table : "");
+  }
+  // Waybill's tables have timestamptz, which leaves no doubt about a zone.
+  [[nodiscard]] bool counts_only() const override { return store_.table().traits().archive; }
+  Offsets offsets() override {
+    const std::optional<TableModel>& table = store_.options().table;
+    if (counts_only()) return {Duration{0}, std::nullopt, true};
+    Statements& statements = store_.connection().statements();
+    const std::optional<Duration> server = server_offset(statements);
+    if (const auto zone = configured_zone(statements.driver(), *table))
+      return {zone->offset_at(store_.now_in_transaction()), server, true};
+    return {server_offset(statements, table->time_zone).value_or(Duration{0}), server, !table->time_zone.empty()};
+  }
+
+ private:
+  Store& store_;
+};
+
+}  // namespace
+
+Store::Store(const PostgresOptions& options) : remote::Store({database_of(options), options}), options_(options) {
+  start();
+}
+
+void Store::start_over() {
+  remote::Store::start_over();
+  connection().floors().sweep_soon();
+}
+
+// The condition is always true. It lets the planner combine the aggregate's index of unsettled events with the other.
+std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filter, const Page& page,
+                                       std::string_view columns) {
+  remote::Conditions conditions = remote::conditions_of(filter, page);
+  if (filter.aggregate_id) conditions.add("(publish_status IN (0, 1, 3) OR publish_status NOT IN (0, 1, 3))");
+  return remote::read_parts(view, {{std::move(conditions), ""}}, page, columns);
+}
+
+std::string_view Store::missing_replay_index() {
+  return has_table(rows(), "idx_outbox_published") ? "" : "`waybill init --indexes full`";
+}
+
+std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode /*mode*/) {
+  return std::make_unique<Times>(store);
+}
+
+}  // namespace waybill::postgres
+
+namespace waybill {
+
+std::unique_ptr<IEventRepository> open_postgres(const PostgresOptions& options) {
+  return std::make_unique<backends::SqlRepository<postgres::Store>>(options);
+}
+
+}  // namespace waybill

@@ -1,0 +1,49 @@
+#pragma once
+// An open PostgreSQL database, and the operations that it does otherwise than remote/remote_operations.hpp.
+
+#include "common/store_times.hpp"
+#include "postgres/postgres_connection.hpp"
+#include "remote/remote_operations.hpp"
+
+namespace waybill::postgres {
+
+class Store final : public remote::Store {
+ public:
+  using Options = PostgresOptions;
+
+  /// What the claims in one round trip keep between calls.
+  struct DirectClaims {
+    unsigned skipped{0};  ///< So many claims take the usual way before the next try.
+    unsigned pause{0};    ///< That number after the last try in vain.
+    Timestamp last_claim{};
+    std::uint64_t full_scan{0};
+  };
+
+  explicit Store(const PostgresOptions& options);
+
+  [[nodiscard]] const PostgresOptions& options() const noexcept { return options_; }
+  [[nodiscard]] Connection& connection() { return static_cast<Connection&>(remote::Store::connection()); }
+  [[nodiscard]] DirectClaims& direct_claims() noexcept { return direct_claims_; }
+
+  void start_over() override;
+  std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
+                                  std::string_view columns) override;
+  std::string_view missing_replay_index() override;
+
+ private:
+  std::unique_ptr<remote::Connection> connect() override { return std::make_unique<Connection>(options_); }
+  void migrate() override;
+
+  PostgresOptions options_;
+  DirectClaims direct_claims_;
+};
+
+[[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);
+[[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
+                                             const ClaimRequest& request);
+[[nodiscard]] NewEvents list_new_events(Store& store, const NewEventsRequest& request);
+void create_subscription_tables(Store& store);
+[[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
+[[nodiscard]] std::vector<Finding> findings_of(Store& store);
+
+}  // namespace waybill::postgres

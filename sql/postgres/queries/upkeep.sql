@@ -1,0 +1,75 @@
+-- Retry, cancel, archive, purge and the ages of events. sql/mysql/queries describes the parameters.
+
+-- name: requeue_rows
+UPDATE biz_outbox_event SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = $now, update_time = $now
+WHERE id IN ({list}) AND {from:requeue} AND deleted + 0 = 0
+
+-- name: cancel_dead
+UPDATE biz_outbox_event SET publish_status = {to:cancel}, update_time = $now WHERE id IN ({list}) AND {dead}
+
+-- name: cancel_rows
+UPDATE biz_outbox_event SET publish_status = {to:cancel}, fail_reason = ?, {lease_ended}
+WHERE id IN ({list}) AND {from:cancel} AND deleted + 0 = 0
+
+-- name: finished
+SELECT id FROM biz_outbox_event WHERE publish_status + 0 IN (2, 4) AND update_time < ?{unowed}
+ORDER BY id LIMIT ? FOR UPDATE SKIP LOCKED
+
+-- name: archive_copy
+INSERT INTO biz_outbox_event_archive ({columns}, archive_time)
+SELECT {columns}, $now FROM biz_outbox_event WHERE id IN ({list})
+
+-- name: delete_rows
+DELETE FROM biz_outbox_event WHERE id IN ({list})
+
+-- name: old_archived
+SELECT id FROM biz_outbox_event_archive WHERE update_time < ? ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
+
+-- name: purge_archived
+DELETE FROM biz_outbox_event_archive WHERE id IN ({list})
+
+-- name: purge_counts
+SELECT {day}, event_type, publish_status, COUNT(*), MAX(id) FROM {table} WHERE id IN ({list}) AND deleted + 0 = 0
+GROUP BY 1, 2, 3
+
+-- name: book_purged
+INSERT INTO biz_event_stat VALUES ({date}, ?, ?, 0, ?, $now) ON CONFLICT (stat_date, event_type, publish_status)
+DO UPDATE SET purged_count = biz_event_stat.purged_count + excluded.purged_count
+
+-- name: forget_attempts
+DELETE FROM waybill_attempt WHERE attempt_time < ? AND event_table = ?
+
+-- name: number_of_row
+SELECT event_no FROM biz_outbox_event WHERE id = ?
+
+-- name: archived_id
+SELECT id FROM biz_outbox_event_archive WHERE id = ?
+
+-- name: highest_id
+SELECT MAX(id) FROM {table}
+
+-- name: archive_copy_as
+INSERT INTO biz_outbox_event_archive (id, event_no, {others}, archive_time)
+SELECT ?, ?, {others}, $now FROM biz_outbox_event WHERE id = ?
+
+-- name: renumber
+UPDATE biz_outbox_event SET event_no = ? WHERE id = ?
+
+-- name: set_aside
+UPDATE biz_outbox_event SET event_no = ?, publish_status = ?, fail_reason = ?, update_time = ?, next_retry_time = NULL,
+    locked_by = NULL, lock_until = NULL WHERE id = ?
+
+-- name: latest_change
+SELECT MAX(COALESCE(published_time, update_time - INTERVAL '14 hours'))
+FROM (SELECT published_time, update_time FROM biz_outbox_event WHERE id <= ? ORDER BY id DESC LIMIT 8) AS lately
+
+-- name: count_finished
+SELECT /* report */ COUNT(*)
+FROM (SELECT FROM {table} WHERE publish_status IN (2, 4) AND update_time < ?{unowed} LIMIT ?) AS resting
+
+-- name: finished_between
+SELECT id FROM {table} WHERE id > ? AND publish_status + 0 IN (2, 4) AND update_time >= ? AND update_time < ?
+ORDER BY id LIMIT ?
+
+-- name: redate_rows
+UPDATE {table} SET update_time = ? WHERE id IN ({list})

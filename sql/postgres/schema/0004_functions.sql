@@ -1,0 +1,76 @@
+-- A commit that notifies takes a lock that ends group commit. So writers notify only while a relay sleeps, which then
+-- holds the advisory lock that they try here. A transaction that has notified can't be prepared, so a server that
+-- allows two-phase commits is left to polling.
+CREATE OR REPLACE FUNCTION waybill_notify() RETURNS trigger LANGUAGE plpgsql AS $$
+    BEGIN
+        IF NOT pg_try_advisory_xact_lock_shared({wake_lock}, TG_RELID::integer)
+           AND current_setting('max_prepared_transactions') = '0' THEN
+            PERFORM pg_notify('waybill_' || TG_RELID, '');
+        END IF;
+        RETURN NULL;
+    END $$;
+
+CREATE OR REPLACE TRIGGER waybill_notify AFTER INSERT ON biz_outbox_event EXECUTE FUNCTION waybill_notify();
+
+CREATE OR REPLACE TRIGGER waybill_notify AFTER INSERT ON biz_message_event EXECUTE FUNCTION waybill_notify();
+
+-- The partition of an aggregate: the CRC-32 of its id, modulo 64. PostgreSQL has crc32() only from version 18 on.
+CREATE OR REPLACE FUNCTION waybill_partition(aggregate_id text) RETURNS integer LANGUAGE plpgsql IMMUTABLE STRICT AS $$
+    DECLARE
+        bytes bytea := convert_to(aggregate_id, 'UTF8');
+        crc bigint := 4294967295;
+        steps bigint[] := ARRAY[0, 498536548, 997073096, 651767980, 1994146192, 1802195444, 1303535960, 1342533948,
+            3988292384, 4027552580, 3604390888, 3412177804, 2607071920, 2262029012, 2685067896, 3183342108];
+    BEGIN
+        FOR i IN 0 .. length(bytes) - 1 LOOP
+            crc := crc # get_byte(bytes, i);
+            crc := (crc >> 4) # steps[(crc & 15) + 1];
+            crc := (crc >> 4) # steps[(crc & 15) + 1];
+        END LOOP;
+        RETURN ~crc & 63;
+    END $$;
+
+-- Appends an event for plain SQL, and answers inserted, duplicate or conflict as the C++ library does. The number is
+-- looked up in a statement of its own, since the INSERT's snapshot does not show a row that it had to wait for.
+CREATE OR REPLACE FUNCTION waybill_append(
+    event_no text, aggregate_type text, aggregate_id text, event_type text, event_payload json,
+    event_source text DEFAULT 'waybill', publish_channel text DEFAULT 'MQ', topic text DEFAULT NULL,
+    routing_key text DEFAULT NULL, event_headers json DEFAULT NULL, event_version integer DEFAULT 1,
+    next_retry_time timestamptz DEFAULT NULL, max_retry_count integer DEFAULT 5, trace_id text DEFAULT NULL,
+    remark text DEFAULT NULL)
+    RETURNS text LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_seqscan = off AS $$
+    #variable_conflict use_variable
+    DECLARE
+        e record;
+        tracing text[] := ARRAY['traceparent', 'tracestate'];
+    BEGIN
+        IF '' IN (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel) THEN
+            RAISE invalid_parameter_value USING MESSAGE = 'waybill_append: event_no, aggregate_type, aggregate_id, '
+                'event_type, event_source and publish_channel must not be empty';
+        END IF;
+        LOOP
+            INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_payload,
+                event_source, publish_channel, topic, routing_key, event_headers, event_version, next_retry_time,
+                max_retry_count, trace_id, remark)
+            SELECT event_no, aggregate_type, aggregate_id, event_type, event_payload, event_source, publish_channel,
+                topic, routing_key, event_headers, event_version, next_retry_time, max_retry_count, trace_id, remark
+            WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive AS a WHERE a.event_no = event_no)
+            ON CONFLICT DO NOTHING;
+            IF FOUND THEN RETURN 'inserted'; END IF;
+            SELECT * INTO e FROM biz_outbox_event AS o WHERE o.event_no = event_no;
+            IF NOT FOUND THEN SELECT * INTO e FROM biz_outbox_event_archive AS a WHERE a.event_no = event_no; END IF;
+            EXIT WHEN FOUND;
+        END LOOP;
+        IF (e.aggregate_type, e.aggregate_id, e.event_type, e.event_version, e.event_source, e.publish_channel, e.topic,
+            e.routing_key) IS DISTINCT FROM (aggregate_type, aggregate_id, event_type, event_version, event_source,
+            publish_channel, topic, routing_key) THEN RETURN 'conflict'; END IF;
+        BEGIN
+            IF (e.event_payload::text = event_payload::text OR e.event_payload::jsonb = event_payload::jsonb)
+               AND (e.event_headers::text IS NOT DISTINCT FROM event_headers::text
+                    OR COALESCE(e.event_headers::jsonb, jsonb_build_object()) - tracing
+                       = COALESCE(event_headers::jsonb, jsonb_build_object()) - tracing)
+            THEN RETURN 'duplicate'; END IF;
+        EXCEPTION WHEN data_exception THEN NULL;
+        END;
+        RETURN 'conflict';
+    END $$;
