@@ -63,6 +63,7 @@ if(WAYBILL_WITH_SQLITE)
     src/sqlite/sqlite_connection.cpp
     src/sqlite/sqlite_delivery.cpp
     src/sqlite/sqlite_diagnose.cpp
+    src/sqlite/sqlite_dialect.cpp
     src/sqlite/sqlite_errors.cpp
     src/sqlite/sqlite_losses.cpp
     src/sqlite/sqlite_mark.cpp
@@ -103,6 +104,7 @@ if(WAYBILL_WITH_MYSQL)
     src/mysql/mysql_connection.cpp
     src/mysql/mysql_delivery.cpp
     src/mysql/mysql_diagnose.cpp
+    src/mysql/mysql_dialect.cpp
     src/mysql/mysql_digits.cpp
     src/mysql/mysql_errors.cpp
     src/mysql/mysql_list.cpp
@@ -132,5 +134,6 @@ if(WAYBILL_WITH_MYSQL)
 endif()
 
 waybill_cold_sources(waybill_backends backup builtin diagnose drift errors init_run open options quarantine rollup schema
+  _dialect column_times
   shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer
   mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units)

@@ -266,7 +266,7 @@ def check_markup(sources):
                 yield Finding(source.path, line, f"{match.group(0)}: text becomes text nodes, never HTML or code")
 
 
-_TABLES_OWN = re.compile(r"backends/src/(common/(adopted_.*|column_times.cpp)|\w+/\w+_table\.cpp)")
+_TABLES_OWN = re.compile(r"backends/src/(common/(adopted_.*|column_times.cpp)|\w+/\w+_(table|dialect)\.cpp)")
 _ADOPTED = re.compile(r"\b[Aa]dopted")
 
 
@@ -280,5 +280,23 @@ def check_adopted(sources):
                               "only a table's own files know whether it is adopted: ask backends::Table")
 
 
+_SHARED_BY_STORES = ("backends/src/common/", "backends/src/remote/")
+_DATABASE = re.compile(r"sqlite|mysql|mariadb|postgres|libpq|(?-i:\bP[QG][a-z]\w+)", re.I)
+# A dialect can also be recognised by its address, its type or one of its constants.
+_WHICH_DIALECT = re.compile(r"\bdialect_?\s*[=!]=|[=!]=\s*&?[\w.>()-]*\bdialect\b|\bis_(server|file)\b"
+                            r"|\bdynamic_cast<[^>]*Dialect|\btypeid\b|traits(\(\))?\.\w+\s*[=!]=\s*\"")
+
+
+def check_dialects(sources):
+    """Code that several stores share may mention a database in comments and messages only."""
+    for source in sources:
+        if not source.is_cpp or not source.path.startswith(_SHARED_BY_STORES):
+            continue
+        for line, text in (*includes(source), *enumerate(without_text(source.text).splitlines(), 1)):
+            if _DATABASE.search(text) or _WHICH_DIALECT.search(text):
+                yield Finding(source.path, line, "shared code does not ask which database it is on: name what "
+                              "differs in a member of Dialect or Driver")
+
+
 CHECKS = (check_includes, check_size, check_functions, check_language, check_ambient, check_test_names, check_markup,
-          check_adopted)
+          check_adopted, check_dialects)

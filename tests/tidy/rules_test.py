@@ -129,6 +129,16 @@ class AdoptedRules(unittest.TestCase):
             self.assertEqual([line for _, line in findings], lines)
 
 
+class DialectRules(unittest.TestCase):
+    def test_shared_code_does_not_ask_which_database_it_is_on(self):
+        text = ('#include "mysql/mysql_api.hpp"\nif (kind == Kind::sqlite) f();\nif (driver.dialect == other) f();\n'
+                'PQclear(result);\nif (dialect.traits().now == "?1") f();\n'
+                'if (dialect.traits().unsigned_ids) f("MySQL");  // SQLite has none.\n')
+        for path, lines in (("common/a.cpp", [1, 2, 3, 4, 5]), ("remote/a.hpp", [1, 2, 3, 4, 5]), ("mysql/a.cpp", [])):
+            findings = found(rules.check_dialects, Source(f"backends/src/{path}", text))
+            self.assertEqual([line for _, line in findings], lines)
+
+
 class TextRemoval(unittest.TestCase):
     def test_literals_and_comments_go_but_lines_stay(self):
         code = 'a = "x // y"; // z\nb = R"sql(one\n"two")sql";\n/* c\nd */ e = 1\'000\'000; f = \'"\';\n'

@@ -42,7 +42,7 @@ inline constexpr std::array<std::string_view, 9> kWritten{"retry_count", "next_r
 /// How the reason of an event begins whose row can't even be marked as failed. That row still says "pending".
 inline constexpr std::string_view kRefusesAll = "the table refuses every change of the row: ";
 
-inline constexpr std::size_t kKeptChars = 255;  ///< of a text in MySQL's delivery table
+inline constexpr std::size_t kKeptChars = 255;  ///< of a text in a server's delivery table
 
 /// Texts that every event has.
 inline constexpr std::array<std::string_view, 6> kNeededTexts{"event_no",   "aggregate_type", "aggregate_id",
@@ -87,6 +87,16 @@ using Names = std::map<std::string, std::string, std::less<>>;
   const auto needs_quotes = [](unsigned char c) { return c < 0x80 && c != '$' && std::isalnum(c) == 0; };
   std::replace_if(text.begin(), text.end(), needs_quotes, '_');
   return text;
+}
+
+/// Returns two lower-case hexadecimal digits for each byte.
+[[nodiscard]] inline std::string hex_digits_of(std::string_view bytes) {
+  std::string digits;
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    digits += {"0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 15U]};
+  }
+  return digits;
 }
 
 /// FNV-1a. Its values are stored, so it must never change.

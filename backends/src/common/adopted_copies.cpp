@@ -6,19 +6,12 @@ namespace waybill::backends {
 namespace {
 
 constexpr std::size_t kMostCaughtUp = 50'000;
-/// Listing triggers is slow on a server. SQLite is asked every time, since an idle relay would not look again.
-constexpr std::chrono::seconds kAskServerEvery{2};
-
-std::string each_of(const std::vector<std::string>& names, const std::string& form, const char* separator = ", ") {
-  std::vector<std::string> parts;
-  for (const std::string& name : names) parts.push_back(replaced(form, {{"name", quoted_name(name)}}));
-  return list_of(parts, separator);
-}
 
 }  // namespace
 
 RowCopies::RowCopies(Statements& statements, TableModel model, const TableFacts& original)
     : statements_(statements.driver()),
+      dialect_(*statements.driver().dialect),
       model_(std::move(model)),
       original_(original.name),
       table_(name_beside(model_.delivery_table)),
@@ -36,9 +29,14 @@ RowCopies::RowCopies(Statements& statements, TableModel model, const TableFacts&
   const bool finds_number = number != model_.columns.end() && number->second != key_.front() &&
                             original.column(number->second)->max_chars <= kKeptChars &&
                             original.column(number->second)->type != "tinytext";
+  const auto each_of = [&](const std::vector<std::string>& some, const char* form, const char* separator = ", ") {
+    std::vector<std::string> parts;
+    for (const std::string& name : some) parts.push_back(replaced(form, {{"name", dialect_.quoted(name)}}));
+    return list_of(parts, separator);
+  };
   parts_.insert({
       {"copy", table_},
-      {"original", quoted_name(original_)},
+      {"original", dialect_.quoted_table(original_)},
       {"copied", each_of(names, "{name}")},
       {"copied_values", each_of(names, "t.{name}")},
       {"new_values", each_of(names, "NEW.{name}")},
@@ -48,24 +46,19 @@ RowCopies::RowCopies(Statements& statements, TableModel model, const TableFacts&
       {"copy_of", each_of(key_, "c.{name} = t.{name}", " AND ")},
       {"newer_copy", each_of(key_, "newer.{name} = c.{name}", " AND ")},
       {"copy_order", each_of(order, "t.{name}")},
-      {"filter", model_.filter.empty() ? "1 = 1" : "(" + model_.filter + ")"},
+      {"filter", model_.filter.empty() ? "1 = 1" : "(" + dialect_.filter_on(original, model_.filter) + ")"},
   });
-  parts_["number_index"] = finds_number ? render("copy_number_index", {{"number", quoted_name(number->second)}}) : "";
+  parts_["number_index"] =
+      finds_number ? render("copy_number_index", {{"number", dialect_.quoted(number->second)}}) : "";
   parts_["copying"] = render(model_.filter.empty() ? "copy_new_row" : "copy_new_row_if");
   parts_["trigger"] = table_ + "_" + tag_of(parts_["copying"]);
 }
 
-// If the server refused a copy, the application's INSERT would fail. So text columns get the largest type, in case the
-// originals are widened later.
 std::string RowCopies::definition_of(const TableFacts::Column& column) const {
-  const std::string name = quoted_name(column.name) + " ";
-  if (statements_.driver().dialect == Dialect::sqlite) return name + column.type;
   const auto number = model_.columns.find("event_no");
   const bool is_indexed = std::count(key_.begin(), key_.end(), column.name) != 0 ||
                           (number != model_.columns.end() && number->second == column.name);
-  if (is_indexed || (column.collation.empty() && column.max_chars == 0))
-    return name + column.type + column.collation + " NULL";
-  return name + (column.collation.empty() ? "LONGBLOB" : "LONGTEXT") + " NULL";
+  return dialect_.quoted(column.name) + " " + dialect_.type_of_copy(column, is_indexed);
 }
 
 std::string RowCopies::render(std::string_view name, Names more) const {
@@ -124,12 +117,12 @@ void RowCopies::create_trigger(const LogSink& log) {
     say(LogLevel::info, "table '" + original_ + "' has no status, so the new trigger " + parts_.at("trigger") +
                             " copies each row that is inserted to " + table_);
   } catch (const StorageError& error) {
-    if (driver.dialect == Dialect::sqlite || error.code() == ErrorCode::busy) throw;
+    if (!dialect_.traits().triggers_need_privilege || error.code() == ErrorCode::busy) throw;
     const Finding missing = finding();
     say(LogLevel::warning, missing.detail + "; " + error.what() + "; " + missing.advice);
   }
   for (const std::string& name : old) {
-    driver.execute("DROP TRIGGER " + quoted_name(name), "drop a trigger");
+    driver.execute(dialect_.drop_trigger(name), "drop a trigger");
     say(LogLevel::info, "dropped the trigger " + name + " of table '" + original_ + "', which was for another mapping");
   }
 }
@@ -155,20 +148,17 @@ void RowCopies::require_current() {
 
 Finding RowCopies::finding() {
   if (has_trigger()) return {Finding::Level::ok, "trigger", parts_.at("trigger") + " copies new rows to " + table_, {}};
-  const bool is_server = statements_.driver().dialect != Dialect::sqlite;
   return {Finding::Level::warning, "trigger",
           "table '" + original_ +
               "' has no trigger that copies its rows, so each search for new rows reads the whole "
               "table, and misses a row that was deleted before or has the key of a deleted one",
-          is_server ? "run `waybill init` with the TRIGGER privilege, and with a binary log also with SUPER or "
-                      "log_bin_trust_function_creators. MySQL shows a trigger only to users with that privilege"
-                    : "run `waybill init`; a migration that rebuilds a table drops its triggers"};
+          std::string(dialect_.traits().trigger_advice)};
 }
 
 void RowCopies::catch_up() {
   if (const auto now = std::chrono::steady_clock::now(); now >= ask_again_) {
     was_triggered_ = has_trigger();
-    if (statements_.driver().dialect != Dialect::sqlite) ask_again_ = now + kAskServerEvery;
+    ask_again_ = now + dialect_.traits().trigger_check_interval;
   }
   if (was_triggered_) return;
   if (catch_up_text_.empty())

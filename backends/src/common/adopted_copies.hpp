@@ -3,7 +3,7 @@
 // transaction that inserts it. So a trigger copies each new row to a second table, and waybill adopts that one.
 
 #include "common/adopted_columns.hpp"
-#include "common/table_facts.hpp"
+#include "common/dialect.hpp"
 #include "waybill/finding.hpp"
 #include "waybill/telemetry.hpp"
 
@@ -49,6 +49,7 @@ class RowCopies {
   void create_trigger(const LogSink& log);
 
   Statements statements_;
+  const Dialect& dialect_;
   TableModel model_;
   std::string original_;
   std::string table_;

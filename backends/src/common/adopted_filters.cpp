@@ -1,6 +1,7 @@
 #include "common/adopted_filters.hpp"
 
 #include "common/adopted_columns.hpp"
+#include "common/dialect.hpp"
 #include "common/schema.hpp"
 #include "waybill/fitted.hpp"
 
@@ -41,8 +42,11 @@ const KnownFilter* first_filter(const KnownFilters& filters, const TableModel& m
 }
 
 bool have_a_row_in_common(Statements& statements, const TableFacts& facts, const std::string& a, const std::string& b) {
-  const std::string text = replaced(statements.text("adopted_row_of_both"),
-                                    {{"source", quoted_name(facts.name)}, {"filter", a}, {"other_filter", b}});
+  const Dialect& dialect = *statements.driver().dialect;
+  const std::string text =
+      replaced(statements.text("adopted_row_of_both"), {{"source", dialect.quoted_table(facts.name)},
+                                                        {"filter", dialect.filter_on(facts, a)},
+                                                        {"other_filter", dialect.filter_on(facts, b)}});
   try {
     return first_integer(*statements.driver().prepare(text)).has_value();
   } catch (const StorageError& error) {

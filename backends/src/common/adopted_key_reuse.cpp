@@ -47,8 +47,9 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
   const auto read = [](const Statement& row) { return std::pair(std::string(row.text(0)), Note::parse(row.text(1))); };
   for (auto& [name, note] : rows_of(statements.named("adopted_key_notes"), read)) {
     if (!note || read_facts(statements, note->table).column(note->key) == nullptr) continue;
-    const auto look =
-        statements.driver().prepare("SELECT MAX(" + quoted_name(note->key) + ") FROM " + quoted_name(note->table));
+    const Dialect& dialect = *statements.driver().dialect;
+    const auto look = statements.driver().prepare("SELECT MAX(" + dialect.quoted(note->key) + ") FROM " +
+                                                  dialect.quoted_table(note->table));
     const std::int64_t highest = first_integer(*look).value_or(0);
     note->used = kHighestKey;
     if (highest < kHighestKey) add_range(statements, *note, highest + 1, now);

@@ -62,20 +62,22 @@ void AdoptedTable::find_key() {
 
 /// Joins the parts of the key with colons. Colons in all parts but the last are escaped.
 std::string AdoptedTable::key_as_text() const {
-  std::string text = as_text(*column(named_by_.back()));
+  std::string text = dialect_->as_text(*column(named_by_.back()));
   for (auto part = std::next(named_by_.rbegin()); part != named_by_.rend(); ++part)
-    text = joined(joined("REPLACE(" + as_text(*column(*part)) + ", ':', '%3A')", "':'"), text);
+    text = dialect_->joined(dialect_->joined("REPLACE(" + dialect_->as_text(*column(*part)) + ", ':', '%3A')", "':'"),
+                            text);
   return text;
 }
 
 std::string AdoptedTable::number_by_key() const {
-  std::string number = joined("'" + model_.table + ":'", key_as_text());
+  std::string number = dialect_->joined("'" + model_.table + ":'", key_as_text());
   if (!is_numbered_by_key_) return number;
   // The user's table may reuse a key at any time, but the table of its copies never does.
   if (named_by_ != key_)
-    number = joined(number, "CASE WHEN " + in_row(*column(named_by_.front())) + " = " + in_row(first_key()) +
-                                " THEN '' ELSE " + joined("'@'", text_of(in_row(first_key()))) + " END");
-  return joined(number, generation());
+    number = dialect_->joined(number, "CASE WHEN " + in_row(*column(named_by_.front())) + " = " + in_row(first_key()) +
+                                          " THEN '' ELSE " +
+                                          dialect_->joined("'@'", dialect_->text_of(in_row(first_key()))) + " END");
+  return dialect_->joined(number, generation());
 }
 
 /// Returns SQL for the suffix of an event number (see KeyReuse). The statement must join {generations}.
@@ -84,21 +86,21 @@ std::string AdoptedTable::generation() const {
     return "SUBSTR(waybill_generations, " + std::to_string(1 + (3 * range + place) * KeyReuse::kFieldWidth) + ", " +
            std::to_string(KeyReuse::kFieldWidth) + ")";
   };
-  const std::string as_number = dialect_ == Dialect::mysql ? " AS SIGNED)" : " AS INTEGER)";
+  const std::string as_number = " AS " + std::string(dialect_->traits().integer_type) + ")";
   std::string text = "CASE";
   for (std::size_t range = 0; range < KeyReuse::kMostRanges; ++range)
     text += " WHEN COALESCE(" + field(range, 0) + ", '') = '' THEN '' WHEN " + in_row(first_key()) + " BETWEEN CAST(" +
             field(range, 0) + as_number + " AND CAST(" + field(range, 1) + as_number + " THEN " +
-            joined("'@'", "TRIM(" + field(range, 2) + ")");
-  return unicode(text + " ELSE '' END");
+            dialect_->joined("'@'", "TRIM(" + field(range, 2) + ")");
+  return dialect_->unicode(text + " ELSE '' END");
 }
 
 bool AdoptedTable::has_number_beside_key() const { return has("event_no") && key_ != Columns{mapped("event_no").name}; }
 
-/// Rows are compared by event number, unless that is made of the key. They also need a fingerprint where the number is
-/// binary on a server, since converting it to text could fail an UPDATE.
+/// Rows are compared by event number, unless that is made of the key. They also need a fingerprint where an UPDATE
+/// can't read the number as text.
 bool AdoptedTable::keeps_fingerprint() const {
-  return !has_number_beside_key() || (dialect_ == Dialect::mysql && may_hold_bytes(mapped("event_no")));
+  return !has_number_beside_key() || !dialect_->is_text_in_updates(mapped("event_no"));
 }
 
 /// Returns SQL for a text that changes when another row takes over the key, and the prefix of that text, which
@@ -120,13 +122,13 @@ std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
         if (has(name)) add(mapped(name).name);
   }
   std::string types;
-  for (const std::string& name : names) types += name + column(name)->type + column(name)->collation;
+  std::vector<const Column*> columns;
+  for (const std::string& name : names) {
+    columns.push_back(column(name));
+    types += name + column(name)->type + column(name)->collation;
+  }
   const std::string front = "row " + tag_of(types);
-  std::string text = "'" + front + "'";
-  for (const std::string& name : names)
-    text += dialect_ == Dialect::mysql ? ", CRC32(" + in_row(*column(name)) + ")"
-                                       : " || ' ' || waybill_hash(" + in_row(*column(name)) + ")";
-  return {dialect_ == Dialect::mysql ? unicode("CONCAT_WS(' ', " + text + ")") : text, front};
+  return {dialect_->fingerprint("'" + front + "'", columns), front};
 }
 
 /// Returns the condition that the delivery row `d` belongs to the row `t`, not to an earlier row with its key. Only a
@@ -146,7 +148,6 @@ std::string AdoptedTable::is_same_row() const {
 }
 
 void AdoptedTable::name_key() {
-  const bool mysql = dialect_ == Dialect::mysql;
   Columns in_table, beside, links, lookups, places, texts;
   for (const std::string& name : key_) {
     const std::string ours =
@@ -155,11 +156,11 @@ void AdoptedTable::name_key() {
     in_table.push_back(theirs);
     beside.push_back(ours);
     links.push_back("d." + ours + " = " + theirs);
-    lookups.push_back(theirs + " = " + quoted_name(model_.delivery_table) + "." + ours);
-    places.push_back(quoted_name(name) + " = ?");
-    texts.push_back(mysql && !may_hold_bytes(*column(name)) ? "CAST(" + theirs + " AS CHAR)" : theirs);
+    lookups.push_back(theirs + " = " + dialect_->quoted(model_.delivery_table) + "." + ours);
+    places.push_back(dialect_->quoted(name) + " = ?");
+    texts.push_back(dialect_->as_parameter(*column(name)));
     if (!key_is_id_)
-      parts_["key_definition"] += ours + " " + column(name)->type + column(name)->collation + " NOT NULL" +
+      parts_["key_definition"] += ours + " " + column(name)->definition + column(name)->collation + " NOT NULL" +
                                   (key_.size() == 1 ? " UNIQUE" : "") + ",\n    ";
   }
   parts_.try_emplace("key_definition");
@@ -170,13 +171,14 @@ void AdoptedTable::name_key() {
   parts_["key_is"] = list_of(places, " AND ");
   parts_["key_text"] = list_of(texts);
   Columns names;
-  for (const std::string& name : key_) names.push_back(quoted_name(name));
+  for (const std::string& name : key_) names.push_back(dialect_->quoted(name));
   parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
-  // MySQL's ids are unsigned, so a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
-  const bool recast = mysql && has_signed_ids();
+  // Where ids are unsigned, a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
+  const bool recast = dialect_->traits().unsigned_ids && has_signed_ids();
+  const std::string as_signed = " AS " + std::string(dialect_->traits().integer_type) + ")";
   parts_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);
-  parts_["link"] = recast ? render("d.id = {kept_key} AND {key} = CAST(d.id AS SIGNED)") : list_of(links, " AND ");
-  parts_["lookup"] = recast ? render("{key} = CAST({delivery}.id AS SIGNED)") : list_of(lookups, " AND ");
+  parts_["link"] = recast ? render("d.id = {kept_key} AND {key} = CAST(d.id" + as_signed) : list_of(links, " AND ");
+  parts_["lookup"] = recast ? render("{key} = CAST({delivery}.id" + as_signed) : list_of(lookups, " AND ");
   parts_["up_to"] = key_is_id_ ? " AND " + in_table.front() + " <= ?" : "";
   parts_["shown_key"] = key_as_text();
   parts_["has_key"] = has_key();

@@ -17,6 +17,7 @@ struct Described {
 
 /// Picks the first of the product's layouts that fits. If none does, errors refer to the last, which needs the least.
 Described describe(Statements& statements, const TableModel& given) {
+  statements.driver().dialect->check_delivery_table(given);
   std::vector<TableModel> models;
   for (TableModel& layout : product_layouts(given.layout)) {
     if (statements.driver().writers_zone)
@@ -43,8 +44,9 @@ Described describe(Statements& statements, const TableModel& given) {
 
 AdoptedTable adopted(Statements& statements, const TableModel& model, TableFacts facts,
                      std::vector<std::string> original_key = {}) {
-  ColumnTimes times(statements, model, facts);
-  return {model, std::move(facts), std::move(times), statements.driver().dialect, std::move(original_key)};
+  const Dialect& dialect = *statements.driver().dialect;
+  std::shared_ptr<const ColumnTimes> times = dialect.times_of(statements, model, facts);
+  return {model, std::move(facts), std::move(times), dialect, std::move(original_key)};
 }
 
 std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
@@ -72,7 +74,7 @@ struct Plan {
     model.delivery_table = filter.delivery_table;
     const std::string_view create = statements.text("create_delivery_table");
     if (RowCopies::are_needed(model)) {
-      assumption = ColumnTimes(statements, model, found.facts).assumption();
+      assumption = statements.driver().dialect->times_of(statements, model, found.facts)->assumption();
       copies = std::make_unique<RowCopies>(statements, model, found.facts);
       script = AdoptedTable::render_delivery(create, model);
     } else {
@@ -88,16 +90,6 @@ struct Plan {
   std::string script;      ///< Creates the delivery table.
   std::string assumption;  ///< Says which time zone is assumed, if any.
 };
-
-/// Writes a text as a hexadecimal literal, so that no tool that runs the script finds a quote or a delimiter in it.
-std::string in_hexadecimal(Dialect dialect, std::string_view text) {
-  std::string digits;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    digits += {"0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 15U]};
-  }
-  return dialect == Dialect::sqlite ? "CAST(X'" + digits + "' AS TEXT)" : "CONVERT(X'" + digits + "' USING utf8mb4)";
-}
 
 }  // namespace
 
@@ -156,24 +148,26 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
   if (chosen) create(*chosen);
 }
 
-std::string delivery_tables_sql(const Driver& dialect, std::string_view if_there,
+std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
                                 const std::optional<TableModel>& chosen, const std::function<Statements&()>& connect) {
   const auto note = [&](const std::string& name, const std::string& value) {
     return "INSERT INTO waybill_note (name, value)\nVALUES ('" + name + "', " + value + ")" + std::string(if_there) +
            ";\n\n";
   };
   const auto served = [&](const TableModel& model) {
-    return note(served_note(dialect, model.delivery_table), "'" + model.table + "'");
+    return note(served_note(driver, model.delivery_table), "'" + model.table + "'");
   };
   const TableModel& message = *known_table("biz_message_event");
   std::string text =
-      AdoptedTable::render_delivery(dialect.text("create_delivery_table"), message) + "\n\n" + served(message);
+      AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) + "\n\n" + served(message);
   if (!chosen || chosen->table == message.table) return text;
   const Plan plan(connect(), *chosen);
   text += plan.script + "\n\n";
   if (plan.copies)
     for (const std::string& statement : plan.copies->script()) text += statement + ";\n\n";
-  if (!plan.filter.note.empty()) text += note(plan.filter.note_name, in_hexadecimal(dialect.dialect, plan.filter.note));
+  // In hexadecimal, no tool that runs the script finds a quote or a delimiter in the filter.
+  if (!plan.filter.note.empty())
+    text += note(plan.filter.note_name, driver.dialect->text_from_hex(hex_digits_of(plan.filter.note)));
   return text + served(plan.model);
 }
 

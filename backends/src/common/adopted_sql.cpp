@@ -48,36 +48,36 @@ std::string AdoptedTable::append_text() const {
   Values columns;
   Values values;
   if (!time_is_status_) {
-    columns.push_back(quoted_name(mapped("publish_status").name));
+    columns.push_back(dialect_->quoted(mapped("publish_status").name));
     values.push_back(first_of({&model_.status.pending}));
   }
   // An ORM may have taken their defaults from the job queue.
   for (const char* count : {"retry_count", "version", "deleted"})
     if (has_archive()) {
-      columns.push_back(quoted_name(mapped(count).name));
-      values.emplace_back("0");
+      columns.push_back(dialect_->quoted(mapped(count).name));
+      values.push_back(dialect_->literal(mapped(count), "0", false));
     }
   for (const auto& [one, unused] : fields_of(NewEvent{}, Timestamp{})) {
     if (!has(one)) continue;
-    columns.push_back(quoted_name(mapped(one).name));
-    values.push_back(is_time(one) ? times_.written(one, "?") : std::string("?"));
+    columns.push_back(dialect_->quoted(mapped(one).name));
+    values.push_back(is_time(one) ? times_->written(one, "?") : dialect_->placeholder(mapped(one)));
   }
   if (!model_.paths.empty() || std::set(columns.begin(), columns.end()).size() != columns.size())
     throw StorageError(
         ErrorCode::invalid,
         name() + " keeps several fields of an event in one column; insert its rows with your own program");
-  const bool sqlite = dialect_ == Dialect::sqlite;
-  return "INSERT INTO " + quoted_name(facts_.name) + " (" + list_of(columns) + ") VALUES (" + list_of(values) + ")" +
-         (sqlite ? " ON CONFLICT (" + quoted_name(model_.columns.at("event_no")) + ") DO NOTHING" : "");
+  return "INSERT INTO " + dialect_->quoted_table(facts_.name) + " (" + list_of(columns) + ") VALUES (" +
+         list_of(values) + ")" + dialect_->unless_taken(mapped("event_no"));
 }
 
 std::string AdoptedTable::own(std::string_view name) const {
   const auto found = model_.columns.find(std::string(name));
-  return found == model_.columns.end() ? std::string{} : "t." + quoted_name(found->second);
+  return found == model_.columns.end() ? std::string{} : "t." + dialect_->quoted(found->second);
 }
 
-std::string AdoptedTable::literal(const std::string& value, bool text) const {
-  return text ? "'" + value + "'" : value;  // require_valid(): no quote is in it, or it is a number
+// require_valid() has checked that the value is a number or has no quote in it.
+std::string AdoptedTable::status_literal(const std::string& value) const {
+  return dialect_->literal(mapped("publish_status"), value, model_.status.text);
 }
 
 std::string AdoptedTable::status_list(std::initializer_list<const Values*> lists) const {
@@ -89,7 +89,7 @@ std::string AdoptedTable::status_list(std::initializer_list<const Values*> lists
   Values literals;
   for (const Values* values : lists)
     for (const std::string& value : *values) {
-      std::string one = literal(value, model_.status.text);
+      std::string one = status_literal(value);
       if (std::find(literals.begin(), literals.end(), one) == literals.end()) literals.push_back(std::move(one));
     }
   return own("publish_status") + " IN (" + list_of(literals) + ")";
@@ -97,24 +97,9 @@ std::string AdoptedTable::status_list(std::initializer_list<const Values*> lists
 
 std::string AdoptedTable::first_of(std::initializer_list<const Values*> lists) const {
   for (const Values* values : lists)
-    if (!values->empty()) return literal(values->front(), model_.status.text);
+    if (!values->empty()) return status_literal(values->front());
   return "NULL";
 }
-
-std::string AdoptedTable::joined(const std::string& a, const std::string& b) const {
-  return dialect_ == Dialect::mysql ? "CONCAT(" + a + ", " + b + ")" : a + " || " + b;
-}
-
-std::string AdoptedTable::text_of(const std::string& expression) const {
-  return "CAST(" + expression + (dialect_ == Dialect::mysql ? " AS CHAR) COLLATE utf8mb4_bin" : " AS TEXT)");
-}
-
-/// The table may have another character set than what it is put together with.
-std::string AdoptedTable::unicode(const std::string& expression) const {
-  return dialect_ == Dialect::mysql ? "CONVERT(" + expression + " USING utf8mb4) COLLATE utf8mb4_bin" : expression;
-}
-
-std::string AdoptedTable::now() const { return dialect_ == Dialect::mysql ? "UTC_TIMESTAMP(6)" : "?1"; }
 
 /// A text constant, with the columns that it names in braces.
 std::string AdoptedTable::constant_of(std::string_view value) const {
@@ -122,14 +107,15 @@ std::string AdoptedTable::constant_of(std::string_view value) const {
   std::string front = "'" + std::string(value.substr(0, open)) + "'";
   if (open == std::string_view::npos) return front;
   const std::size_t close = value.find('}');
-  return joined(joined(front, content(value.substr(open + 1, close - open - 1))), constant_of(value.substr(close + 1)));
+  return dialect_->joined(dialect_->joined(front, content(value.substr(open + 1, close - open - 1))),
+                          constant_of(value.substr(close + 1)));
 }
 
 std::string AdoptedTable::content(std::string_view name) const {
   const std::string value = own(name);
   if (name == "event_payload") return "COALESCE(" + json_of(name) + ", 'null')";
-  if (name == "event_headers") return value.empty() ? text_of("NULL") : json_of(name);
-  if (!value.empty() && is_time(name)) return times_.read(name);
+  if (name == "event_headers") return value.empty() ? dialect_->text_of("NULL") : json_of(name);
+  if (!value.empty() && is_time(name)) return times_->read(name);
   const auto constant = model_.constants.find(std::string(name));
   const std::string table = "'" + model_.table + "'";
   if (is_number(name)) {
@@ -142,12 +128,12 @@ std::string AdoptedTable::content(std::string_view name) const {
   if (constant != model_.constants.end()) return constant_of(constant->second);
   if (name == "event_no" || name == "aggregate_id") {
     const std::string by_key = name == "event_no" ? number_by_key() : key_as_text();
-    return value.empty() ? by_key : "COALESCE(" + as_text(mapped(name)) + ", " + by_key + ")";
+    return value.empty() ? by_key : "COALESCE(" + dialect_->as_text(mapped(name)) + ", " + by_key + ")";
   }
-  if (!value.empty()) return as_text(mapped(name));
+  if (!value.empty()) return dialect_->as_text(mapped(name));
   if (name == "publish_channel") return "'MQ'";
   if (name == "aggregate_type" || name == "event_type" || name == "event_source") return table;
-  return is_time(name) && dialect_ == Dialect::mysql ? "CAST(NULL AS DATETIME(6))" : text_of("NULL");
+  return is_time(name) ? std::string(dialect_->traits().null_time) : dialect_->text_of("NULL");
 }
 
 std::string AdoptedTable::seen_status() const {
@@ -198,8 +184,7 @@ bool AdoptedTable::retries_at_once() const {
 
 std::string AdoptedTable::registered_due() const {
   if (retries_at_once()) return "CASE WHEN " + status_list({&model_.status.retrying}) + " THEN " + now() + " END";
-  const std::string due = content("next_retry_time");
-  return dialect_ == Dialect::sqlite ? "max(" + due + ", 1)" : due;  // its claims look from 1970 on
+  return dialect_->claimable_time(content("next_retry_time"));
 }
 
 std::string AdoptedTable::registered(std::string_view name) const {
@@ -219,8 +204,7 @@ std::string AdoptedTable::registered(std::string_view name) const {
   if (name == "version") return value + " % 2147483647";  // a claim adds one
   if (name == "fail_reason") value = "COALESCE(" + parts_.at("flaw") + ", " + value + ")";
   if (is_needed(name)) value = "COALESCE(" + value + ", '')";
-  if (is_number(name) || is_time(name) || dialect_ == Dialect::sqlite) return value;
-  return "LEFT(" + value + ", " + std::to_string(kKeptChars) + ")";
+  return is_number(name) || is_time(name) ? value : dialect_->clipped(value);
 }
 
 /// Where the table has no word for a state, the nearest it has.
@@ -238,85 +222,67 @@ std::string AdoptedTable::status_shown() const {
          " ELSE " + first_of({&status.pending}) + " END";
 }
 
-/// A text of ours as their column can hold it: a character that it can't would be an error, and that event's relay
-/// would not come past it. (MariaDB takes even CONVERT for an error there.)
-std::string AdoptedTable::fitting(const TableFacts::Column& theirs, const std::string& value) const {
-  const auto is_in = [&](const std::string& charset) { return theirs.collation.starts_with(" COLLATE " + charset); };
-  const std::string foreign = is_in("utf8mb4")  ? ""
-                              : is_in("utf8")   ? "[\U00010000-\U0010FFFF]"
-                              : is_in("latin1") ? "[^ -~\u00A0-\u00FF]"
-                                                : "[^ -~]";
-  const bool whole = foreign.empty() || theirs.collation.empty();
-  const std::string text = whole ? value : "REGEXP_REPLACE(" + value + " COLLATE utf8mb4_bin, '" + foreign + "', '?')";
-  const std::string most = std::to_string(theirs.max_chars);
-  if (theirs.type != "tinytext" && !may_hold_bytes(theirs)) return "LEFT(" + text + ", " + most + ")";
-  // These count bytes, of which a character has up to four.
-  return "LEFT(" + text + ", IF(LENGTH(LEFT(" + text + ", " + most + ")) > " + most + ", " + most + " DIV 4, " + most +
-         "))";
-}
-
 std::string AdoptedTable::assignments() const {
-  const std::string alias = dialect_ == Dialect::mysql ? "t." : "";
+  const std::string alias = dialect_->traits().qualified_assignments ? "t." : "";
   Values all;
-  if (has("publish_status")) all.push_back(alias + quoted_name(mapped("publish_status").name) + " = " + status_shown());
+  if (has("publish_status"))
+    all.push_back(alias + dialect_->quoted(mapped("publish_status").name) + " = " + status_shown());
   for (const std::string_view name : kWritten) {
     if (!has(name)) continue;
     const TableFacts::Column& theirs = *column(model_.columns.at(std::string(name)));
     std::string value = "d." + std::string(name);
-    if (is_time(name)) value = times_.written(name, value);
-    if (theirs.max_chars != 0) value = fitting(theirs, value);
+    if (is_time(name)) value = times_->written(name, value);
+    if (theirs.max_chars != 0) value = dialect_->fitting(theirs, value);
     if (is_number(name))
-      value = bounded(theirs, value);
+      value = dialect_->bounded(theirs, value);
     else if (!theirs.nullable)
       value = "COALESCE(" + value + ", " + (is_time(name) ? own(name) : "''") + ")";
-    all.push_back(alias + quoted_name(theirs.name) + " = " + value);
+    all.push_back(alias + dialect_->quoted(theirs.name) + " = " + value);
   }
   return list_of(all);
 }
 
 void AdoptedTable::name_parts() {
-  const bool mysql = dialect_ == Dialect::mysql;
-  const auto hint = [&](const std::string& index) {
-    if (index.empty()) return std::string{};
-    return mysql ? " FORCE INDEX (" + quoted_name(index) + ")" : " INDEXED BY " + quoted_name(index);
-  };
-  std::string visible = has("deleted") ? own("deleted") + " = 0" : "";
-  if (!model_.filter.empty()) visible += (visible.empty() ? "(" : " AND (") + model_.filter + ")";
-  parts_["source"] = quoted_name(facts_.name);
-  parts_["delivery"] = quoted_name(model_.delivery_table);
+  const Dialect::Traits& traits = dialect_->traits();
+  const std::string kept = has("deleted") ? dialect_->literal(mapped("deleted"), "0", false) : "";
+  std::string visible = has("deleted") ? own("deleted") + " = " + kept : "";
+  const std::string filter = "(" + dialect_->filter_on(facts_, model_.filter) + ")";
+  if (!model_.filter.empty()) visible += (visible.empty() ? "" : " AND ") + filter;
+  parts_["source"] = dialect_->quoted_table(facts_.name);
+  parts_["delivery"] = dialect_->quoted(model_.delivery_table);
   parts_["done_index"] = index_stem(model_) + "_done";
   parts_["visible"] = visible.empty() ? "1 = 1" : visible;
-  parts_["filter"] = model_.filter.empty() ? "1 = 1" : "(" + model_.filter + ")";
-  parts_["not_deleted"] = has("deleted") ? "COALESCE(" + own("deleted") + ", 0) = 0" : "1 = 1";
-  parts_["by_status"] = hint(status_index_);
-  parts_["by_key"] = mysql ? hint(key_index_.empty() ? "PRIMARY" : key_index_) : hint(key_index_);
+  parts_["filter"] = model_.filter.empty() ? "1 = 1" : filter;
+  parts_["not_deleted"] = has("deleted") ? "COALESCE(" + own("deleted") + ", " + kept + ") = " + kept : "1 = 1";
+  parts_["by_status"] = dialect_->by_index(status_index_);
+  parts_["by_key"] = dialect_->by_index(key_index_.empty() ? std::string(traits.primary_index) : key_index_);
   name_key();
   const bool by_key = model_.order.empty() || Values{model_.order} == key_;
   parts_["order"] = (by_key ? "" : in_row(*column(model_.order)) + ", ") + parts_["keys"];
   name_statuses();
   parts_["assignments"] = assignments();
-  parts_["finished_time"] = times_.finished_time().empty() ? "NULL" : times_.finished_time();
+  parts_["finished_time"] = times_->finished_time().empty() ? "NULL" : times_->finished_time();
   std::string& redated = parts_["redated"];
   for (const char* time : {"update_time", "published_time", "last_publish_time"})
     if (redated.empty() && has(time))
-      redated = quoted_name(model_.columns.at(time)) + " = " + times_.written(time, mysql ? "?" : "?1");
+      redated = dialect_->quoted(model_.columns.at(time)) + " = " +
+                times_->written(time, traits.numbered_parameters ? "?1" : "?");
   name_registration();
 }
 
 void AdoptedTable::name_statuses() {
   const StatusValues& status = model_.status;
-  const std::string without_index = dialect_ == Dialect::mysql ? "" : "+";
   parts_["status"] = time_is_status_ ? "0" : own("publish_status");
   // Only where it can be: beside a NOT NULL, SQLite would read the whole table for it.
   parts_["or_unset"] = !time_is_status_ && mapped("publish_status").nullable ? render(" OR {status} IS NULL") : "";
   parts_["pending"] = status_list({&status.pending});
   parts_["open"] = status_list({&status.pending, &status.retrying, &status.failed});
   parts_["live"] = status_list({&status.pending, &status.in_progress, &status.retrying, &status.failed});
-  parts_["live_by_key"] = without_index + parts_["live"];
+  parts_["live_by_key"] = dialect_->unindexed(parts_["live"]);
   parts_["known"] = status_list(
       {&status.pending, &status.in_progress, &status.retrying, &status.succeeded, &status.failed, &status.cancelled});
   parts_["finished"] = status_list({&status.succeeded, &status.cancelled});
-  parts_["finished_by_key"] = without_index + parts_["finished"];
+  parts_["finished_by_key"] = dialect_->unindexed(parts_["finished"]);
   parts_["left"] = status.in_progress.empty() ? "1 = 0" : is_left_in_progress();
   // Dead and cancelled events whose row says otherwise by now. Only a table with a word for it can say "again".
   parts_["again"] = status.failed.empty() ? "1 = 0"
@@ -330,11 +296,9 @@ void AdoptedTable::name_statuses() {
 }
 
 void AdoptedTable::name_registration() {
-  const bool mysql = dialect_ == Dialect::mysql;
   parts_["flaw"] = flaw();
   parts_["never_found"] = never_found();
-  // A state that an index finds, and that no row has outside the transaction: SQLite's is in progress without a lease.
-  parts_["flawed"] = mysql ? "5" : "1";
+  parts_["flawed"] = dialect_->traits().flawed_status;
   parts_["registered_columns"] = std::string(kRegistered);
   Values values;
   for (const std::string& name : words_of(kRegistered)) {
@@ -347,7 +311,7 @@ void AdoptedTable::name_registration() {
   values.clear();
   for (const std::string& name : words_of(kRefreshed))
     if (name != "event_no" || !is_numbered_by_key_)
-      values.push_back((mysql ? "d." : "") + name + " = " + registered(name));
+      values.push_back((dialect_->traits().qualified_assignments ? "d." : "") + name + " = " + registered(name));
   parts_["refreshed"] = list_of(values);
 }
 
@@ -367,8 +331,8 @@ TableTexts AdoptedTable::delivery_texts() const {
   for (const std::string_view name : {"d.event_no", "d.remark", "d.fail_reason"})
     same = replaced_everywhere(std::move(same), name, parts_.at("delivery") + std::string(name.substr(1)));
   const auto looked_up = [&](const std::string& name) {
-    return render("(SELECT " + content(name) + " FROM {source} AS t WHERE {lookup} AND {open} AND {visible}" +
-                  (name == "event_payload" ? " AND " + same : "") + ")");
+    return render("(SELECT " + content(name) + " FROM {source} AS t WHERE {lookup} AND " +
+                  dialect_->beside_key("{open} AND {visible}") + (name == "event_payload" ? " AND " + same : "") + ")");
   };
   Values columns = words_of(kEventColumns);
   for (std::string& name : columns) {
@@ -385,13 +349,8 @@ TableTexts AdoptedTable::view_texts(View view) const {
   const bool unfinished = view == View::unfinished || view == View::listed_unfinished;
   const bool listed = view == View::listed || view == View::listed_unfinished;
   const bool registered_only = !key_is_id_ && listed;
-  const bool sqlite = dialect_ == Dialect::sqlite;
-  // Conditions on these are on the column as it is, so that its index serves them, unless it is one for bytes.
   const auto is_searched = [&](const std::string& name) {
-    if (!has(name)) return false;
-    if (!sqlite) return name == "event_no" && !may_hold_bytes(mapped(name));
-    return !contains(mapped(name).type, "blob") &&
-           (name == "event_no" || name == "aggregate_type" || name == "event_type" || name == "trace_id");
+    return has(name) && dialect_->is_searchable(name, mapped(name));
   };
   Values columns;
   Values shown;
@@ -404,12 +363,14 @@ TableTexts AdoptedTable::view_texts(View view) const {
   }
   // A number in the archive is taken, whatever else its row says.
   const std::string rows =
-      view == View::archived ? quoted_name(model_.table + "_archive") + " AS t " : "{source} AS t ";
-  const std::string is_asked = sqlite ? " IN (?1, CAST(?1 AS BLOB))" : " = ?";
-  std::string which = view == View::archived ? own("event_no") + is_asked : "{visible}";
-  if (view == View::one) which += " AND " + own("event_no") + is_asked;
+      view == View::archived ? dialect_->quoted_table(model_.table + "_archive") + " AS t " : "{source} AS t ";
+  const auto is_asked = [&](const Column& theirs) { return in_row(theirs) + dialect_->equals_parameter(&theirs); };
+  std::string which = view == View::archived ? is_asked(mapped("event_no")) : "{visible}";
+  if (view == View::one) which += " AND " + is_asked(mapped("event_no"));
   if (view == View::keyed)
-    which += " AND " + (named_by_.size() == 1 ? in_row(*column(named_by_.front())) : key_as_text()) + is_asked +
+    which += " AND " +
+             (named_by_.size() == 1 ? is_asked(*column(named_by_.front()))
+                                    : key_as_text() + dialect_->equals_parameter(nullptr)) +
              (has("event_no") ? " AND " + own("event_no") + " IS NULL" : "");
   if (unfinished) which += " AND {live}";
   if (listed) which += " AND {has_key}";
@@ -433,9 +394,9 @@ TableTexts AdoptedTable::upkeep_texts(const std::string& scope) const {
   texts.names.assign(kMessageTables.begin(), kMessageTables.end());
   for (const auto& [ours, theirs] : model_.columns)
     if (ours != theirs) texts.names.emplace_back(ours, theirs);
-  // SQLite has one name space for all tables' indexes, so these have other names there.
-  texts.has_indexes = dialect_ == Dialect::mysql;
-  if (dialect_ == Dialect::sqlite) texts.names.emplace_back("idx_create_time", "idx_message_create_time");
+  // Where all tables' indexes share one name space, this table's have other names than the texts say.
+  texts.has_indexes = dialect_->traits().index_names_per_table;
+  if (!texts.has_indexes) texts.names.emplace_back("idx_create_time", "idx_message_create_time");
   return texts;
 }
 

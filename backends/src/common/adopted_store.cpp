@@ -83,8 +83,8 @@ Statement& AdoptedStore::finished_rows(std::string_view name) {
   std::string free = unowed(*this, table_.key_is_id() ? "{kept_key}" : "d.id");
   if (!free.empty() && !table_.key_is_id())
     free = "(SELECT 1 FROM {delivery} AS d WHERE {link} AND NOT (" + free + ")) IS NULL";
-  // Without AUTOINCREMENT SQLite would give the highest key again, and its mark would hide the new event.
-  if (!free.empty() && table_.key_is_id() && rows_.driver().dialect == Dialect::sqlite)
+  // If the highest key were given again, its mark would hide the new event.
+  if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
   return unless_owed(rows_, text(name), table_.render(free));
 }

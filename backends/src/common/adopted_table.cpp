@@ -35,12 +35,12 @@ TableModel spelt_as_in(const TableFacts& facts, TableModel model) {
   return model;
 }
 
-AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect,
-                           std::vector<std::string> original_key)
+AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const ColumnTimes> times,
+                           const Dialect& dialect, std::vector<std::string> original_key)
     : model_(spelt_as_in(facts, std::move(model))),
       facts_(std::move(facts)),
       times_(std::move(times)),
-      dialect_(dialect),
+      dialect_(&dialect),
       named_by_(std::move(original_key)),
       time_is_status_(model_.status.pending.empty()) {
   find_key();
@@ -57,12 +57,13 @@ void AdoptedTable::check_status() const {
            "' can't be NULL, so it does not say which rows are pending; map a publish_status");
   if (!has("publish_status")) return;
   const TableFacts::Column& status = mapped("publish_status");
-  const bool number = contains(status.type, "int") || contains(status.type, "bit");
-  // Only SQLite has a type of that name, and some drivers write 't' and 'f' into it.
+  const bool is_enum = status.type.starts_with("enum");
+  const bool number = !is_enum && (contains(status.type, "int") || contains(status.type, "bit"));
+  // A boolean may be written as 0 and 1, or as 't' and 'f'.
   if (number == model_.status.text && !contains(status.type, "bool"))
     refuse("its column '" + status.name + "' is of type " + status.type + ", and the status values are " +
            (model_.status.text ? "texts" : "numbers") + "; write them as the table has them");
-  if (!status.type.starts_with("enum")) return;
+  if (!is_enum) return;
   for (const Values* values : {&model_.status.pending, &model_.status.in_progress, &model_.status.retrying,
                                &model_.status.succeeded, &model_.status.failed, &model_.status.cancelled})
     for (const std::string& value : *values)
@@ -95,10 +96,7 @@ bool AdoptedTable::shows_claims() const {
          std::any_of(written_at_claim.begin(), written_at_claim.end(), [&](const char* one) { return has(one); });
 }
 
-bool AdoptedTable::has_archive() const {
-  if (!is_message_table(model_)) return false;
-  return dialect_ == Dialect::mysql || column(model_.columns.at("create_time"))->type == "integer";
-}
+bool AdoptedTable::has_archive() const { return has_own_times(*dialect_, model_, facts_); }
 
 bool AdoptedTable::has_unique_number() const {
   if (!has("event_no")) return false;
@@ -171,7 +169,7 @@ void AdoptedTable::refuse_status(std::string_view value) const {
 }
 
 void AdoptedTable::require_finished_time() const {
-  if (times_.finished_time().empty())
+  if (times_->finished_time().empty())
     throw StorageError(ErrorCode::invalid, name() +
                                                " has no column that says when a row was finished; map update_time or "
                                                "published_time, or remove old rows yourself");
@@ -194,10 +192,10 @@ std::vector<Finding> AdoptedTable::findings() const {
   using Level = Finding::Level;
   const std::string status = mapped(status_name()).name;
   const std::string order = model_.order.empty() ? key_.front() : model_.order;
-  // SQLite has one name space for all tables' indexes.
-  const std::string index = dialect_ == Dialect::sqlite ? identifier_of("idx_waybill_" + model_.table) : "idx_waybill";
-  const std::string create = "CREATE INDEX " + index + " ON " + quoted_name(facts_.name) + " (" + quoted_name(status) +
-                             ", " + quoted_name(order) + ")";
+  const std::string index =
+      dialect_->traits().index_names_per_table ? "idx_waybill" : identifier_of("idx_waybill_" + model_.table);
+  const std::string create = "CREATE INDEX " + index + " ON " + dialect_->quoted_table(facts_.name) + " (" +
+                             dialect_->quoted(status) + ", " + dialect_->quoted(order) + ")";
   std::vector<Finding> findings;
   if (status_index_.empty())
     findings.push_back(

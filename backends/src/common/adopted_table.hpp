@@ -32,7 +32,7 @@ class AdoptedTable {
  public:
   /// Throws StorageError `schema`, with what is wrong and what to do. Where `facts` are those of a table of copies,
   /// `original_key` names its columns that hold the key of the user's table.
-  AdoptedTable(TableModel model, TableFacts facts, ColumnTimes times, Dialect dialect,
+  AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const ColumnTimes> times, const Dialect& dialect,
                std::vector<std::string> original_key = {});
 
   [[nodiscard]] const TableModel& model() const noexcept { return model_; }
@@ -45,8 +45,8 @@ class AdoptedTable {
   [[nodiscard]] bool is_numbered_by_key() const noexcept { return is_numbered_by_key_; }
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
   [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
-  [[nodiscard]] const ColumnTimes& times() const noexcept { return times_; }
-  /// MySQL: the key is the id, and may be negative.
+  [[nodiscard]] const ColumnTimes& times() const noexcept { return *times_; }
+  /// The key is the id, and may be negative.
   [[nodiscard]] bool has_signed_ids() const;
   /// Rows of the table change when their events are claimed.
   [[nodiscard]] bool shows_claims() const;
@@ -107,13 +107,10 @@ class AdoptedTable {
 
   [[nodiscard]] const TableFacts::Column* column(std::string_view name) const { return facts_.column(name); }
   [[nodiscard]] std::string own(std::string_view name) const;  ///< `t`.`column`, or empty
-  [[nodiscard]] std::string literal(const std::string& value, bool text) const;
+  [[nodiscard]] std::string status_literal(const std::string& value) const;
   [[nodiscard]] std::string status_list(std::initializer_list<const std::vector<std::string>*> values) const;
   [[nodiscard]] std::string first_of(std::initializer_list<const std::vector<std::string>*> values) const;
-  [[nodiscard]] std::string joined(const std::string& a, const std::string& b) const;
-  [[nodiscard]] std::string text_of(const std::string& expression) const;
-  [[nodiscard]] std::string unicode(const std::string& expression) const;
-  [[nodiscard]] std::string now() const;
+  [[nodiscard]] std::string now() const { return std::string(dialect_->traits().now); }
 
   [[nodiscard]] std::string_view status_name() const { return time_is_status_ ? "published_time" : "publish_status"; }
   [[nodiscard]] std::string constant_of(std::string_view value) const;
@@ -133,16 +130,9 @@ class AdoptedTable {
 
   // Values that are not what their column is for: adopted_values.cpp.
   [[nodiscard]] const Column& mapped(std::string_view name) const;
-  [[nodiscard]] std::string in_row(const Column& theirs) const;
-  [[nodiscard]] bool may_hold_bytes(const Column& theirs) const;
-  [[nodiscard]] std::string is_utf8(const Column& theirs) const;
-  [[nodiscard]] std::string is_uuid(const Column& theirs) const;
-  [[nodiscard]] std::string is_int(const Column& theirs) const;
-  [[nodiscard]] std::string as_text(const Column& theirs) const;
-  [[nodiscard]] std::string as_json(const Column& theirs) const;
+  [[nodiscard]] std::string in_row(const Column& theirs) const { return dialect_->in_row(theirs); }
   [[nodiscard]] std::string json_of(std::string_view name) const;
   [[nodiscard]] std::string as_int(const Column& theirs, const std::string& otherwise) const;
-  [[nodiscard]] std::string bounded(const Column& theirs, const std::string& count) const;
   [[nodiscard]] std::string has_key() const;
   [[nodiscard]] std::string flaw() const;
   [[nodiscard]] std::string never_found() const;
@@ -155,14 +145,13 @@ class AdoptedTable {
   [[nodiscard]] bool retries_at_once() const;
   [[nodiscard]] std::string registered_due() const;
   [[nodiscard]] std::string registered(std::string_view name) const;
-  [[nodiscard]] std::string fitting(const TableFacts::Column& theirs, const std::string& value) const;
   [[nodiscard]] std::string assignments() const;
   [[nodiscard]] std::string status_shown() const;
 
   TableModel model_;
   TableFacts facts_;
-  ColumnTimes times_;
-  Dialect dialect_;
+  std::shared_ptr<const ColumnTimes> times_;
+  const Dialect* dialect_;
   std::vector<std::string> key_;
   std::vector<std::string> named_by_;  ///< the key that users know a row by
   bool key_is_id_{false};

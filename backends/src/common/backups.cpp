@@ -10,6 +10,8 @@
 #include <set>
 #include <system_error>
 
+#include "common/dialect.hpp"
+
 namespace waybill::backends {
 namespace {
 
@@ -70,13 +72,15 @@ void DraftFile::publish() {
 }
 
 std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen) {
+  const Driver& driver = statements.driver();
   std::int64_t count = 0;
   std::set<std::string_view> tables(kTablesOfEvents.begin(), kTablesOfEvents.end());
   const std::string own = chosen ? table_of_events(statements, *chosen) : "";
   if (!own.empty()) tables.insert(own);
   for (const std::string_view table : tables)
     if (has_table(statements, table))
-      count += first_integer(*statements.driver().prepare("SELECT COUNT(*) FROM " + quoted_name(table))).value_or(0);
+      count +=
+          first_integer(*driver.prepare("SELECT COUNT(*) FROM " + driver.dialect->quoted_table(table))).value_or(0);
   return static_cast<std::uint64_t>(count);
 }
 

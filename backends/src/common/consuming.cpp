@@ -1,5 +1,7 @@
 #include "common/consuming.hpp"
 
+#include "common/dialect.hpp"
+
 namespace waybill::backends {
 namespace {
 
@@ -25,7 +27,7 @@ std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEven
       if (ids.empty()) continue;
       Statement& claim = store.rows().get_list(store.rows().text("claim_rows"), 1);
       claim.add(owner, now + ClaimRequest{}.lease, now);
-      if (store.rows().driver().dialect == Dialect::mysql) claim.add(now);  // MySQL's parameters are not numbered.
+      if (!store.rows().driver().dialect->traits().numbered_parameters) claim.add(now);
       claim.add_list(ids).run();
       store.table().show(ids);
       rejections.push_back({Token{ids.front(), 1, owner}, Command::reject, std::nullopt, reasons[at]});

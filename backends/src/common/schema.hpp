@@ -39,7 +39,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
                             const std::function<void(const std::function<void()>&)>& at_once);
 /// Returns the script for `init --print-sql`. The INSERT of each table's note ends with `if_there`. `connect` is only
 /// called if a user's table has to be inspected.
-[[nodiscard]] std::string delivery_tables_sql(const Driver& dialect, std::string_view if_there,
+[[nodiscard]] std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
                                               const std::optional<TableModel>& chosen,
                                               const std::function<Statements&()>& connect);
 

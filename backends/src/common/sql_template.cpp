@@ -70,7 +70,10 @@ std::string replaced_everywhere(std::string text, std::string_view from, std::st
   return text;
 }
 
-std::string quoted_name(std::string_view name) { return "`" + replaced_everywhere(std::string(name), "`", "``") + "`"; }
+std::string enclosed(std::string_view text, char quote) {
+  const std::string one(1, quote);
+  return one + replaced_everywhere(std::string(text), one, one + one) + one;
+}
 
 std::string TableTexts::name_of(std::string_view in_texts) const {
   for (const auto& [from, to] : names)

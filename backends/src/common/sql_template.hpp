@@ -24,8 +24,8 @@ using Substitution = std::pair<std::string_view, std::string_view>;
 [[nodiscard]] std::string render_sql(std::string_view text, std::span<const Substitution> extra);
 [[nodiscard]] std::string render_sql(std::string_view text, std::initializer_list<Substitution> extra = {});
 
-/// The name of a table or a column as both dialects take it in a statement.
-[[nodiscard]] std::string quoted_name(std::string_view name);
+/// Returns the text between two of these quotes, and doubles those that are in it.
+[[nodiscard]] std::string enclosed(std::string_view text, char quote);
 /// `text` with `to` in place of each `from`. What was put in is not searched again.
 [[nodiscard]] std::string replaced_everywhere(std::string text, std::string_view from, std::string_view to);
 

@@ -12,14 +12,13 @@
 
 namespace waybill::backends {
 
-enum class Dialect { sqlite, mysql };
-
+class Dialect;
 class Statements;
 class TimeZone;
 
 /// A connection, waybill's own or the caller's, and the SQL of its dialect.
 struct Driver {
-  Dialect dialect;
+  const Dialect* dialect;  ///< It lives as long as the program.
   std::function<std::unique_ptr<Statement>(const std::string& sql)> prepare;
   /// Runs SQL without parameters and without preparing it. `doing` goes into the error message.
   std::function<void(const std::string& sql, const std::string& doing)> execute;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "common/dialect.hpp"
 #include "common/schema.hpp"
 
 namespace waybill::backends {
@@ -16,7 +17,7 @@ void read_columns(Statements& statements, TableFacts& facts) {
     const std::string collation = row->is_null(2) ? "" : " COLLATE " + std::string(row->text(2));
     facts.columns.push_back({std::string(row->text(0)), std::string(row->text(1)), collation,
                              static_cast<std::size_t>(row->integer(3)), row->integer(4) != 0, row->integer(6) != 0,
-                             row->integer(7) != 0});
+                             row->integer(7) != 0, std::string(row->text(row->columns() > 8 ? 8 : 1))});
     if (row->integer(5) != 0) key.emplace(row->integer(5), row->text(0));
   }
   for (auto& [place, name] : key) facts.primary_key.push_back(std::move(name));
@@ -32,11 +33,11 @@ const TableFacts::Column* TableFacts::column(std::string_view wanted) const {
 }
 
 TableFacts read_facts(Statements& statements, const std::string& table) {
-  const bool is_server = statements.driver().dialect != Dialect::sqlite;
+  const Dialect::Traits& traits = statements.driver().dialect->traits();
   TableFacts facts;
   facts.name = table;
   read_columns(statements, facts);
-  if (facts.columns.empty() && is_server) {
+  if (facts.columns.empty() && traits.exact_table_names) {
     facts.name = first_text(statements.named("adopted_table_name").add(table)).value_or(table);
     facts.name == table ? (void)has_table(statements, table) : read_columns(statements, facts);
   }
@@ -44,7 +45,8 @@ TableFacts read_facts(Statements& statements, const std::string& table) {
     if (facts.indexes.empty() || facts.indexes.back().name != row->text(0))
       facts.indexes.push_back({std::string(row->text(0)), {}, row->integer(1) != 0});
     facts.indexes.back().columns.emplace_back(row->text(2));
-    if (is_server && row->text(0) == "PRIMARY") facts.primary_key.emplace_back(row->text(2));
+    if (!traits.primary_index.empty() && row->text(0) == traits.primary_index)
+      facts.primary_key.emplace_back(row->text(2));
   }
   return facts;
 }

@@ -17,8 +17,9 @@ struct TableFacts {
     std::string collation;     ///< Either " COLLATE …" or empty.
     std::size_t max_chars{0};  ///< 0 means no limit.
     bool nullable{true};
-    bool auto_increment{false};  ///< It is only set for MySQL.
+    bool auto_increment{false};  ///< Only servers report it.
     bool auto_updated{false};    ///< MySQL sets the column at each UPDATE.
+    std::string definition{};    ///< The type as CREATE TABLE takes it, where that differs from `type`, or else `type`.
   };
   struct Index {
     std::string name;

@@ -138,26 +138,6 @@ std::optional<ZoneHistory> read_zone_file(std::string_view bytes) {
   return history;
 }
 
-/// Returns SQL that adds the zone's offset to `time`. With a `sign` of -1 it converts from local time, like to_utc().
-std::string moved_sql(const TimeZone& zone, const std::string& time, int sign, Timestamp from, Timestamp until) {
-  if (zone.is_utc()) return time;
-  if (time == "?")
-    return "(SELECT " + moved_sql(zone, "given", sign, from, until) +
-           " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
-  constexpr std::int64_t kSecondsTo1970 = 62167219200;  // TO_SECONDS() counts from the year 0.
-  std::string bounds;
-  std::string offsets;
-  const auto add = [&](Timestamp at, Duration offset) {
-    bounds += "," + std::to_string(at.time_since_epoch() / std::chrono::seconds{1} + kSecondsTo1970);
-    offsets += "," + std::to_string(sign * offset / std::chrono::seconds{1});
-  };
-  add(TimeZone::kFirstMoved, zone.offset_at(from));
-  for (const TimeZone::Change& change : zone.changes())
-    if (change.at > from && change.at < until) add(sign < 0 ? change.at + change.after : change.at, change.after);
-  add(TimeZone::kEndOfMoved, Duration{0});
-  return "(" + time + " + INTERVAL ELT(INTERVAL(TO_SECONDS(" + time + ")" + bounds + ") + 1,0" + offsets + ") SECOND)";
-}
-
 }  // namespace
 
 std::shared_ptr<const TimeZone> TimeZone::find(std::string_view text) {
@@ -208,14 +188,6 @@ Timestamp TimeZone::from_steady(Timestamp local) const {
 
 std::string format_offset(Duration offset) {
   return (offset < Duration{0} ? "-" : "+") + format_time(Timestamp{std::chrono::abs(offset)}).substr(11, 5);
-}
-
-std::string to_utc_sql(const TimeZone& zone, const std::string& time) {
-  return moved_sql(zone, time, -1, TimeZone::kFirstMoved, TimeZone::kEndOfMoved);
-}
-
-std::string to_local_sql(const TimeZone& zone, const std::string& time, Timestamp from, Timestamp until) {
-  return moved_sql(zone, time, 1, from, until);
 }
 
 }  // namespace waybill::backends

@@ -54,12 +54,4 @@ class TimeZone {
 /// Formats an offset like `+08:00`.
 [[nodiscard]] std::string format_offset(Duration offset);
 
-// These return the conversions as MySQL expressions, because CONVERT_TZ() knows no names until the server's zone tables
-// are loaded. If `time` is `?`, it occurs once in the result.
-
-[[nodiscard]] std::string to_utc_sql(const TimeZone& zone, const std::string& time);
-/// To keep the text short, it covers only the changes between `from` and `until`.
-[[nodiscard]] std::string to_local_sql(const TimeZone& zone, const std::string& time,
-                                       Timestamp from = TimeZone::kFirstMoved, Timestamp until = TimeZone::kEndOfMoved);
-
 }  // namespace waybill::backends

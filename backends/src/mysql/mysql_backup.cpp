@@ -11,8 +11,6 @@
 namespace waybill::mysql {
 namespace {
 
-using backends::quoted_name;
-
 constexpr std::string_view kDumpTitle = "-- waybill backup of ";
 constexpr std::string_view kDumpEnd = "-- end, checksum ";
 constexpr std::string_view kDumpDelete = "DELETE FROM ";
@@ -178,8 +176,8 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   for (const std::string& table : tables) mysql::dump_table(connection, table, write);
   write("COMMIT;");
   for (const std::string& table : tables)
-    if (const std::uint64_t next = mysql::next_id_of(connection, backends::quoted_name(table)); next > 1)
-      write(std::string(mysql::kDumpAlter) + backends::quoted_name(table) + std::string(mysql::kDumpNextId) +
+    if (const std::uint64_t next = mysql::next_id_of(connection, mysql::quoted_name(table)); next > 1)
+      write(std::string(mysql::kDumpAlter) + mysql::quoted_name(table) + std::string(mysql::kDumpNextId) +
             std::to_string(next) + ";");
   write(sum.last_line());
   draft.publish();

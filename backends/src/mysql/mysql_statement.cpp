@@ -305,7 +305,7 @@ backends::Driver driver_of(MYSQL* mysql) {
     if (mysql_real_query(mysql, text.data(), static_cast<unsigned long>(text.size())) != 0)
       throw_last_error(mysql, doing);
   };
-  return {.dialect = backends::Dialect::mysql,
+  return {.dialect = &dialect(),
           .prepare = [mysql](const std::string& text) { return std::make_unique<Prepared>(mysql, text); },
           .execute = execute,
           .text = [](std::string_view name) { return backends::text_among(sql::mysql::kQueries, name); },

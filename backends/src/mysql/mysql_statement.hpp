@@ -3,6 +3,7 @@
 
 #include "common/statements.hpp"
 #include "mysql/mysql_api.hpp"
+#include "mysql/mysql_dialect.hpp"
 
 namespace waybill::mysql {
 

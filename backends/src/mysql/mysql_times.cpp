@@ -34,7 +34,7 @@ std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Dur
   if (time.column == "create_time") return created;
   if (time.column == "update_time")
     return has_fraction("update_time") + " AND update_time <= " + now + " + INTERVAL 1 MINUTE";
-  if (time.column != "next_retry_time") return has_fraction(backends::quoted_name(time.column));
+  if (time.column != "next_retry_time") return has_fraction(quoted_name(time.column));
   // A schedule beside a create_time of ours is ours as well, unless it only makes sense as a local time: it is before
   // the event's creation, or within an hour of it in the new zone.
   const std::int64_t seconds = shift / std::chrono::seconds{1};
@@ -48,7 +48,7 @@ std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Dur
 /// Returns an assignment that converts waybill's own times. The others were written in the new zone all along.
 std::string time_moved(const OwnTime& time, const backends::TimeZone& from, const backends::TimeZone& to,
                        Timestamp now) {
-  const std::string column = backends::quoted_name(time.column);
+  const std::string column = quoted_name(time.column);
   const std::string ours = is_our_time(time, from, to.offset_at(now) - from.offset_at(now));
   return column + " = COALESCE(IF(" + ours + ", " + to_local_sql(to, to_utc_sql(from, column)) + ", NULL), " + column +
          ")";
@@ -177,9 +177,9 @@ class ServerTimes final : public backends::StoreTimes {
         if (is_fixed && was_fixed && offset_of_default(base(), time) == zone->offset_at(now)) continue;
         // Writers queue up behind an ALTER that waits for somebody's transaction.
         store_.connection().execute("SET lock_wait_timeout = 2");
-        store_.connection().execute(backends::render_sql(
-            sql::mysql::set_time_default,
-            {{"table", time.table}, {"column", backends::quoted_name(time.column)}, {"default", text}}));
+        store_.connection().execute(
+            backends::render_sql(sql::mysql::set_time_default,
+                                 {{"table", time.table}, {"column", quoted_name(time.column)}, {"default", text}}));
         store_.connection().execute("SET lock_wait_timeout = DEFAULT");
       }
     };

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "sqlite/sqlite_dialect.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -120,7 +121,7 @@ backends::Driver driver_of(sqlite3* db, const IClock* clock) {
   const auto execute = [db](const std::string& script, const std::string& doing) {
     if (sqlite3_exec(db, script.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK) throw_last_error(db, doing);
   };
-  return {.dialect = backends::Dialect::sqlite,
+  return {.dialect = &dialect(),
           .prepare = [db, clock](const std::string& text) { return std::make_unique<Prepared>(db, text, clock); },
           .execute = execute,
           .text = [](std::string_view name) { return backends::text_among(sql::sqlite::kQueries, name); },

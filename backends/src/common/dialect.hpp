@@ -1,0 +1,145 @@
+#pragma once
+// What differs between databases in the SQL that common/ builds at run time, which is mostly about a user's table.
+
+#include <chrono>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/table_facts.hpp"
+#include "waybill/table_model.hpp"
+
+namespace waybill::backends {
+
+class ColumnTimes;
+
+/// Immutable, with one instance for each database. Nothing has a default, so a new dialect must decide every point.
+///
+/// Arguments and results are SQL unless noted otherwise. A Column belongs to the user's table, whose alias is `t`. No
+/// expression may fail, whatever a row contains, because that would fail the statement for all rows.
+class Dialect {
+ public:
+  using Column = TableFacts::Column;
+
+  struct Traits {
+    std::string_view now;             ///< The store's time, in a statement that begins with Statement::add_now().
+    std::string_view null_time;       ///< NULL in place of a time.
+    std::string_view integer_type;    ///< The type to which a 64-bit integer is cast.
+    std::string_view flawed_status;   ///< A status that an index finds, and that no committed delivery row has.
+    std::string_view primary_index;   ///< The index that is the primary key; empty if `table_columns` gives that key.
+    std::string_view trigger_advice;  ///< What to do when the trigger that copies rows is missing.
+    std::chrono::seconds trigger_check_interval;  ///< How long a relay trusts that this trigger is still there.
+    bool triggers_need_privilege;                 ///< `init` goes on without the trigger if it can't create it.
+    bool numbered_parameters;    ///< A statement can use a parameter several times, and the first is `?1`.
+    bool qualified_assignments;  ///< An UPDATE of joined tables names the table of each column that it sets.
+    bool enforces_types;         ///< A column only holds values of its declared type.
+    bool exact_table_names;      ///< A table's name may not be found in another letter case.
+    bool index_names_per_table;  ///< Two tables may have indexes of the same name.
+    bool unsigned_ids;           ///< The ids of waybill's tables are unsigned.
+    bool reuses_highest_key;     ///< A new row may get the key of the newest row after that was deleted.
+  };
+
+  Dialect(const Dialect&) = delete;
+  Dialect& operator=(const Dialect&) = delete;
+
+  [[nodiscard]] virtual const Traits& traits() const noexcept = 0;
+
+  // Names and constants. The arguments are plain text.
+
+  [[nodiscard]] virtual std::string quoted(std::string_view name) const = 0;
+  /// Quotes the name of a user's table, which may include a schema where the database has them.
+  [[nodiscard]] virtual std::string quoted_table(std::string_view name) const = 0;
+  [[nodiscard]] std::string in_row(const Column& column) const { return "t." + quoted(column.name); }
+  /// Throws StorageError `schema` if the database can't have the model's delivery table under its name.
+  virtual void check_delivery_table(const TableModel& model) const = 0;
+  /// Returns a value of the column's type. `value` has no quotes in it, and is a number unless `is_text`.
+  [[nodiscard]] virtual std::string literal(const Column& column, const std::string& value, bool is_text) const = 0;
+  /// Returns a filter in which `t.NAME` finds the column in any letter case, as the names of a model do.
+  [[nodiscard]] virtual std::string filter_on(const TableFacts& facts, const std::string& filter) const = 0;
+  /// Returns the UTF-8 text that has these hexadecimal digits.
+  [[nodiscard]] virtual std::string text_from_hex(const std::string& digits) const = 0;
+
+  // Texts.
+
+  [[nodiscard]] virtual std::string joined(const std::string& a, const std::string& b) const = 0;
+  /// Converts a value of any type to text.
+  [[nodiscard]] virtual std::string text_of(const std::string& value) const = 0;
+  /// Makes a text fit to be joined and compared with waybill's own, whatever its character set and collation are.
+  [[nodiscard]] virtual std::string unicode(const std::string& text) const = 0;
+  /// Cuts a text to what the delivery table keeps of it.
+  [[nodiscard]] virtual std::string clipped(const std::string& text) const = 0;
+  /// Returns the text `front`, followed by a hash of each column. The result is stored, so it must never change.
+  [[nodiscard]] virtual std::string fingerprint(const std::string& front,
+                                                const std::vector<const Column*>& columns) const = 0;
+
+  // Reading a column.
+
+  [[nodiscard]] virtual bool may_hold_bytes(const Column& column) const = 0;
+  /// Returns whether its text may be too long for the delivery table, although `max_chars` does not say so.
+  [[nodiscard]] virtual bool may_be_long(const Column& column) const = 0;
+  /// Returns whether as_text() of the column can stand in an UPDATE.
+  [[nodiscard]] virtual bool is_text_in_updates(const Column& column) const = 0;
+  /// Returns the condition that a column that may hold bytes is UTF-8 or NULL.
+  [[nodiscard]] virtual std::string is_utf8(const Column& column) const = 0;
+  /// Returns the condition that the value is a 32-bit integer, or nothing if the column's type guarantees it.
+  [[nodiscard]] virtual std::string is_int(const Column& column) const = 0;
+  /// Converts a value for which is_int() holds.
+  [[nodiscard]] virtual std::string as_int(const Column& column) const = 0;
+  /// Bytes are read as text_of_bytes() does, and those that are neither text nor a UUID are shown as `0x…`.
+  [[nodiscard]] virtual std::string as_text(const Column& column) const = 0;
+  /// JSON stays as it is, and other text becomes a JSON string. Other bytes become `0x…`, which is never valid JSON.
+  [[nodiscard]] virtual std::string as_json(const Column& column) const = 0;
+  /// Returns the JSON text at a path like `$.a.b`, which is NULL if the value is no JSON or has nothing there.
+  [[nodiscard]] virtual std::string json_part(const Column& column, const std::string& path) const = 0;
+  /// Returns a part of a key in a form that finds the row again when it is bound as a parameter.
+  [[nodiscard]] virtual std::string as_parameter(const Column& column) const = 0;
+  /// Returns the condition that a part of a key identifies a row, or nothing if the database guarantees it.
+  [[nodiscard]] virtual std::string is_key(const Column& column, bool is_id) const = 0;
+  /// Throws as the constructor of ColumnTimes.
+  [[nodiscard]] virtual std::unique_ptr<const ColumnTimes> times_of(Statements& statements, const TableModel& model,
+                                                                    const TableFacts& facts) const = 0;
+  /// Moves a due time into the range in which claims look.
+  [[nodiscard]] virtual std::string claimable_time(const std::string& due) const = 0;
+
+  // Writing a column.
+
+  /// Reduces a text of waybill's to the length and the characters that the column can hold.
+  [[nodiscard]] virtual std::string fitting(const Column& column, const std::string& value) const = 0;
+  /// Caps a count at the largest value that the column can hold.
+  [[nodiscard]] virtual std::string bounded(const Column& column, const std::string& count) const = 0;
+  /// Returns the placeholder for a text or a number that is inserted into the column.
+  [[nodiscard]] virtual std::string placeholder(const Column& column) const = 0;
+  /// Returns the end of an INSERT that skips a row whose unique column is taken, or nothing if that is an error.
+  [[nodiscard]] virtual std::string unless_taken(const Column& column) const = 0;
+
+  // Finding rows.
+
+  /// Returns what follows a table's alias to make the database use the index. The name is plain text, and may be empty.
+  [[nodiscard]] virtual std::string by_index(const std::string& name) const = 0;
+  /// Keeps the database from using an index for a condition on the status, in a statement that walks the key.
+  [[nodiscard]] virtual std::string unindexed(const std::string& condition) const = 0;
+  /// Does the same for any condition on a row that is looked up by its key.
+  [[nodiscard]] virtual std::string beside_key(const std::string& condition) const = 0;
+  /// Returns whether a filter on the event's `field` can compare the column as it is, so that its index serves.
+  [[nodiscard]] virtual bool is_searchable(std::string_view field, const Column& column) const = 0;
+  /// Returns what follows a value to compare it with the only parameter, which is any text or a result of
+  /// bytes_parameter(). `column` is nullptr if the value is a computed text.
+  [[nodiscard]] virtual std::string equals_parameter(const Column* column) const = 0;
+  /// Returns the text that is bound to find these bytes in a column that may hold bytes.
+  [[nodiscard]] virtual std::string bytes_parameter(std::string_view bytes) const = 0;
+
+  // Tables of copies.
+
+  /// Returns the type of a column's copy. If the database refused a copy, the application's INSERT would fail, so the
+  /// type should also hold the values of an original that is widened later.
+  [[nodiscard]] virtual std::string type_of_copy(const Column& column, bool is_indexed) const = 0;
+  /// Returns the statement that undoes `create_copy_trigger`. The name is plain text.
+  [[nodiscard]] virtual std::string drop_trigger(const std::string& name) const = 0;
+
+ protected:
+  constexpr Dialect() = default;
+  ~Dialect() = default;
+};
+
+}  // namespace waybill::backends

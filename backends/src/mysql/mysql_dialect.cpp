@@ -1,0 +1,262 @@
+#include "mysql/mysql_dialect.hpp"
+
+#include "common/adopted_columns.hpp"
+#include "common/column_times.hpp"
+
+namespace waybill::mysql {
+namespace {
+
+using backends::contains;
+using backends::TimeZone;
+
+/// Returns the value bits of an integer type, not counting the sign, or 0 for any other type.
+int value_bits(const std::string& type) {
+  constexpr std::array<std::pair<std::string_view, int>, 5> kBits{
+      {{"tinyint", 7}, {"smallint", 15}, {"mediumint", 23}, {"int", 31}, {"bigint", 63}}};
+  for (const auto& [name, bits] : kBits)
+    if (type.starts_with(name)) return bits + (contains(type, "unsigned") ? 1 : 0);
+  return 0;
+}
+
+/// Returns SQL that adds the zone's offset to `time`. With a `sign` of -1 it converts from local time, like to_utc().
+std::string moved_sql(const TimeZone& zone, const std::string& time, int sign, Timestamp from, Timestamp until) {
+  if (zone.is_utc()) return time;
+  if (time == "?")
+    return "(SELECT " + moved_sql(zone, "given", sign, from, until) +
+           " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
+  constexpr std::int64_t kSecondsTo1970 = 62167219200;  // TO_SECONDS() counts from the year 0.
+  std::string bounds;
+  std::string offsets;
+  const auto add = [&](Timestamp at, Duration offset) {
+    bounds += "," + std::to_string(at.time_since_epoch() / std::chrono::seconds{1} + kSecondsTo1970);
+    offsets += "," + std::to_string(sign * offset / std::chrono::seconds{1});
+  };
+  add(TimeZone::kFirstMoved, zone.offset_at(from));
+  for (const TimeZone::Change& change : zone.changes())
+    if (change.at > from && change.at < until) add(sign < 0 ? change.at + change.after : change.at, change.after);
+  add(TimeZone::kEndOfMoved, Duration{0});
+  return "(" + time + " + INTERVAL ELT(INTERVAL(TO_SECONDS(" + time + ")" + bounds + ") + 1,0" + offsets + ") SECOND)";
+}
+
+class MysqlColumnTimes final : public backends::ServerColumnTimes {
+ public:
+  MysqlColumnTimes(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
+      : ServerColumnTimes(statements, model, facts, {.zoneless = "DATETIME", .absolute = "TIMESTAMP"}) {}
+
+  std::string read(std::string_view name) const override {
+    const Column& theirs = column(name);
+    const std::string value = dialect_.in_row(theirs);
+    if (holds_counts(theirs)) {
+      const std::string count = "GREATEST(" + value + ", 0)";
+      return "(TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL " +
+             by_unit(value, {count + " * 1000000", count + " * 1000", count, count + " DIV 1000"}) + " MICROSECOND)";
+    }
+    const std::string precise = "CAST(CASE WHEN TO_DAYS(" + value + ") > 0 THEN " + value + " END AS DATETIME(6))";
+    if (!is_zoneless(theirs)) return precise;  // A TIMESTAMP is a point in time.
+    return zone_ ? to_utc_sql(*zone_, precise) : "CONVERT_TZ(" + precise + ", " + zone_literal() + ", '+00:00')";
+  }
+
+  std::string written(std::string_view name, const std::string& value) const override {
+    if (holds_counts(column(name))) return written_as_count(name, value);
+    if (!is_zoneless(column(name))) return value;
+    return zone_ ? to_local_sql(*zone_, value) : "CONVERT_TZ(" + value + ", '+00:00', " + zone_literal() + ")";
+  }
+
+  // Another program's UPDATE may have set update_time in a time zone that is behind.
+  std::string finished_time() const override {
+    if (!has("update_time") || !has("published_time")) return ServerColumnTimes::finished_time();
+    return "IF(TIMESTAMPDIFF(SECOND, " + read("update_time") + ", " + read("published_time") +
+           ") BETWEEN 1 AND 50400, " + read("published_time") + ", " + read("update_time") + ")";
+  }
+
+ private:
+  std::string written_as_count(std::string_view name, const std::string& value) const {
+    const bool in_row = value != "?";
+    const std::string micros = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " + (in_row ? value : "given") + ")";
+    const std::string seconds = "GREATEST(" + micros + " DIV 1000000, 0)";
+    std::string count =
+        "LEAST(" + seconds + (contains(column(name).type, "unsigned") ? ", 4294967295)" : ", 2147483647)");
+    if (column(name).type.starts_with("bigint")) {
+      const std::string nanos = "LEAST(" + micros + ", 9223372036854775) * 1000";
+      // Before 1973, only seconds can be recognised by their magnitude.
+      count = "IF(" + micros + " < 100000000000000, " + seconds + ", " +
+              by_unit(sample_of(name, in_row), {seconds, micros + " DIV 1000", micros, nanos}) + ")";
+    }
+    return in_row ? count : "(SELECT " + count + " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
+  }
+
+  std::string zone_literal() const { return server_zone_.empty() ? "@@global.time_zone" : "'" + server_zone_ + "'"; }
+};
+
+class MysqlDialect final : public backends::Dialect {
+ public:
+  const Traits& traits() const noexcept override {
+    static constexpr Traits kTraits{
+        .now = "UTC_TIMESTAMP(6)",
+        .null_time = "CAST(NULL AS DATETIME(6))",
+        .integer_type = "SIGNED",
+        .flawed_status = "5",
+        .primary_index = "PRIMARY",
+        .trigger_advice =
+            "run `waybill init` with the TRIGGER privilege, and with a binary log also with SUPER or "
+            "log_bin_trust_function_creators. MySQL shows a trigger only to users with that privilege",
+        .trigger_check_interval = std::chrono::seconds{2},  // Listing triggers is slow.
+        .triggers_need_privilege = true,
+        .numbered_parameters = false,
+        .qualified_assignments = true,
+        .enforces_types = true,
+        .exact_table_names = true,
+        .index_names_per_table = true,
+        .unsigned_ids = true,
+        .reuses_highest_key = false};
+    return kTraits;
+  }
+
+  std::string quoted(std::string_view name) const override { return backends::enclosed(name, '`'); }
+  std::string quoted_table(std::string_view name) const override { return quoted(name); }
+  void check_delivery_table(const TableModel& /*model*/) const override {}
+  std::string literal(const Column& /*column*/, const std::string& value, bool is_text) const override {
+    return is_text ? "'" + value + "'" : value;
+  }
+  std::string filter_on(const backends::TableFacts& /*facts*/, const std::string& filter) const override {
+    return filter;
+  }
+  std::string text_from_hex(const std::string& digits) const override {
+    return "CONVERT(X'" + digits + "' USING utf8mb4)";
+  }
+
+  std::string joined(const std::string& a, const std::string& b) const override {
+    return "CONCAT(" + a + ", " + b + ")";
+  }
+  std::string text_of(const std::string& value) const override {
+    return "CAST(" + value + " AS CHAR) COLLATE utf8mb4_bin";
+  }
+  std::string unicode(const std::string& text) const override {
+    return "CONVERT(" + text + " USING utf8mb4) COLLATE utf8mb4_bin";
+  }
+  std::string clipped(const std::string& text) const override {
+    return "LEFT(" + text + ", " + std::to_string(backends::kKeptChars) + ")";
+  }
+  std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
+    std::string text = front;
+    for (const Column* column : columns) text += ", CRC32(" + in_row(*column) + ")";
+    return unicode("CONCAT_WS(' ', " + text + ")");
+  }
+
+  bool may_hold_bytes(const Column& column) const override {
+    return column.collation.empty() && (contains(column.type, "binary") || contains(column.type, "blob"));
+  }
+  bool may_be_long(const Column& column) const override { return column.type == "json"; }
+  // Converting invalid bytes gives a warning, which is an error in an UPDATE.
+  bool is_text_in_updates(const Column& column) const override { return !may_hold_bytes(column); }
+  // Invalid bytes become NULL in MySQL, and `?` in MariaDB.
+  std::string is_utf8(const Column& column) const override {
+    const std::string value = in_row(column);
+    return "(CAST(" + unicode(value) + " AS BINARY) <=> " + value + ")";
+  }
+  std::string is_int(const Column& column) const override {
+    const std::string value = in_row(column);
+    const std::string in_range = " + 0 BETWEEN -2147483648 AND 2147483647)";
+    const int bits = value_bits(column.type);
+    if (bits > 31 || column.type.starts_with("bit")) return "(" + value + in_range;
+    if (bits != 0) return {};
+    return "(" + unicode(value) + " REGEXP '^ *[-+]?[0-9]+([.]0*)? *$' AND " + unicode(value) + in_range;
+  }
+  // An ENUM is converted to text first, since its number would be its position.
+  std::string as_int(const Column& column) const override {
+    return "CAST(" + (column.collation.empty() ? in_row(column) : unicode(in_row(column))) + " AS SIGNED)";
+  }
+  std::string as_text(const Column& column) const override {
+    const std::string value = in_row(column);
+    if (!may_hold_bytes(column)) return unicode(value);
+    const std::string hex = "LOWER(HEX(" + value + "))";
+    const std::string is_uuid =
+        "(LENGTH(" + value + ") = 16 AND (NOT " + is_utf8(column) + " OR HEX(" + value + ") REGEXP '^(..)*[01]'))";
+    const std::string uuid =
+        "INSERT(INSERT(INSERT(INSERT(" + hex + ", 21, 0, '-'), 17, 0, '-'), 13, 0, '-'), 9, 0, '-')";
+    return "CASE WHEN " + is_uuid + " THEN " + unicode(uuid) + " WHEN " + is_utf8(column) + " THEN " + unicode(value) +
+           " ELSE " + unicode(joined("'0x'", hex)) + " END";
+  }
+  std::string as_json(const Column& column) const override {
+    std::string value = in_row(column);
+    if (column.type == "json") return value;
+    const std::string text = unicode(value);
+    const std::string bytes = may_hold_bytes(column) ? " WHEN NOT " + is_utf8(column) + " THEN " +
+                                                           unicode(joined("'0x'", "HEX(" + value + ")"))
+                                                     : "";
+    return "CASE" + bytes + " WHEN " + value + " IS NULL OR JSON_VALID(" + text + ") THEN " + text +
+           " ELSE JSON_QUOTE(" + text + ") END";
+  }
+  std::string json_part(const Column& column, const std::string& path) const override {
+    const std::string text = unicode(in_row(column));
+    return "CASE WHEN JSON_VALID(" + text + ") THEN " + unicode("JSON_EXTRACT(" + text + ", '" + path + "')") + " END";
+  }
+  std::string as_parameter(const Column& column) const override {
+    return may_hold_bytes(column) ? in_row(column) : "CAST(" + in_row(column) + " AS CHAR)";
+  }
+  std::string is_key(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
+  std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
+                                                        const backends::TableFacts& facts) const override {
+    return std::make_unique<MysqlColumnTimes>(statements, model, facts);
+  }
+  std::string claimable_time(const std::string& due) const override { return due; }
+
+  // A character that the column can't hold would be an error, and the relay would never get past that event. MariaDB
+  // takes even CONVERT for an error there.
+  std::string fitting(const Column& column, const std::string& value) const override {
+    const auto is_in = [&](const std::string& charset) { return column.collation.starts_with(" COLLATE " + charset); };
+    const std::string foreign = is_in("utf8mb4")  ? ""
+                                : is_in("utf8")   ? "[\U00010000-\U0010FFFF]"
+                                : is_in("latin1") ? "[^ -~\u00A0-\u00FF]"
+                                                  : "[^ -~]";
+    const bool whole = foreign.empty() || column.collation.empty();
+    const std::string text =
+        whole ? value : "REGEXP_REPLACE(" + value + " COLLATE utf8mb4_bin, '" + foreign + "', '?')";
+    const std::string most = std::to_string(column.max_chars);
+    if (column.type != "tinytext" && !may_hold_bytes(column)) return "LEFT(" + text + ", " + most + ")";
+    // These count bytes, of which a character has up to four.
+    return "LEFT(" + text + ", IF(LENGTH(LEFT(" + text + ", " + most + ")) > " + most + ", " + most + " DIV 4, " +
+           most + "))";
+  }
+  std::string bounded(const Column& column, const std::string& count) const override {
+    const int bits = value_bits(column.type);
+    return bits == 0 || bits >= 31 ? count : "LEAST(" + count + ", " + std::to_string((1 << bits) - 1) + ")";
+  }
+  std::string placeholder(const Column& /*column*/) const override { return "?"; }
+  std::string unless_taken(const Column& /*column*/) const override { return {}; }
+
+  std::string by_index(const std::string& name) const override {
+    return name.empty() ? "" : " FORCE INDEX (" + quoted(name) + ")";
+  }
+  std::string unindexed(const std::string& condition) const override { return condition; }
+  std::string beside_key(const std::string& condition) const override { return condition; }
+  bool is_searchable(std::string_view field, const Column& column) const override {
+    return field == "event_no" && !may_hold_bytes(column);
+  }
+  std::string equals_parameter(const Column* /*column*/) const override { return " = ?"; }
+  std::string bytes_parameter(std::string_view bytes) const override { return std::string(bytes); }
+
+  std::string type_of_copy(const Column& column, bool is_indexed) const override {
+    if (is_indexed || (column.collation.empty() && column.max_chars == 0))
+      return column.type + column.collation + " NULL";
+    return column.collation.empty() ? "LONGBLOB NULL" : "LONGTEXT NULL";
+  }
+  std::string drop_trigger(const std::string& name) const override { return "DROP TRIGGER " + quoted(name); }
+};
+
+}  // namespace
+
+const backends::Dialect& dialect() {
+  static constexpr MysqlDialect kDialect{};
+  return kDialect;
+}
+
+std::string to_utc_sql(const TimeZone& zone, const std::string& time) {
+  return moved_sql(zone, time, -1, TimeZone::kFirstMoved, TimeZone::kEndOfMoved);
+}
+
+std::string to_local_sql(const TimeZone& zone, const std::string& time, Timestamp from, Timestamp until) {
+  return moved_sql(zone, time, 1, from, until);
+}
+
+}  // namespace waybill::mysql

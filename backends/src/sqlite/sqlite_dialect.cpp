@@ -1,0 +1,170 @@
+// The waybill_…() functions of this SQL are in sqlite_table.cpp and sqlite_time_forms.cpp.
+
+#include "sqlite/sqlite_dialect.hpp"
+
+#include "common/adopted_columns.hpp"
+#include "common/column_times.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+using backends::contains;
+
+/// A column of any type may hold a time in any format.
+class SqliteColumnTimes final : public backends::ColumnTimes {
+ public:
+  SqliteColumnTimes(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
+      : ColumnTimes(statements, model, facts) {
+    if (!zone_ && needs_zone())
+      (void)backends::TimeZone::named(model.time_zone);  // This throws for a name, with advice.
+  }
+
+  std::string read(std::string_view name) const override {
+    return "waybill_time(" + dialect_.in_row(column(name)) + ", " + zone_literal() + ")";
+  }
+
+  // The format is detected when the statement runs, since a relay may have started on an empty table. Only a few rows
+  // are sampled, so that a column that is NULL everywhere costs no scan.
+  std::string written(std::string_view name, const std::string& value) const override {
+    const bool in_row = !value.starts_with('?');
+    std::string samples;
+    for (const Column* one : alike(name)) {
+      if (in_row) samples += ", " + dialect_.in_row(*one);
+      samples += ", (SELECT sample FROM (SELECT " + dialect_.quoted(one->name) + " AS sample FROM " + source_ +
+                 " LIMIT 32) WHERE sample NOT IN (0, '', '0'))";
+    }
+    const std::string fresh = "waybill_time_like(" + value + ", " + zone_literal() +
+                              (holds_counts(column(name)) ? ", 1" : ", 0") + (is_ours_ ? "" : samples) + ")";
+    if (!in_row || name != "next_retry_time" || is_ours_) return fresh;
+    // The producer's due time keeps its spelling. Claims treat a time before 1970 as 1.
+    return "CASE WHEN " + is_unreadable(name) + " OR max(" + read(name) + ", 1) = " + value + " THEN " +
+           dialect_.in_row(column(name)) + " ELSE " + fresh + " END";
+  }
+
+  // Some programs write an empty text or MySQL's zero date in place of NULL.
+  std::string is_unreadable(std::string_view name) const override {
+    const std::string value = dialect_.in_row(column(name));
+    return "(" + value + " <> '' AND " + value + " NOT GLOB '0000-00-00*' AND " + read(name) + " IS NULL)";
+  }
+
+ private:
+  bool is_zoneless(const Column& column) const override { return !holds_counts(column); }
+  std::string assumed_zone() const override {
+    return "times that name no zone are read as UTC; if its writers use local time, name their zone with time_zone";
+  }
+  std::string zone_literal() const { return zone_ ? "'" + zone_->name() + "'" : "'UTC'"; }
+};
+
+class SqliteDialect final : public backends::Dialect {
+ public:
+  const Traits& traits() const noexcept override {
+    static constexpr Traits kTraits{
+        .now = "?1",
+        .null_time = "CAST(NULL AS TEXT)",
+        .integer_type = "INTEGER",
+        .flawed_status = "1",  // The row is in progress, but has no lease.
+        .primary_index = "",
+        .trigger_advice = "run `waybill init`; a migration that rebuilds a table drops its triggers",
+        .trigger_check_interval = std::chrono::seconds{0},  // An idle relay would not look again.
+        .triggers_need_privilege = false,
+        .numbered_parameters = true,
+        .qualified_assignments = false,
+        .enforces_types = false,
+        .exact_table_names = false,
+        .index_names_per_table = false,
+        .unsigned_ids = false,
+        .reuses_highest_key = true};
+    return kTraits;
+  }
+
+  std::string quoted(std::string_view name) const override { return backends::enclosed(name, '`'); }
+  std::string quoted_table(std::string_view name) const override { return quoted(name); }
+  void check_delivery_table(const TableModel& /*model*/) const override {}
+  std::string literal(const Column& /*column*/, const std::string& value, bool is_text) const override {
+    return is_text ? "'" + value + "'" : value;
+  }
+  std::string filter_on(const backends::TableFacts& /*facts*/, const std::string& filter) const override {
+    return filter;
+  }
+  std::string text_from_hex(const std::string& digits) const override { return text_of("X'" + digits + "'"); }
+
+  std::string joined(const std::string& a, const std::string& b) const override { return a + " || " + b; }
+  std::string text_of(const std::string& value) const override { return "CAST(" + value + " AS TEXT)"; }
+  std::string unicode(const std::string& text) const override { return text; }
+  std::string clipped(const std::string& text) const override { return text; }
+  std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
+    std::string text = front;
+    for (const Column* column : columns) text += " || ' ' || waybill_hash(" + in_row(*column) + ")";
+    return text;
+  }
+
+  bool may_hold_bytes(const Column& /*column*/) const override { return true; }
+  bool may_be_long(const Column& /*column*/) const override { return false; }
+  bool is_text_in_updates(const Column& /*column*/) const override { return true; }
+  std::string is_utf8(const Column& column) const override {
+    const std::string value = in_row(column);
+    return "(typeof(" + value + ") <> 'blob' OR waybill_is_utf8(" + value + "))";
+  }
+  std::string is_int(const Column& column) const override {
+    const std::string value = in_row(column);
+    return "(" + value + " = " + as_int(column) + " AND " + value + " + 0 BETWEEN -2147483648 AND 2147483647)";
+  }
+  std::string as_int(const Column& column) const override { return "CAST(" + in_row(column) + " AS INTEGER)"; }
+  std::string as_text(const Column& column) const override {
+    const std::string value = in_row(column);
+    return text_of("CASE typeof(" + value + ") WHEN 'blob' THEN COALESCE(waybill_text(" + value +
+                   "), '0x' || LOWER(HEX(" + value + "))) ELSE " + value + " END");
+  }
+  std::string as_json(const Column& column) const override {
+    const std::string value = in_row(column);
+    const std::string text = text_of(value);
+    return "CASE WHEN NOT " + is_utf8(column) + " THEN '0x' || HEX(" + value + ") WHEN " + value +
+           " IS NULL OR JSON_VALID(" + text + ") THEN " + text + " ELSE JSON_QUOTE(" + text + ") END";
+  }
+  std::string json_part(const Column& column, const std::string& path) const override {
+    const std::string text = text_of(in_row(column));
+    return "CASE WHEN JSON_VALID(" + text + ") THEN " + text + " -> '" + path + "' END";
+  }
+  std::string as_parameter(const Column& column) const override { return in_row(column); }
+  // A primary key may be NULL or of any type.
+  std::string is_key(const Column& column, bool is_id) const override {
+    return "typeof(" + in_row(column) + (is_id ? ") = 'integer'" : ") <> 'null'");
+  }
+  std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
+                                                        const backends::TableFacts& facts) const override {
+    return std::make_unique<SqliteColumnTimes>(statements, model, facts);
+  }
+  // Claims look from 1970 on.
+  std::string claimable_time(const std::string& due) const override { return "max(" + due + ", 1)"; }
+
+  std::string fitting(const Column& /*column*/, const std::string& value) const override { return value; }
+  std::string bounded(const Column& /*column*/, const std::string& count) const override { return count; }
+  std::string placeholder(const Column& /*column*/) const override { return "?"; }
+  std::string unless_taken(const Column& column) const override {
+    return " ON CONFLICT (" + quoted(column.name) + ") DO NOTHING";
+  }
+
+  std::string by_index(const std::string& name) const override {
+    return name.empty() ? "" : " INDEXED BY " + quoted(name);
+  }
+  std::string unindexed(const std::string& condition) const override { return "+" + condition; }
+  std::string beside_key(const std::string& condition) const override { return condition; }
+  bool is_searchable(std::string_view field, const Column& column) const override {
+    return !contains(column.type, "blob") &&
+           (field == "event_no" || field == "aggregate_type" || field == "event_type" || field == "trace_id");
+  }
+  std::string equals_parameter(const Column* /*column*/) const override { return " IN (?1, CAST(?1 AS BLOB))"; }
+  std::string bytes_parameter(std::string_view bytes) const override { return std::string(bytes); }
+
+  std::string type_of_copy(const Column& column, bool /*is_indexed*/) const override { return column.type; }
+  std::string drop_trigger(const std::string& name) const override { return "DROP TRIGGER " + quoted(name); }
+};
+
+}  // namespace
+
+const backends::Dialect& dialect() {
+  static constexpr SqliteDialect kDialect{};
+  return kDialect;
+}
+
+}  // namespace waybill::sqlite
