@@ -29,6 +29,18 @@ CREATE TABLE IF NOT EXISTS shop_event (
     KEY idx_shop_state (state)) CHARACTER SET utf8mb4
 )";
 
+inline constexpr const char* kPostgresShopTable = R"(
+CREATE TABLE IF NOT EXISTS shop_event (
+    seq bigserial PRIMARY KEY, nr varchar(64) NOT NULL UNIQUE, kind varchar(64) NOT NULL, subject text NOT NULL,
+    what varchar(64) NOT NULL, shape integer NOT NULL, origin varchar(64) NOT NULL, channel varchar(32) NOT NULL,
+    topic varchar(128), routing varchar(128), body json NOT NULL, headers text, state varchar(16) NOT NULL,
+    tries integer NOT NULL DEFAULT 0, most_tries integer NOT NULL DEFAULT 5, due timestamptz, holder varchar(128),
+    held_until timestamptz, tried timestamp, done timestamptz, reason text, trace varchar(128), remark varchar(500),
+    revision integer NOT NULL DEFAULT 0, gone smallint NOT NULL DEFAULT 0, created timestamptz NOT NULL,
+    changed timestamptz NOT NULL);
+CREATE INDEX IF NOT EXISTS idx_shop_state ON shop_event (state, seq);
+)";
+
 inline TableModel shop_table() {
   TableModel model;
   model.table = "shop_event";

@@ -9,6 +9,9 @@
 namespace waybill::backends {
 namespace {
 
+/// The script that creates the functions which a dialect's SQL calls, if the database has to keep any.
+constexpr std::string_view kFunctions = "adopted_functions";
+
 /// A model with its layout resolved and its names spelt as in the table.
 struct Described {
   TableModel model;
@@ -126,6 +129,9 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       const Plan plan(statements, given);
       const auto served = served_table(statements, plan.model);
       if (served) require_served(plan.model, served);
+      const std::string_view functions = statements.driver().text(kFunctions);
+      if (!functions.empty() && first_integer(statements.named("adopted_has_functions")) != 1)
+        statements.driver().execute(std::string(functions), "create the functions that read existing tables");
       make_parts(statements, missing_of(plan.script), served ? log : LogSink{});
       if (plan.copies) plan.copies->create(!served, log);
       if (plan.table) KeyReuse::start(statements, *plan.table);
@@ -158,8 +164,9 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
     return note(served_note(driver, model.delivery_table), "'" + model.table + "'");
   };
   const TableModel& message = *known_table("biz_message_event");
-  std::string text =
-      AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) + "\n\n" + served(message);
+  std::string text(driver.text(kFunctions));
+  text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
+          "\n\n" + served(message);
   if (!chosen || chosen->table == message.table) return text;
   const Plan plan(connect(), *chosen);
   text += plan.script + "\n\n";

@@ -153,10 +153,16 @@ std::optional<std::string> AdoptedStore::unknown_status() {
   return copies_ ? std::nullopt : first_text(named("adopted_unknown_status"));
 }
 
+std::vector<Finding> AdoptedStore::table_findings() {
+  if (table_.facts().partial_indexes.empty()) return table_.findings({});
+  return table_.findings(
+      list_of(rows_of(named("adopted_search_plan"), [](const Statement& row) { return std::string(row.text(0)); })));
+}
+
 void AdoptedStore::check_at_start(const LogSink& log) {
   if (const auto status = unknown_status()) table_.refuse_status(*status);
   if (!log) return;
-  for (const Finding& finding : table_.findings())
+  for (const Finding& finding : table_findings())
     if (finding.level == Finding::Level::warning)
       log(LogLevel::warning, finding.detail + "; better: " + finding.advice);
   if (const Finding rows = row_finding(kRowsJudgedAtStart); rows.level != Finding::Level::ok)
@@ -164,7 +170,7 @@ void AdoptedStore::check_at_start(const LogSink& log) {
 }
 
 std::vector<Finding> AdoptedStore::findings() {
-  std::vector<Finding> findings = table_.findings();
+  std::vector<Finding> findings = table_findings();
   for (Finding& finding : table_.times().findings()) findings.push_back(std::move(finding));
   if (copies_)
     if (Finding trigger = copies_->finding(); trigger.level == Finding::Level::ok)

@@ -103,6 +103,7 @@ class AdoptedStore : public Table {
   [[nodiscard]] virtual bool is_in_transaction() const { return true; }
 
   [[nodiscard]] std::optional<Event> find_archived(std::string_view event_no);
+  [[nodiscard]] std::vector<Finding> table_findings();
   /// The status of some row that the model says nothing of.
   [[nodiscard]] std::optional<std::string> unknown_status();
   void forget(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }

@@ -188,7 +188,7 @@ void AdoptedTable::require(Table::Use use) const {
       "the daily counts are those of biz_outbox_event and biz_message_event; `waybill stats` counts " + name());
 }
 
-std::vector<Finding> AdoptedTable::findings() const {
+std::vector<Finding> AdoptedTable::findings(std::string_view plan) const {
   using Level = Finding::Level;
   const std::string status = mapped(status_name()).name;
   const std::string order = model_.order.empty() ? key_.front() : model_.order;
@@ -197,7 +197,10 @@ std::vector<Finding> AdoptedTable::findings() const {
   const std::string create = "CREATE INDEX " + index + " ON " + dialect_->quoted_table(facts_.name) + " (" +
                              dialect_->quoted(status) + ", " + dialect_->quoted(order) + ")";
   std::vector<Finding> findings;
-  if (status_index_.empty())
+  std::string serving = status_index_;
+  for (const std::string& partial : facts_.partial_indexes)
+    if (serving.empty() && contains(plan, partial)) serving = partial;
+  if (serving.empty())
     findings.push_back(
         {Level::warning, "claim-index",
          name() + " has no index that begins with " + status + ": each search for new rows reads the whole table",
@@ -205,7 +208,7 @@ std::vector<Finding> AdoptedTable::findings() const {
   else
     findings.push_back({Level::ok,
                         "claim-index",
-                        status_index_ + " finds new rows" + (well_served_ ? ", in order" : ", which are then sorted"),
+                        serving + " finds new rows" + (well_served_ ? ", in order" : ", which are then sorted"),
                         {}});
   if (!key_is_id_ && model_.order.empty() && !contains(column(key_.back())->type, "int"))
     findings.push_back(

@@ -92,8 +92,9 @@ class AdoptedTable {
   /// Throws StorageError `invalid` unless it can be used so.
   void require(Table::Use use) const;
 
-  /// What `doctor` says, and the log when a store is opened: does an index serve the search for new rows?
-  [[nodiscard]] std::vector<Finding> findings() const;
+  /// What `doctor` says, and the log when a store is opened: does an index serve the search for new rows? Whether a
+  /// partial index does is taken from the database's `plan` of that search.
+  [[nodiscard]] std::vector<Finding> findings(std::string_view plan) const;
 
  private:
   [[nodiscard]] static std::vector<std::pair<std::string_view, Value>> fields_of(const NewEvent& event, Timestamp now);

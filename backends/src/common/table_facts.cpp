@@ -42,6 +42,10 @@ TableFacts read_facts(Statements& statements, const std::string& table) {
     facts.name == table ? (void)has_table(statements, table) : read_columns(statements, facts);
   }
   for (const Query row(statements.named("table_indexes").add(facts.name)); row->next();) {
+    if (row->columns() > 3 && row->integer(3) != 0) {
+      facts.partial_indexes.emplace_back(row->text(0));
+      continue;
+    }
     if (facts.indexes.empty() || facts.indexes.back().name != row->text(0))
       facts.indexes.push_back({std::string(row->text(0)), {}, row->integer(1) != 0});
     facts.indexes.back().columns.emplace_back(row->text(2));

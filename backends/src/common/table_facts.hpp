@@ -29,7 +29,8 @@ struct TableFacts {
   std::string name;             ///< It is spelt as in the database.
   std::vector<Column> columns;  ///< They are empty if there is no such table.
   std::vector<std::string> primary_key;
-  std::vector<Index> indexes;  ///< In SQLite they do not include a rowid primary key.
+  std::vector<Index> indexes;                ///< In SQLite they do not include a rowid primary key.
+  std::vector<std::string> partial_indexes;  ///< Their names, if the dialect has the query `adopted_search_plan`.
 
   /// Ignores letter case, as the databases do. Returns nullptr if there is no such column.
   [[nodiscard]] const Column* column(std::string_view wanted) const;

@@ -1,0 +1,234 @@
+// The waybill_…() functions of this SQL are in sql/postgres/queries/adopted.sql. Types have the names that
+// `table_columns` gives them.
+
+#include "postgres/postgres_dialect.hpp"
+
+#include "common/adopted_columns.hpp"
+#include "common/column_times.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+using backends::TableFacts;
+
+class PostgresColumnTimes final : public backends::ServerColumnTimes {
+ public:
+  PostgresColumnTimes(backends::Statements& statements, const TableModel& model, const TableFacts& facts)
+      : ServerColumnTimes(statements, model, facts, {.zoneless = "TIMESTAMP", .absolute = "TIMESTAMPTZ"}) {
+    if (!needs_zone()) return;
+    const std::string name = zone_ ? zone_->name() : server_zone_;
+    // As a text, an offset would count westwards.
+    if (name.starts_with('+') || name.starts_with('-'))
+      at_zone_ = " AT TIME ZONE INTERVAL '" + name + "'";
+    else
+      at_zone_ =
+          " AT TIME ZONE " +
+          backends::enclosed(name.empty() ? first_text(statements.named("server_zone")).value_or("UTC") : name, '\'');
+  }
+
+  // Times beyond the years 1 to 9999, such as `infinity`, become the nearest time within them.
+  std::string read(std::string_view name) const override {
+    const std::string value = dialect_.in_row(column(name));
+    if (holds_counts(column(name))) {
+      const std::string count = "CAST(" + value + " AS bigint)";
+      return "(TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * CASE WHEN " + value + " < 0 THEN 0 ELSE " +
+             by_unit(value, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) + " END)";
+    }
+    const bool moves = is_zoneless(column(name));
+    const std::string last = "'9999-12-31 23:59:59.999999Z'";
+    return "CASE WHEN " + value + " < '0001-01-0" + (moves ? "2" : "1") + "' THEN '0001-01-01Z' WHEN " + value + " > " +
+           (moves ? "'9999-12-31'" : last) + " THEN " + last + " ELSE " + value + (moves ? at_zone_ : "") + " END";
+  }
+
+  std::string written(std::string_view name, const std::string& value) const override {
+    const std::string time = "CAST(" + value + " AS timestamptz)";
+    if (!holds_counts(column(name))) return is_zoneless(column(name)) ? time + at_zone_ : time;
+    const std::string seconds = "GREATEST(waybill_micros / 1000000, 0)";
+    std::string count = "LEAST(" + seconds + ", 2147483647)";
+    // Before 1973, only seconds can be recognised by their magnitude.
+    if (column(name).type == "bigint")
+      count = "CASE WHEN waybill_micros < 100000000000000 THEN " + seconds + " ELSE " +
+              by_unit(sample_of(name, value != "?"), {seconds, "waybill_micros / 1000", "waybill_micros",
+                                                      "LEAST(waybill_micros, 9223372036854775) * 1000"}) +
+              " END";
+    return "(SELECT " + count + " FROM CAST(EXTRACT(epoch FROM " + time +
+           ") * 1000000 AS bigint) AS waybill_micros WHERE waybill_micros IS NOT NULL)";
+  }
+
+ private:
+  std::string at_zone_;
+};
+
+class PostgresDialect final : public backends::Dialect {
+ public:
+  const Traits& traits() const noexcept override {
+    static constexpr Traits kTraits{
+        .now = "$now",
+        .null_time = "CAST(NULL AS timestamptz)",
+        .integer_type = "bigint",
+        .flawed_status = "5",
+        .primary_index = "",
+        .trigger_advice = "run `waybill init` as a role that has the TRIGGER privilege on the table",
+        .trigger_check_interval = std::chrono::seconds{2},
+        .triggers_need_privilege = true,
+        .numbered_parameters = false,
+        .qualified_assignments = false,
+        .enforces_types = true,
+        .exact_table_names = true,
+        .index_names_per_table = false,
+        .unsigned_ids = false,
+        .reuses_highest_key = false};
+    return kTraits;
+  }
+
+  std::string quoted(std::string_view name) const override { return backends::enclosed(name, '"'); }
+  std::string quoted_table(std::string_view name) const override {
+    return backends::replaced_everywhere(quoted(name), ".", "\".\"");
+  }
+  // The server folds names without quotes to lower case, and cuts them at 63 bytes. A trigger's name adds 14.
+  void check_delivery_table(const TableModel& model) const override {
+    const std::string& name = model.delivery_table;
+    if (name.size() > 49 || name.find_first_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ$") != std::string::npos)
+      throw StorageError(ErrorCode::schema,
+                         "delivery_table '" + name +
+                             "': on PostgreSQL it may have up to 49 lower-case letters, digits and underscores");
+  }
+  // A CASE of plain literals would be a text, which neither a boolean nor an enum takes.
+  std::string literal(const Column& column, const std::string& value, bool is_text) const override {
+    if (column.type == "bool" || column.type.starts_with("enum("))
+      return "CAST('" + value + "' AS " + column.definition + ")";
+    return is_text ? "'" + value + "'" : value;
+  }
+  std::string filter_on(const TableFacts& facts, const std::string& filter) const override {
+    const auto is_in_name = [](unsigned char c) { return c >= 0x80 || c == '_' || std::isalnum(c) != 0; };
+    std::string result;
+    for (auto at = filter.begin(); at != filter.end();) {
+      auto end = std::max(std::find_if_not(at, filter.end(), is_in_name), at + 1);
+      if (*at == '\'' || *at == '"') end = std::min(std::find(at + 1, filter.end(), *at), filter.end() - 1) + 1;
+      const bool follows_alias =
+          result.ends_with("t.") && (result.size() == 2 || !is_in_name(static_cast<unsigned char>(result.rbegin()[2])));
+      const Column* column = follows_alias ? facts.column(std::string(at, end)) : nullptr;
+      result += column != nullptr ? quoted(column->name) : std::string(at, end);
+      at = end;
+    }
+    return result;
+  }
+  std::string text_from_hex(const std::string& digits) const override {
+    return "convert_from(decode('" + digits + "', 'hex'), 'UTF8')";
+  }
+
+  std::string joined(const std::string& a, const std::string& b) const override { return a + " || " + b; }
+  std::string text_of(const std::string& value) const override { return "CAST(" + value + " AS text) COLLATE \"C\""; }
+  std::string unicode(const std::string& text) const override { return text_of(text); }
+  std::string clipped(const std::string& text) const override {
+    return "left(" + text + ", " + std::to_string(backends::kKeptChars) + ")";
+  }
+  std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
+    std::string text = "concat_ws(' ', " + front;
+    for (const Column* column : columns) text += ", hashtext(" + text_of(in_row(*column)) + ")";
+    return text + ")";
+  }
+
+  bool may_hold_bytes(const Column& column) const override { return column.type == "bytea"; }
+  bool may_be_long(const Column& column) const override {
+    return column.max_chars == 0 && column.type != "uuid" && !is_integer(column) && !column.type.starts_with("enum(");
+  }
+  bool is_text_in_updates(const Column& /*column*/) const override { return true; }
+  std::string is_utf8(const Column& column) const override {
+    return "(" + in_row(column) + " IS NULL OR " + decoded(column) + " IS NOT NULL)";
+  }
+  std::string is_int(const Column& column) const override {
+    if (column.type == "integer" || column.type == "smallint") return {};
+    if (column.type == "bool") return "(" + as_int(column) + " IN (0, 1))";
+    const std::string text = text_of(in_row(column));
+    return "CASE WHEN " + text + " ~ '^ *[-+]?[0-9]+([.]0*)? *$' AND length(" + text + ") < 100 THEN CAST(" + text +
+           " AS numeric) BETWEEN -2147483648 AND 2147483647 WHEN " + text + " IS NOT NULL THEN false END";
+  }
+  std::string as_int(const Column& column) const override {
+    return "CAST(" + (column.type == "bool" ? in_row(column) : "CAST(" + text_of(in_row(column)) + " AS numeric)") +
+           " AS integer)";
+  }
+  std::string as_text(const Column& column) const override {
+    if (!may_hold_bytes(column)) return text_of(in_row(column));
+    const std::string hex = "encode(" + in_row(column) + ", 'hex')";
+    return text_of("CASE WHEN length(" + in_row(column) + ") = 16 AND (NOT " + is_utf8(column) + " OR " + hex +
+                   " ~ '^(..)*[01]') THEN CAST(CAST(" + hex + " AS uuid) AS text) ELSE COALESCE(" + decoded(column) +
+                   ", '0x' || " + hex + ") END");
+  }
+  std::string as_json(const Column& column) const override {
+    if (column.type == "json" || column.type == "jsonb") return decoded(column);
+    return "COALESCE(" + json_part(column, "$") + ", CAST(to_json(" + decoded(column) + ") AS text)" +
+           (may_hold_bytes(column) ? ", '0x' || upper(encode(" + in_row(column) + ", 'hex')))" : ")");
+  }
+  std::string json_part(const Column& column, const std::string& path) const override {
+    return "waybill_json(" + decoded(column) + ", '" + path + "')";
+  }
+  std::string as_parameter(const Column& column) const override { return text_of(in_row(column)); }
+  std::string is_key(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
+  std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
+                                                        const TableFacts& facts) const override {
+    return std::make_unique<PostgresColumnTimes>(statements, model, facts);
+  }
+  std::string claimable_time(const std::string& due) const override { return due; }
+
+  std::string fitting(const Column& column, const std::string& value) const override {
+    return "left(" + value + ", " + std::to_string(column.max_chars) + ")";
+  }
+  std::string bounded(const Column& column, const std::string& count) const override {
+    return column.type == "smallint" ? "LEAST(" + count + ", 32767)" : count;
+  }
+  std::string placeholder(const Column& column) const override {
+    return may_hold_bytes(column) ? "convert_to(?, 'UTF8')" : "?";
+  }
+  std::string unless_taken(const Column& /*column*/) const override { return {}; }
+
+  std::string by_index(const std::string& /*name*/) const override { return {}; }
+  std::string unindexed(const std::string& condition) const override { return "COALESCE(" + condition + ", false)"; }
+  // With statistics that show few pending rows, the planner would walk the status index once for each key.
+  std::string beside_key(const std::string& condition) const override { return unindexed(condition); }
+  bool is_searchable(std::string_view field, const Column& column) const override {
+    return field == "event_no" && is_text(column);
+  }
+  // A text that is no value of the column's type must find nothing, and not fail.
+  std::string equals_parameter(const Column* column) const override {
+    if (column == nullptr || is_text(*column) || may_hold_bytes(*column)) return " = ?";
+    const std::string asked = " FROM CAST(? AS text) AS asked WHERE ";
+    if (column->type == "uuid")
+      return " = (SELECT CAST(asked AS uuid)" + asked +
+             "asked ~* '^([0-9a-f][0-9a-f][0-9a-f][0-9a-f]-?)+$' AND asked !~ '-$' AND length(replace(asked, '-', '')) "
+             "= 32)";
+    if (is_integer(*column))
+      return " = (SELECT CAST(asked AS bigint)" + asked +
+             "CASE WHEN asked ~ '^-?[0-9]+$' AND length(asked) < 21 THEN abs(CAST(asked AS numeric) + 0.5) < "
+             "9223372036854775808 END)";
+    return "::text = ?";
+  }
+  std::string bytes_parameter(std::string_view bytes) const override { return "\\x" + backends::hex_digits_of(bytes); }
+
+  std::string type_of_copy(const Column& column, bool /*is_indexed*/) const override {
+    if (is_text(column)) return "text" + column.collation;
+    return is_integer(column) ? "bigint" : column.definition + column.collation;
+  }
+  std::string drop_trigger(const std::string& name) const override {
+    return "DROP FUNCTION " + quoted(name) + "() CASCADE";
+  }
+
+ private:
+  static bool is_text(const Column& column) { return column.type == "text" || column.type == "varchar"; }
+  static bool is_integer(const Column& column) {
+    return column.type == "bigint" || column.type == "integer" || column.type == "smallint";
+  }
+  /// Returns the value as a text, which is NULL for bytes that are not UTF-8.
+  std::string decoded(const Column& column) const {
+    return may_hold_bytes(column) ? "waybill_utf8(" + in_row(column) + ")" : text_of(in_row(column));
+  }
+};
+
+}  // namespace
+
+const backends::Dialect& dialect() {
+  static constexpr PostgresDialect kDialect{};
+  return kDialect;
+}
+
+}  // namespace waybill::postgres
