@@ -1,4 +1,4 @@
-"""products_test.py sqlite|mariadb|mysql9 [Products.test_...]: other products' tables deliver as they are."""
+"""products_test.py sqlite|mariadb|mysql9|postgres [Products.test_...]: other products' tables deliver as they are."""
 
 import json
 import os
@@ -102,10 +102,10 @@ class Products(unittest.TestCase):
         self.assertEqual({number: count for number, count in counts.items() if count > 1 + allowed[number]}, {})
         self.check_order(shop, events)
         self.assertEqual((shop.unfinished(), shop.drain()), (0, []))
-        if form.marked:
-            self.assertEqual(shop.rows("count(*)", form.marked), [(ROWS,)])
+        if shop.form.marked:
+            self.assertEqual(shop.rows("count(*)", shop.form.marked), [(ROWS,)])
         else:
-            self.assertLessEqual(set(earlier), set(shop.rows()))
+            self.assertLessEqual(set(map(repr, earlier)), set(map(repr, shop.rows())))
         shop.waybill("doctor", statuses=(0, 1))
 
     def check_order(self, shop, events):
@@ -161,7 +161,7 @@ class Products(unittest.TestCase):
         shop.write([1], StatusName="Queued", ExpiresAt=plain(local - timedelta(minutes=10)))
         shop.waybill("init")
         self.check_events(shop, shop.drain(), [1])
-        self.assertEqual(shop.rows("StatusName"), [("Delayed",), ("Succeeded",)])
+        self.assertEqual(shop.rows(shop.names("StatusName")), [("Delayed",), ("Succeeded",)])
 
     def test_cap_deletes_no_message_that_is_dead(self):
         """Its collector takes what is Succeeded or Failed and has an ExpiresAt that has passed."""
@@ -169,7 +169,7 @@ class Products(unittest.TestCase):
         shop.write([0], StatusName="Queued", ExpiresAt=plain(products.START), Retries=4)
         shop.waybill("init")
         shop.waybill("relay", "--to", "exec:false", "--drain", statuses=range(9))
-        self.assertEqual(shop.rows("StatusName, ExpiresAt"), [("Failed", None)])
+        self.assertEqual(shop.rows(shop.names("StatusName", "ExpiresAt")), [("Failed", None)])
 
     def test_masstransit_keeps_what_its_consumers_send_and_what_is_not_due(self):
         shop = self.shop(products.MassTransit)
@@ -186,6 +186,6 @@ if __name__ == "__main__":
     if kind != "sqlite":
         Products.server = server_of(kind)
         if not Products.server:
-            print(f"WAYBILL_TEST_MYSQL names no server of the kind {kind}")
-            sys.exit(1 if os.environ.get("CI") else 77)
+            print(f"WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES name no server of the kind {kind}")
+            sys.exit(1 if os.environ.get("CI") or kind == "postgres" else 77)
     unittest.main()

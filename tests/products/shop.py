@@ -8,13 +8,16 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
-from stores import Mysql, Sqlite, kind_of  # noqa: E402
+from stores import Mysql, Postgres, Sqlite, kind_of  # noqa: E402
 
 WAYBILL = os.environ["WAYBILL_COMMAND"]
+IN_UTC = {"mysql": "SET time_zone = '+00:00'", "postgres": "SET TIME ZONE 'UTC'"}
 
 
 def server_of(kind):
     """The URL of the server of that kind, or None."""
+    if kind == "postgres":
+        return os.environ.get("WAYBILL_TEST_POSTGRES")
     return next((url for url in os.environ.get("WAYBILL_TEST_MYSQL", "").split() if kind_of(url) == kind), None)
 
 
@@ -22,12 +25,13 @@ class Shop:
     """Without a server its database is a file in the folder."""
 
     def __init__(self, form, server, folder):
-        self.form, self.is_file = form(not server), not server
-        self.database = Mysql(server) if server else Sqlite(Path(folder) / "shop.db")
+        kind = Postgres if server and server.startswith("postgres") else Mysql
+        self.database = kind(server) if server else Sqlite(Path(folder) / "shop.db")
+        self.form, self.is_file = form(self.database.dialect), not server
         self.url = f"{self.database.url}{'&' if '?' in self.database.url else '?'}table={form.product}{form.zone}"
-        self.table = f"`{form.table}`"
+        self.table = self.form.quoted(form.table)
         with self.transaction() as cursor:
-            for statement in form.sqlite if self.is_file else form.mysql:
+            for statement in getattr(form, self.database.dialect):
                 cursor.execute(statement)
 
     def close(self):
@@ -37,9 +41,9 @@ class Shop:
     def transaction(self):
         with closing(self.database.connect()) as connection:
             cursor = connection.cursor()
-            if not self.is_file:
-                cursor.execute("SET time_zone = '+00:00'")
             cursor.execute(self.database.begin)
+            if not self.is_file:
+                cursor.execute(IN_UTC[self.database.dialect])
             yield cursor
             connection.commit()
 
@@ -48,11 +52,14 @@ class Shop:
         rows = [self.form.row(number) | changes for number in numbers]
         marks = ", ".join([self.database.mark] * len(rows[0]))
         with self.transaction() as cursor:
-            cursor.executemany(f"INSERT INTO {self.table} ({', '.join(rows[0])}) VALUES ({marks})",
+            cursor.executemany(f"INSERT INTO {self.table} ({self.names(*rows[0])}) VALUES ({marks})",
                                [list(row.values()) for row in rows])
             if self.form.deletes_at_once and may_delete:
                 cursor.executemany(f"DELETE FROM {self.table} WHERE id = {self.database.mark}",
                                    [[row["id"]] for row in rows])
+
+    def names(self, *columns):
+        return ", ".join(map(self.form.quoted, columns))
 
     def rows(self, columns="*", condition="1 = 1"):
         with self.transaction() as cursor:
