@@ -58,6 +58,7 @@ AdoptedStore::AdoptedStore(const Driver& driver, ServedTable served, Setting set
   if (!setting.writable) return;
   // Prepared once, so that a column that can't be written is told now.
   (void)rows_.get_list(text("adopted_show"), 1);
+  if (!driver.text("adopted_try_show").empty()) named("adopted_try_show").run();
   if (setting.has_bounds && !traits().bounded && log_)
     log_(LogLevel::warning,
          "max_events and max_bytes do not hold for " + table_.name() + ", which your own programs fill");

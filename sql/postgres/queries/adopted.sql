@@ -14,7 +14,13 @@ CREATE TABLE IF NOT EXISTS {delivery} (
     published_time timestamptz, fail_reason text, trace_id text COLLATE "C", remark text, version integer NOT NULL,
     deleted smallint NOT NULL DEFAULT 0, create_time timestamptz NOT NULL,
     update_time timestamptz NOT NULL{key_constraint}
-);
+) WITH ({queue_storage});
+-- The first four indexes are those of biz_outbox_event, since the same statements claim from both tables.
+CREATE INDEX IF NOT EXISTS {index}_new ON {delivery} ((id + 0)) WHERE {is_new};
+CREATE INDEX IF NOT EXISTS {index}_leased ON {delivery} ((id + 0)) WHERE {is_leased};
+CREATE INDEX IF NOT EXISTS {index}_waiting ON {delivery} ((publish_status + 0), next_retry_time, id) WHERE {is_waiting};
+CREATE INDEX IF NOT EXISTS {index}_aggregate ON {delivery} (aggregate_type, aggregate_id, (id + 0))
+WHERE {is_unsettled};
 CREATE INDEX IF NOT EXISTS {done_index} ON {delivery} (publish_status, update_time) WHERE publish_status IN (2, 4, 5);
 
 -- name: adopted_functions
@@ -68,6 +74,10 @@ WHERE lower(name) = asked
 -- name: adopted_search_plan
 EXPLAIN SELECT * FROM {source} AS t WHERE {live} AND {visible}
 
+-- name: adopted_try_show
+-- Preparing adopted_show checks no rights, but EXPLAIN does.
+EXPLAIN UPDATE {source} AS t SET {assignments} FROM {delivery} AS d WHERE {link} AND {live} AND {same}
+
 -- name: adopted_bad_rows
 SELECT reason, count(*), min(shown_key) FROM (
     SELECT COALESCE({never_found}, {flaw}) AS reason, {shown_key} AS shown_key FROM {source} AS t
@@ -108,7 +118,7 @@ SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {deliv
 UPDATE {delivery} SET publish_status = {to:reject}, next_retry_time = NULL, update_time = $now WHERE id IN ({list})
 
 -- name: adopted_given_back
-SELECT d.id FROM {delivery} AS d WHERE d.publish_status = 1 AND d.deleted = 0 AND d.locked_by = {other_sender}
+SELECT d.id FROM {delivery} AS d WHERE {is_leased} AND d.locked_by = {other_sender}
   AND NOT EXISTS (SELECT FROM {source} AS t WHERE {link} AND COALESCE({left}, false) OFFSET 0)
 
 -- name: adopted_given_up
@@ -202,9 +212,7 @@ FROM {delivery} AS d WHERE {link} AND d.id IN ({list}) AND {live_by_key} AND {sa
 
 -- name: adopted_stale
 SELECT d.id FROM (
-    SELECT * FROM {delivery} WHERE publish_status = 4 UNION ALL
-    SELECT * FROM {delivery} WHERE publish_status = 3 AND deleted = 0 UNION ALL
-    SELECT * FROM {delivery} WHERE publish_status = 0 AND next_retry_time IS NOT NULL AND deleted = 0) AS d
+    SELECT * FROM {delivery} WHERE publish_status = 4 UNION ALL SELECT * FROM {delivery} WHERE {is_waiting}) AS d
 WHERE NOT EXISTS (
     SELECT FROM {source} AS t WHERE {link} AND COALESCE({live} AND {visible}, false) AND NOT COALESCE(({again}) AND (
         d.publish_status = 4
