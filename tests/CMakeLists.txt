@@ -66,7 +66,11 @@ endif()
 
 # Other products' tables, on each kind of database.
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND NOT WAYBILL_SANITIZE)
-  foreach(kind IN ITEMS sqlite mariadb mysql9)
+  set(kinds sqlite mariadb mysql9)
+  if(WAYBILL_WITH_POSTGRES)
+    list(APPEND kinds postgres)
+  endif()
+  foreach(kind IN LISTS kinds)
     add_test(NAME products.${kind}
       COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/products/products_test.py ${kind})
     set_tests_properties(products.${kind} PROPERTIES

@@ -38,7 +38,7 @@ const std::vector<std::pair<const char*, const char*>> kWithdrawals{
     {"deleted softly", "UPDATE task SET deleted = 1 WHERE id = 1"}};
 
 /// Task 1 stands before task 2 of the same group.
-class Withdrawing : public InShops {
+class Withdrawing : public InAllShops {
  protected:
   Withdrawing() {
     create_task_table(*shop);
@@ -129,7 +129,7 @@ TEST_CASE_METHOD(Withdrawing, "a row withdrawn when its event is dead does not b
   require_forgotten();
 }
 
-TEST_CASE_METHOD(InShops, "a failed row that somebody sets to pending again is delivered again") {
+TEST_CASE_METHOD(InAllShops, "a failed row that somebody sets to pending again is delivered again") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const std::string number = place_order(*shop);
@@ -140,7 +140,7 @@ TEST_CASE_METHOD(InShops, "a failed row that somebody sets to pending again is d
   CHECK(numbers_of(claim_soon(*store)) == Numbers{number});
 }
 
-TEST_CASE_METHOD(InShops, "a delivered row that somebody sets to pending again is delivered again, a minute later") {
+TEST_CASE_METHOD(InAllShops, "a delivered row that somebody sets to pending again is delivered again, a minute later") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const std::string number = place_order(*shop);
@@ -151,7 +151,7 @@ TEST_CASE_METHOD(InShops, "a delivered row that somebody sets to pending again i
   CHECK(order_state(*shop, "status", number) == "SENT");
 }
 
-TEST_CASE_METHOD(InShops, "rows that had failed before waybill came are listed as dead, retry delivers them") {
+TEST_CASE_METHOD(InAllShops, "rows that had failed before waybill came are listed as dead, retry delivers them") {
   create_local_message_table(*shop);
   const std::string number = place_order(*shop);
   shop->run("UPDATE outbox SET status = 'FAILED', retry_count = 3");
@@ -166,7 +166,7 @@ TEST_CASE_METHOD(InShops, "rows that had failed before waybill came are listed a
   CHECK(deliver_all(*store) == Numbers{number});
 }
 
-TEST_CASE_METHOD(InShops, "rows that the filter leaves out are neither delivered nor seen") {
+TEST_CASE_METHOD(InAllShops, "rows that the filter leaves out are neither delivered nor seen") {
   create_task_table(*shop);
   TableModel model = task_model();
   model.filter = "t.tenant = 'eu'";
@@ -180,7 +180,7 @@ TEST_CASE_METHOD(InShops, "rows that the filter leaves out are neither delivered
   CHECK(shop->value("SELECT COUNT(*) FROM task WHERE state = 'NEW'") == "2");
 }
 
-TEST_CASE_METHOD(InShops, "events come in the order of the order column, with a number as the key and with a text") {
+TEST_CASE_METHOD(InAllShops, "events come in the order of the order column, with a number as the key and with a text") {
   const bool text_key = GENERATE(false, true);
   INFO((text_key ? "text key" : "number key"));
   shop->run(text_key ? "CREATE TABLE step (code VARCHAR(20) NOT NULL PRIMARY KEY, body TEXT, state INT NOT NULL, place "
@@ -201,7 +201,7 @@ TEST_CASE_METHOD(InShops, "events come in the order of the order column, with a 
   CHECK(deliver_all(*store, ordered_request()) == Numbers{"step:5", "step:0"});
 }
 
-TEST_CASE_METHOD(InShops, "a payload that is no JSON becomes a JSON text, none is null, an emoji survives") {
+TEST_CASE_METHOD(InAllShops, "a payload that is no JSON becomes a JSON text, none is null, an emoji survives") {
   create_task_table(*shop);
   const auto store = shop->adopt(task_model());
   add_task(*shop, "A", R"(order 7 "quoted" 📦)");

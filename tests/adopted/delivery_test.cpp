@@ -17,7 +17,8 @@ Rows both_tables(Shop& shop) {
   return rows;
 }
 
-TEST_CASE_METHOD(InShops, "adopted: a second owner gets nothing while the lease runs, then the first one is fenced") {
+TEST_CASE_METHOD(InAllShops,
+                 "adopted: a second owner gets nothing while the lease runs, then the first one is fenced") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const auto other = shop->open(model_of("outbox"));
@@ -51,7 +52,7 @@ TEST_CASE_METHOD(InShops, "adopted: a second owner gets nothing while the lease 
   CHECK(order_state(*shop, "status", number) == "SENT");
 }
 
-TEST_CASE_METHOD(InShops, "adopted: a fenced settlement does not touch a row that was set to pending by hand") {
+TEST_CASE_METHOD(InAllShops, "adopted: a fenced settlement does not touch a row that was set to pending by hand") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const std::string number = place_order(*shop);
@@ -62,7 +63,7 @@ TEST_CASE_METHOD(InShops, "adopted: a fenced settlement does not touch a row tha
   CHECK(order_state(*shop, "status", number) == "PENDING");
 }
 
-TEST_CASE_METHOD(InShops, "adopted: a failed event is not claimed before its time, and is then") {
+TEST_CASE_METHOD(InAllShops, "adopted: a failed event is not claimed before its time, and is then") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const std::string number = place_order(*shop);
@@ -76,7 +77,7 @@ TEST_CASE_METHOD(InShops, "adopted: a failed event is not claimed before its tim
   CHECK(numbers_of(store->claim(claim_request()).events) == Numbers{number});
 }
 
-TEST_CASE_METHOD(InShops, "adopted: an event given back counts no attempt, a rejected one is dead at once") {
+TEST_CASE_METHOD(InAllShops, "adopted: an event given back counts no attempt, a rejected one is dead at once") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const std::string number = place_order(*shop);
@@ -89,7 +90,7 @@ TEST_CASE_METHOD(InShops, "adopted: an event given back counts no attempt, a rej
   CHECK(deliver_all(*store) == Numbers{});
 }
 
-TEST_CASE_METHOD(InShops, "adopted: a failing head holds back its aggregate only, dead, it blocks or is skipped") {
+TEST_CASE_METHOD(InAllShops, "adopted: a failing head holds back its aggregate only, dead, it blocks or is skipped") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const std::string head = place_order(*shop, "A");
@@ -111,7 +112,7 @@ TEST_CASE_METHOD(InShops, "adopted: a failing head holds back its aggregate only
   SECTION("skip") { CHECK(deliver_all(*store, ordered_request(DeadHead::skip)) == Numbers{behind}); }
 }
 
-TEST_CASE_METHOD(InShops, "adopted: two relays share the rows, and no event goes to both") {
+TEST_CASE_METHOD(InAllShops, "adopted: two relays share the rows, and no event goes to both") {
   create_domain_event_table(*shop);
   const auto left = shop->adopt(model_of("domain_event_outbox"));
   const auto right = shop->open(model_of("domain_event_outbox"));
@@ -139,7 +140,7 @@ TEST_CASE_METHOD(InShops, "adopted: two relays share the rows, and no event goes
   CHECK(shop->value("SELECT COUNT(*) FROM domain_event_outbox WHERE status = 1") == std::to_string(kRows));
 }
 
-TEST_CASE_METHOD(OnServers,
+TEST_CASE_METHOD(OnAllServers,
                  "adopted: an ordered claim never passes a row that was committed late, but before the next") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
@@ -155,7 +156,7 @@ TEST_CASE_METHOD(OnServers,
   CHECK(numbers_of(store->claim(ordered_request()).events) == Numbers{"outbox:1", "outbox:3"});
 }
 
-TEST_CASE_METHOD(OnServers, "adopted: a row committed late is delivered, though newer ones were before") {
+TEST_CASE_METHOD(OnAllServers, "adopted: a row committed late is delivered, though newer ones were before") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   const auto slow = shop->connect();
@@ -167,7 +168,7 @@ TEST_CASE_METHOD(OnServers, "adopted: a row committed late is delivered, though 
   CHECK(numbers_of(claim_soon(*store)) == Numbers{"outbox:1"});
 }
 
-TEST_CASE_METHOD(OnServers, "adopted: a claim does not wait for the user's open transactions") {
+TEST_CASE_METHOD(OnAllServers, "adopted: a claim does not wait for the user's open transactions") {
   create_local_message_table(*shop);
   create_domain_event_table(*shop);
   TableModel events = model_of("domain_event_outbox");
@@ -189,7 +190,7 @@ TEST_CASE_METHOD(OnServers, "adopted: a claim does not wait for the user's open 
   CHECK(deliver_all(*store) == Numbers{"open"});
 }
 
-TEST_CASE_METHOD(InShops, "adopted: what was rolled back is seen again") {
+TEST_CASE_METHOD(InAllShops, "adopted: what was rolled back is seen again") {
   create_local_message_table(*shop);
   const auto store = shop->adopt(model_of("outbox"));
   CHECK(deliver_all(*store) == Numbers{});

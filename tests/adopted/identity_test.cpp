@@ -11,7 +11,7 @@ namespace waybill::test {
 namespace {
 
 /// The test gives the keys, as a database does that uses them again.
-class Tasks : public InShops {
+class Tasks : public InAllShops {
  protected:
   void adopt(bool with_numbers) {
     shop->run("CREATE TABLE task (id INTEGER PRIMARY KEY, nr VARCHAR(20), body TEXT, done INT NOT NULL DEFAULT 0)");

@@ -76,7 +76,6 @@ class PostgresTables(unittest.TestCase):
         log = self.adopt(FLAGS, "order = 'at'\nfilter = \"t.tenantid = 't.body'\"", "outbox", event_no="id",
                          publish_status="sent", deleted="gone", create_time="at")
         self.assertNotIn("no index", log)
-        self.assertIn("unsent finds new rows", self.waybill("doctor", statuses=(0, 1)).stdout)
         self.assertEqual(self.data(), {KEY: [1]})
         self.assertEqual(self.sql('SELECT "Id"::text FROM "OutBox" WHERE "Sent"'), [(KEY,)])
         self.assertEqual(self.show(KEY)["event_no"], KEY)

@@ -40,6 +40,7 @@ class Shop {
 
   [[nodiscard]] virtual bool is_sqlite() const { return false; }
   [[nodiscard]] virtual bool is_mariadb() const { return false; }
+  [[nodiscard]] virtual bool is_postgres() const { return false; }
   [[nodiscard]] virtual std::unique_ptr<UserProgram> connect() = 0;
   /// For `--store`.
   [[nodiscard]] virtual std::string url(const std::string& query = {}) const = 0;
@@ -76,13 +77,15 @@ class Shop {
 };
 
 struct ShopKind {
-  std::string name;  ///< sqlite, mariadb or mysql
+  std::string name;  ///< sqlite, mariadb, mysql or postgres
   /// `bare`: without waybill's tables.
   std::function<std::unique_ptr<Shop>(bool bare)> open;
 };
 
 [[nodiscard]] const std::vector<ShopKind>& shop_kinds();
 [[nodiscard]] const std::vector<ShopKind>& server_kinds();
+/// Returns these kinds, followed by PostgreSQL if this build has it.
+[[nodiscard]] const std::vector<ShopKind>& with_postgres(const std::vector<ShopKind>& kinds);
 
 /// Use with TEST_CASE_METHOD: the test runs once per kind of database.
 class InShops {
@@ -110,6 +113,17 @@ class InBareShops : public InShops {
 class OnServers : public InShops {
  protected:
   OnServers() : InShops(server_kinds(), false) {}
+};
+
+/// These two also run on PostgreSQL, where the user's program translates a few words of MySQL's column definitions.
+class InAllShops : public InShops {
+ protected:
+  InAllShops() : InShops(with_postgres(shop_kinds()), false) {}
+};
+
+class OnAllServers : public InShops {
+ protected:
+  OnAllServers() : InShops(with_postgres(server_kinds()), false) {}
 };
 
 [[nodiscard]] ClaimRequest ordered_request(DeadHead dead_head = DeadHead::block, const std::string& owner = "relay-a");

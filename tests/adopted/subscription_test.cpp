@@ -27,8 +27,9 @@ class WithPostcards : public Shops {
     REQUIRE(Subscriptions(*store).add(subscription_named("one")));
     relay = subscribers.relay(*store);
   }
-  static std::string writing(const std::string& key, const std::string& number) {
-    return "INSERT INTO postcard (k, nr, body) VALUES (" + key + ", '" + number + "', '{}')";
+  std::string writing(const std::string& key, const std::string& number) const {
+    return "INSERT INTO postcard (k, nr, body) VALUES (" +
+           (key == "NULL" && this->shop->is_postgres() ? "DEFAULT" : key) + ", '" + number + "', '{}')";
   }
   void write(const std::string& key, const std::string& number) { this->shop->run(writing(key, number)); }
   const Numbers& drained() {
@@ -44,8 +45,8 @@ class WithPostcards : public Shops {
   Subscribers subscribers;
   std::unique_ptr<SubscriptionRelay> relay;
 };
-using Postcards = WithPostcards<InShops>;
-using PostcardsOnServers = WithPostcards<OnServers>;
+using Postcards = WithPostcards<InAllShops>;
+using PostcardsOnServers = WithPostcards<OnAllServers>;
 
 TEST_CASE_METHOD(Postcards, "a row with a text key stays until a subscription has it, though its route is done") {
   adopt("VARCHAR(20)");

@@ -35,8 +35,8 @@ class WithParcels : public Shops {
   TableModel model;
   std::unique_ptr<IEventRepository> store;
 };
-using Parcels = WithParcels<InShops>;
-using ParcelsOnServers = WithParcels<OnServers>;
+using Parcels = WithParcels<InAllShops>;
+using ParcelsOnServers = WithParcels<OnAllServers>;
 
 TEST_CASE_METHOD(Parcels, "a row that another sender left in progress holds its place for one lease") {
   adopt();
@@ -65,7 +65,7 @@ TEST_CASE_METHOD(Parcels, "a row whose success a unique key refuses is dead with
   CHECK(states() == Rows{"SENT", "FAILED", "SENT"});
   CHECK(numbers_of(store->claim(claim_request()).dead) == Numbers{"parcel:2"});
   CHECK_THAT(store->find("parcel:2").value().fail_reason.value(),
-             Contains("refuses the new state") && Contains(shop->is_sqlite() ? "UNIQUE" : "Duplicate"));
+             Contains("refuses the new state") && Contains(shop->is_sqlite() ? "UNIQUE" : "uplicate"));
   shop->run("DELETE FROM parcel WHERE id = 1");
   shop->run("UPDATE parcel SET state = 'NEW' WHERE id = 2");
   CHECK(deliver_all(*store) == Numbers{"parcel:2"});
@@ -75,9 +75,14 @@ TEST_CASE_METHOD(Parcels, "a row that a trigger lets nobody change is dead, and 
   adopt();
   const std::string raise = GENERATE(as<std::string>{}, "ABORT, 'frozen'", "ROLLBACK, 'frozen'", "IGNORE");
   const std::string front = "CREATE TRIGGER frozen BEFORE UPDATE ON parcel FOR EACH ROW ";
-  shop->run(front + "WHEN OLD.who = 'Ada' BEGIN SELECT RAISE(" + raise + "); END",
-            front + "IF OLD.who = 'Ada' THEN " +
-                (raise == "IGNORE" ? "SET NEW.state = OLD.state" : "SIGNAL SQLSTATE '45000'") + "; END IF");
+  if (shop->is_postgres())
+    shop->run("CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN " +
+              std::string(raise == "IGNORE" ? "RETURN NULL" : "RAISE 'frozen'") + "; END $$; " + front +
+              "WHEN (OLD.who = 'Ada') EXECUTE FUNCTION refuse()");
+  else
+    shop->run(front + "WHEN OLD.who = 'Ada' BEGIN SELECT RAISE(" + raise + "); END",
+              front + "IF OLD.who = 'Ada' THEN " +
+                  (raise == "IGNORE" ? "SET NEW.state = OLD.state" : "SIGNAL SQLSTATE '45000'") + "; END IF");
   write("1", "Ada");
   write("2", "Bo");
   // A rollback ends the call, and a relay calls again.
@@ -101,7 +106,7 @@ TEST_CASE_METHOD(Parcels, "a store goes on when the index that it used is replac
   write("1", "Ada");
   REQUIRE(deliver_all(*store).size() == 1);
   shop->run("CREATE INDEX parcel_better ON parcel (state, who)");
-  shop->run("DROP INDEX parcel_state", "DROP INDEX parcel_state ON parcel");
+  shop->run(shop->is_sqlite() || shop->is_postgres() ? "DROP INDEX parcel_state" : "DROP INDEX parcel_state ON parcel");
   write("2", "Ada");
   CHECK(deliver_all(*store) == Numbers{"parcel:2"});
 }
@@ -199,7 +204,7 @@ TEST_CASE_METHOD(Parcels, "two filters on one table have their own attempts, not
   CHECK(widened->care()->writer_findings().empty());
 }
 
-TEST_CASE_METHOD(InShops, "the job queue keeps max_events") {
+TEST_CASE_METHOD(InAllShops, "the job queue keeps max_events") {
   if (!shop->is_sqlite()) return;
   const auto job = [](const std::string& number) {
     NewEvent event = make_event(number);

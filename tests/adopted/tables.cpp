@@ -3,6 +3,12 @@
 namespace waybill::test {
 
 void create_local_message_table(Shop& shop) {
+  if (shop.is_postgres())
+    return shop.run(R"(CREATE TABLE outbox (
+    id bigserial PRIMARY KEY, business_id varchar(64) NOT NULL, message_type varchar(64) NOT NULL,
+    payload text NOT NULL, status varchar(16) NOT NULL DEFAULT 'PENDING', retry_count int DEFAULT 0,
+    create_time timestamp NOT NULL DEFAULT now(), update_time timestamptz NOT NULL DEFAULT now());
+CREATE INDEX idx_status_create ON outbox (status, create_time))");
   shop.run(R"(CREATE TABLE outbox (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
     business_id VARCHAR(64) NOT NULL,
@@ -43,6 +49,7 @@ void create_message_table(Shop& shop) {
 std::string place_order(Shop& shop, const std::string& business_id, const std::string& payload) {
   shop.run("INSERT INTO outbox (business_id, message_type, payload) VALUES ('" + business_id + "', 'ORDER_CREATED', '" +
            payload + "')");
+  if (shop.is_postgres()) return "outbox:" + shop.value("SELECT lastval()");
   return "outbox:" + shop.value(shop.is_sqlite() ? "SELECT last_insert_rowid()" : "SELECT LAST_INSERT_ID()");
 }
 

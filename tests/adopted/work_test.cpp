@@ -7,7 +7,7 @@ namespace {
 
 using Catch::Matchers::Contains;
 
-class Working : public InShops {
+class Working : public InAllShops {
  protected:
   Working() : command(*shop) {}
   void add_message(const std::string& number, int most_tries = 3) {
