@@ -58,6 +58,7 @@ AdoptedStore::AdoptedStore(const Driver& driver, ServedTable served, Setting set
   if (!setting.writable) return;
   // Prepared once, so that a column that can't be written is told now.
   (void)rows_.get_list(text("adopted_show"), 1);
+  if (!driver.text("adopted_try_show").empty()) named("adopted_try_show").run();
   if (setting.has_bounds && !traits().bounded && log_)
     log_(LogLevel::warning,
          "max_events and max_bytes do not hold for " + table_.name() + ", which your own programs fill");
@@ -83,8 +84,8 @@ Statement& AdoptedStore::finished_rows(std::string_view name) {
   std::string free = unowed(*this, table_.key_is_id() ? "{kept_key}" : "d.id");
   if (!free.empty() && !table_.key_is_id())
     free = "(SELECT 1 FROM {delivery} AS d WHERE {link} AND NOT (" + free + ")) IS NULL";
-  // Without AUTOINCREMENT SQLite would give the highest key again, and its mark would hide the new event.
-  if (!free.empty() && table_.key_is_id() && rows_.driver().dialect == Dialect::sqlite)
+  // If the highest key were given again, its mark would hide the new event.
+  if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
   return unless_owed(rows_, text(name), table_.render(free));
 }
@@ -153,10 +154,16 @@ std::optional<std::string> AdoptedStore::unknown_status() {
   return copies_ ? std::nullopt : first_text(named("adopted_unknown_status"));
 }
 
+std::vector<Finding> AdoptedStore::table_findings() {
+  if (table_.facts().partial_indexes.empty()) return table_.findings({});
+  return table_.findings(
+      list_of(rows_of(named("adopted_search_plan"), [](const Statement& row) { return std::string(row.text(0)); })));
+}
+
 void AdoptedStore::check_at_start(const LogSink& log) {
   if (const auto status = unknown_status()) table_.refuse_status(*status);
   if (!log) return;
-  for (const Finding& finding : table_.findings())
+  for (const Finding& finding : table_findings())
     if (finding.level == Finding::Level::warning)
       log(LogLevel::warning, finding.detail + "; better: " + finding.advice);
   if (const Finding rows = row_finding(kRowsJudgedAtStart); rows.level != Finding::Level::ok)
@@ -164,7 +171,7 @@ void AdoptedStore::check_at_start(const LogSink& log) {
 }
 
 std::vector<Finding> AdoptedStore::findings() {
-  std::vector<Finding> findings = table_.findings();
+  std::vector<Finding> findings = table_findings();
   for (Finding& finding : table_.times().findings()) findings.push_back(std::move(finding));
   if (copies_)
     if (Finding trigger = copies_->finding(); trigger.level == Finding::Level::ok)

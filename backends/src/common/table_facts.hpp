@@ -17,8 +17,9 @@ struct TableFacts {
     std::string collation;     ///< Either " COLLATE …" or empty.
     std::size_t max_chars{0};  ///< 0 means no limit.
     bool nullable{true};
-    bool auto_increment{false};  ///< It is only set for MySQL.
+    bool auto_increment{false};  ///< Only servers report it.
     bool auto_updated{false};    ///< MySQL sets the column at each UPDATE.
+    std::string definition{};    ///< The type as CREATE TABLE takes it, where that differs from `type`, or else `type`.
   };
   struct Index {
     std::string name;
@@ -28,7 +29,8 @@ struct TableFacts {
   std::string name;             ///< It is spelt as in the database.
   std::vector<Column> columns;  ///< They are empty if there is no such table.
   std::vector<std::string> primary_key;
-  std::vector<Index> indexes;  ///< In SQLite they do not include a rowid primary key.
+  std::vector<Index> indexes;                ///< In SQLite they do not include a rowid primary key.
+  std::vector<std::string> partial_indexes;  ///< Their names, if the dialect has the query `adopted_search_plan`.
 
   /// Ignores letter case, as the databases do. Returns nullptr if there is no such column.
   [[nodiscard]] const Column* column(std::string_view wanted) const;
