@@ -7,7 +7,7 @@ EXISTING_TABLES = "number-keys uuid-keys two-column-keys time-status no-status d
 
 # The first value of a factor is its default, which the name of a case leaves out.
 FACTORS = {
-    "store": "sqlite device mariadb mysql9",
+    "store": "sqlite device mariadb mysql9 postgres",
     "table": f"own-table jobs {EXISTING_TABLES}",
     "path": "route subscriptions both",
     "ids": "database-ids own-ids",
@@ -33,7 +33,7 @@ PREFERRED = {"own-ids", "ordered", "both", "unbounded"}
 
 # No value of the first list can be in a case with one of the second.
 INFEASIBLE = [
-    ("reject drop max-bytes", "mariadb mysql9 disconnect", "only a SQLite store has bounds"),
+    ("reject drop max-bytes", "mariadb mysql9 postgres disconnect", "only a SQLite store has bounds"),
     ("reject drop max-bytes", EXISTING_TABLES, "an application's own table is not Waybill's buffer"),
     ("write-once", f"two-filters jobs {EXISTING_TABLES}", "on any table but the outbox the relay claims as usual"),
     ("disconnect", "sqlite device", "a file has no connections to break"),
@@ -57,4 +57,4 @@ INFEASIBLE = [
 # The cases of a long run. Their incidents come in turn, and their first relay lives throughout.
 LONG_CASES = [f"{store},both,own-ids,ordered,retention,unlike-relays,{rest}" for store, rest in (
     ("sqlite", "rolled-back,exec"), ("device", "delayed,stdout,write-once"), ("mariadb", "long,http-batch"),
-    ("mysql9", "west,write-once"))]
+    ("mysql9", "west,write-once"), ("postgres", "long,overlap"))]

@@ -41,7 +41,7 @@ class Producer:
         if "own-ids" in self.store.case and self.style != "put":
             event.id = FIRST_IDS[self.name] - aggregate * AGGREGATE_RANGE + place * ID_STEP
             event.id += self.store is not self.trial.stores[0]  # Two filters share the ids of one table.
-            if self.name == "high" and not self.store.is_file and not self.store.existing:
+            if self.name == "high" and self.store.database.dialect == "mysql" and not self.store.existing:
                 event.id += 2**63  # Waybill's columns on MySQL are unsigned.
         if "max-bytes" in self.store.case and self.style == "put":
             event.size = 20_000

@@ -22,17 +22,18 @@ import audit
 from cases import VALUES, case_of, covering_cases, name_of
 from factors import FACTORS, LONG_CASES
 from processes import EMBEDDED, Abandoned
-from stores import kind_of
+from stores import ON_SERVERS, kind_of
 from trial import Trial
 
-MYSQL_SERVER = Path(__file__).parents[2] / "tools" / "mysql-server"
-SERVERS = {"mariadb", "mysql9"}
+TOOLS = Path(__file__).parents[2] / "tools"
+SERVERS = set(ON_SERVERS)
 # No server is killed here, so none has to wait for its disk.
-SERVER_OPTIONS = ["--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync", "--innodb-doublewrite=0",
-                  "--performance-schema=OFF", "--innodb-file-per-table=0"]
+POSTGRES_OPTIONS = ["--fsync=off", "--full-page-writes=off"]
+MYSQL_OPTIONS = ["--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync", "--innodb-doublewrite=0",
+                 "--performance-schema=OFF", "--innodb-file-per-table=0"]
 EXPLANATION = "The factors and their values, of which the first is the default:\n" + "".join(
     f"  {factor:<12}{values}\n" for factor, values in FACTORS.items()) + """
-It starts the servers that it needs, unless WAYBILL_TEST_MYSQL has their URLs.
+It starts the servers that it needs, unless WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES have their URLs.
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
@@ -63,7 +64,8 @@ def parser_of_arguments():
         help="how long a delivery may take beyond leases and delays (default: 5)")
     add("--pause-delay", type=float, default=0, metavar="SECONDS",
         help="how long a pause may take to hold, once its command has returned (default: 0)")
-    add("--given-servers", action="store_true", help="start no server: WAYBILL_TEST_MYSQL has to name them")
+    add("--given-servers", action="store_true",
+        help="start no server: WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES have to name them")
     add("--keep", action="store_true", help="keep the folders of all cases, with their logs")
     return parser
 
@@ -91,22 +93,30 @@ def arguments():
     return options
 
 
+def start_server(kind, folder, stack):
+    """Returns its URL."""
+    script, which, options = ((TOOLS / "postgres-server", [], POSTGRES_OPTIONS) if kind == "postgres"
+                              else (TOOLS / "mysql-server", [kind], MYSQL_OPTIONS))
+    subprocess.run([script, "install", *which], check=True)
+    folder.chmod(0o711)  # Root's PostgreSQL runs as another user.
+    stack.callback(shutil.rmtree, folder / kind, ignore_errors=True)
+    stack.callback(subprocess.run, [script, "stop", folder / kind], check=False, start_new_session=True)
+    return subprocess.check_output([script, "start", *which, folder / kind, "--", *options], text=True).strip()
+
+
 def find_servers(options, folder, stack):
     """The URLs by kind."""
     servers = {kind_of(url): url for url in os.environ.get("WAYBILL_TEST_MYSQL", "").split()}
+    servers |= {"postgres": url for url in os.environ.get("WAYBILL_TEST_POSTGRES", "").split()}
     for kind in sorted(SERVERS.intersection(set().union(*options.cases)) - servers.keys()):
         if not options.given_servers:
-            subprocess.run([MYSQL_SERVER, "install", kind], check=True)
-            stack.callback(shutil.rmtree, folder / kind, ignore_errors=True)
-            stack.callback(subprocess.run, [MYSQL_SERVER, "stop", folder / kind], check=False, start_new_session=True)
-            words = [MYSQL_SERVER, "start", kind, folder / kind, "--", *SERVER_OPTIONS]
-            url = subprocess.check_output(words, text=True).strip()
-            servers[kind_of(url)] = url
+            url = start_server(kind, folder, stack)
+            servers[kind if kind == "postgres" else kind_of(url)] = url
         elif servers and not os.environ.get("CI"):  # That is `tools/test --without-mysql9`, which says the same.
             print(f"Not tested: {kind}")
             options.cases = [case for case in options.cases if kind not in case]
         else:
-            sys.exit(f"WAYBILL_TEST_MYSQL names no server of the kind {kind}")
+            sys.exit(f"WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES name no server of the kind {kind}")
     return servers
 
 

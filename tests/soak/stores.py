@@ -10,11 +10,13 @@ from datetime import UTC, datetime, timedelta, timezone
 from urllib.parse import unquote, urlsplit
 from zoneinfo import ZoneInfo
 
+import psycopg2
 import pymysql
 from tables import ATTEMPTS, EXISTING
 
 # InternalError is what a session that is killed during its handshake raises.
-ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError)
+ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError,
+          psycopg2.OperationalError, psycopg2.InterfaceError)
 SHANGHAI = timezone(timedelta(hours=8))
 # The writers' zone, and what the store is told of it.
 ZONES = {"utc": (UTC, None), "east": (SHANGHAI, "%2B08:00"), "west": (ZoneInfo("America/New_York"), "America/New_York"),
@@ -37,7 +39,8 @@ def kind_of(server):
 
 
 class Sqlite:
-    mark, begin = "?", "BEGIN IMMEDIATE"
+    dialect, mark, begin = "sqlite", "?", "BEGIN IMMEDIATE"
+    list_tables = "SELECT name FROM sqlite_master WHERE type = 'table'"
 
     def __init__(self, path):
         self.path, self.url = path, f"sqlite:{path}"
@@ -54,7 +57,10 @@ class Sqlite:
 class Mysql:
     """A database of its own on a server that others use too."""
 
-    mark, begin = "%s", "BEGIN"
+    dialect, mark, begin = "mysql", "%s", "BEGIN"
+    list_tables = "SHOW TABLES"
+    # A route with replay= needs this, as `waybill doctor` says.
+    replay_index = "ALTER TABLE biz_outbox_event ADD KEY idx_published (publish_status, last_publish_time)"
 
     def __init__(self, server):
         self.server, self.name = server, f"soak_{os.getpid()}_{uuid.uuid4().hex[:8]}"
@@ -81,6 +87,38 @@ class Mysql:
 
     def close(self):
         self.administer(f"DROP DATABASE {self.name}")
+
+
+class Postgres:
+    """A database of its own on a server that others use too. The driver sends BEGIN by itself."""
+
+    dialect, mark, begin = "postgres", "%s", "SET TRANSACTION READ WRITE"
+    list_tables = "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
+    replay_index = "CREATE INDEX idx_published ON biz_outbox_event (publish_status, last_publish_time)"
+
+    def __init__(self, server):
+        self.server, self.name = server, f"soak_{os.getpid()}_{uuid.uuid4().hex[:8]}"
+        self.url = urlsplit(server)._replace(path=f"/{self.name}").geturl()
+        self.administer(f"CREATE DATABASE {self.name}")
+
+    def administer(self, statement):
+        with closing(psycopg2.connect(self.server)) as connection:
+            connection.autocommit = True
+            connection.cursor().execute(statement)
+
+    def connect(self):
+        return psycopg2.connect(self.url)
+
+    def disconnect_all(self):
+        """Ends the sessions on this database, and no others."""
+        self.administer(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{self.name}'")
+
+    def close(self):
+        self.administer(f"DROP DATABASE {self.name} WITH (FORCE)")
+
+
+# These are the values of the factor "store" that need a server.
+ON_SERVERS = {"mariadb": Mysql, "mysql9": Mysql, "postgres": Postgres}
 
 
 class Store:
@@ -114,7 +152,7 @@ class Store:
 
     def create_existing_table(self):
         with self.transaction() as cursor:
-            for statement in self.existing.definition(self.is_file):
+            for statement in self.existing.definition(self.database.dialect):
                 cursor.execute(statement)
 
     @contextmanager
@@ -131,9 +169,11 @@ class Store:
         return datetime.fromtimestamp(time.time() + self.clock_offset + ahead, self.zone)
 
     def time_value(self, ahead=0):
-        """Waybill's tables on SQLite take a number, which has no zone. The others take a text that names none."""
+        """Waybill's tables take a number on SQLite and a time with its zone on PostgreSQL. All others name no zone."""
         if self.is_file and not self.existing:
             return int(self.now(ahead).timestamp() * 1e6)
+        if self.database.dialect == "postgres" and not self.existing:
+            return self.now(ahead)
         return self.now(ahead).strftime("%Y-%m-%d %H:%M:%S.%f")
 
     def row_of(self, event):
@@ -175,7 +215,7 @@ class Store:
         """The rows of all tables but the history of attempts, which has a bound of its own, and SQLite's files."""
         with closing(self.database.connect()) as connection:
             cursor, rows = connection.cursor(), 0
-            cursor.execute("SELECT name FROM sqlite_master WHERE type = 'table'" if self.is_file else "SHOW TABLES")
+            cursor.execute(self.database.list_tables)
             for table in [name for (name,) in cursor.fetchall() if "attempt" not in name]:
                 cursor.execute(f"SELECT COUNT(*) FROM {table}")
                 rows += cursor.fetchone()[0]

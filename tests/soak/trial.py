@@ -19,7 +19,7 @@ from ledger import Arrival, Cause, Deadline, Destination, Ledger, Probe
 from processes import BATCH, BREAKER, RETRY, WORKERS, Abandoned, Relay
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
-from stores import MAX_EVENTS, Mysql, Sqlite, Store
+from stores import MAX_EVENTS, ON_SERVERS, Sqlite, Store
 from tables import ATTEMPTS
 
 sys.path.append(str(Path(__file__).parents[1] / "interop"))
@@ -30,8 +30,6 @@ AGE_WARN = 0.3
 IDLE = 1.2  # After so many seconds without work a relay has finished every look that earlier events set off.
 # The subscription "late" is added while events flow, and wants one type only.
 NAMES = {"route": ["route"], "subscriptions": ["all", "late"], "both": ["route", "all", "late"]}
-# A route with replay= needs this on MySQL, as `waybill doctor` says.
-REPLAY_INDEX = "ALTER TABLE biz_outbox_event ADD KEY idx_published (publish_status, last_publish_time)"
 
 
 class Trial:
@@ -99,7 +97,7 @@ class Trial:
         if is_second_filter:
             database = self.stores[0].database
         else:
-            database = Mysql(self.server) if self.server else Sqlite(self.folder / f"{name}.db")
+            database = self.chosen(ON_SERVERS)(self.server) if self.server else Sqlite(self.folder / f"{name}.db")
             self.stack.callback(database.close)
         store = Store(name, self.case, self.folder, database)
         self.stores.append(store)
@@ -110,7 +108,7 @@ class Trial:
             raise Abandoned
         if "zmq-pub" in self.case and not store.is_file:
             with store.transaction() as cursor:
-                cursor.execute(REPLAY_INDEX)
+                cursor.execute(database.replay_index)
         style = next(style for style in STYLES if style in self.case)
         self.producers += [Producer(self, store, "high", style), Producer(self, store, "low", style)]
         if "unbounded" not in self.case:  # Plain SQL passes every bound.
