@@ -3,7 +3,8 @@
 import unittest
 
 from case import Case
-from servers import sql, unique_name
+from servers import QUICK, Server, sql
+from traffic import waybill
 
 MANY = 21_000
 
@@ -11,25 +12,20 @@ MANY = 21_000
 class LateCommits(Case):
     def setUp(self):
         super().setUp()
-        self.url = self.new_store()
         self.events.aggregates = self.relays.books.aggregates = 2
 
     def test_a_prepared_transaction_is_delivered_at_its_commit_and_not_after_its_rollback(self):
+        self.url = Server(self.stack, self.folder / "server", (*QUICK, "--max-prepared-transactions=2")).start().url
+        waybill("init", self.url)
         self.webhook.subscribe(self.url)
         self.relays.start(self.url, *self.webhook.flags)
         self.write_and_expect(range(1, 4, 2), before=[])  # An idle relay is the one that may ask to be notified.
-        kept, undone = unique_name(), unique_name()
-        for name, number in ((kept, 0), (undone, 100)):
+        for name, number in (("kept", 0), ("undone", 100)):
             sql(self.url, f"BEGIN; {self.events.insert(range(number, number + 1))}; PREPARE TRANSACTION '{name}'")
-            self.stack.callback(self.roll_back, name)
         self.write_and_expect(range(5, 20, 2), before=[1, 3])
-        self.roll_back(undone)
-        sql(self.url, f"COMMIT PREPARED '{kept}'")
+        sql(self.url, "ROLLBACK PREPARED 'undone'")
+        sql(self.url, "COMMIT PREPARED 'kept'")
         self.write_and_expect(range(2, 20, 2), before=[0, *range(1, 20, 2)])
-
-    def roll_back(self, name):
-        if sql(self.url, "SELECT 1 FROM pg_prepared_xacts WHERE gid = %s", name):
-            sql(self.url, f"ROLLBACK PREPARED '{name}'")
 
     def write_and_expect(self, numbers, before):
         sql(self.url, self.events.insert(numbers))
@@ -37,16 +33,19 @@ class LateCommits(Case):
         self.relays.await_settlement(self.url)
 
     def test_a_late_commit_is_not_overtaken(self):
+        self.url = self.new_store()
         self.webhook.subscribe(self.url)
         self.relays.start(self.url, "--batch", "10", *self.webhook.flags)
         self.commit_late(first=0, others=50, subscribed=True)
 
     def test_a_late_commit_is_not_overtaken_with_write_once(self):
+        self.url = self.new_store()
         self.relays.start(self.url, "--batch", "10", "--write-once")
         self.commit_late(first=0, others=50)
 
     def test_a_late_commit_is_not_overtaken_in_a_large_table_under_an_old_snapshot(self):
         """Scans then have lower bounds. The first late id is far below them, the later ones near."""
+        self.url = self.new_store()
         report = self.session(self.url)
         report("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM biz_outbox_event")
         for _ in range(2):

@@ -85,7 +85,8 @@ class Settings(Case):
                 '"next_retry_time":"2200-01-02T03:04:05.678901Z"}')
         waybill("put", url, stdin=line)
         self.assertEqual(sql(database, "SELECT event_no, aggregate_type, event_payload::text FROM biz_outbox_event "
-                                       "WHERE next_retry_time = '2200-01-02T03:04:05.678901Z'"), [("É\\'", "订单", '"é"')])
+                                       "WHERE next_retry_time = '2200-01-02T03:04:05.678901Z'"),
+                         [("É\\'", "订单", '"é"')])
         self.assertIn("2200-01-02T03:04:05.678901Z", waybill("show", url, "É\\'", "--json").stdout)
 
     def test_a_relay_outlasts_the_timeouts_of_its_role(self):
