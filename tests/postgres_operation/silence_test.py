@@ -8,7 +8,7 @@ import unittest
 from urllib.parse import urlsplit
 
 from case import SHORT_LEASE, Case
-from servers import changed, sql
+from servers import changed, sql, wait_until
 from traffic import PADDING
 
 # With these a relay gives up soon. One that does so for no other reason than a busy machine only connects again.
@@ -81,15 +81,15 @@ class Silence(Case):
     def write(self, numbers):
         sql(self.direct, self.events.insert(numbers))
 
-    def start_relay(self, *flags):
-        """Returns when it is idle. A store that cannot be opened at the start is no subject here."""
+    def start_relay(self):
+        """Returns when it is idle. On a busy machine a timeout may end a relay at its start, so it gets five tries."""
         self.write(range(10))
-        while True:
-            self.relays.start(self.url, *SHORT_LEASE, *flags)
+        for tries_left in reversed(range(5)):
+            self.relays.start(self.url, *SHORT_LEASE)
             relay, = self.relays.processes
-            while relay.poll() is None and not (self.folder / "deliveries").stat().st_size:
-                self.proxy.ended.wait(0.02)
-            if relay.poll() is None:
+            wait_until("a first delivery",
+                       lambda relay=relay: relay.poll() is not None or (self.folder / "deliveries").stat().st_size)
+            if relay.poll() is None or not tries_left:
                 break
             self.relays.kill(relay)
         self.expect(range(10), repetitions=True)

@@ -49,11 +49,13 @@ class Case:
     names: dict = field(default_factory=dict)
 
 
-CASES = {"sqlite": defaultdict(list), "mysql": defaultdict(list)}
+CASES = {"sqlite": defaultdict(list), "mysql": defaultdict(list), "postgres": defaultdict(list)}
 
 
-def case(name, model, both=None, *, sqlite=None, mysql=None, **more):
-    """With the values of its parameters: in both dialects, or in those that have the statement."""
+def case(name, model, both=None, *, sqlite=None, mysql=None, postgres=None, **more):
+    """With the values of its parameters: in both SQLite and MySQL, or in the dialects that have the statement."""
+    if postgres is not None:
+        CASES["postgres"][name].append(Case(model, postgres, **more))
     for dialect, values in (("sqlite", sqlite), ("mysql", mysql)):
         if both is not None or values is not None:
             CASES[dialect][name].append(Case(model, both if values is None else values, **more))

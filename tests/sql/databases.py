@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import itertools
+import json
 import os
 import re
 import sqlite3
@@ -12,6 +13,7 @@ import zlib
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import psycopg2
 import pymysql
 from world import DAY, NOW, Day, Time
 
@@ -78,6 +80,49 @@ class Mysql:
                 for row in self.cursor.fetchall()]
 
 
+def postgres_fragments():
+    """The parts that the store puts into all of its statements, from the table in its source."""
+    source = (SQL.parent / "backends/src/postgres/postgres_statement.cpp").read_text()
+    return {name: "".join(re.findall(r'"([^"]*)"', text))
+            for name, text in re.findall(r'\{"(\w+)",\s*((?:"[^"]*"\s*)+)\}', source)}
+
+
+class Postgres:
+    """Values have the types that the store binds them with. `floor` stands for both lower bounds of its scans."""
+
+    name = "PostgreSQL"
+
+    def __init__(self, url):
+        self.names = {**postgres_fragments(), "floor": "0"}
+        self.connection = psycopg2.connect(url, options="-c TimeZone=UTC -c jit=off")
+        self.connection.autocommit = True
+        self.cursor = self.connection.cursor()
+
+    def literal(self, value):
+        if isinstance(value, Time):
+            return f"'{EPOCH + value * MICROSECOND}'::timestamptz"
+        if isinstance(value, Day):
+            return f"'{date_of(value)}'"
+        return f"({value}::bigint)" if isinstance(value, int) else self.cursor.mogrify("%s", [value]).decode()
+
+    def run(self, text, values=()):
+        places = itertools.count()
+        text = re.sub(r"\?|\$(\d+)", lambda found: self.literal(values[int(found[1]) - 1 if found[1] else next(places)]),
+                      text.replace("$now", self.literal(NOW)))
+        # An error would end the transaction that holds the world.
+        guarded = not re.match("BEGIN|SAVEPOINT|ROLLBACK|RELEASE", text)
+        try:
+            self.cursor.execute("SAVEPOINT statement; " * guarded + text)
+        except psycopg2.Error as error:
+            self.cursor.execute("ROLLBACK TO statement")
+            if isinstance(error, (psycopg2.IntegrityError, psycopg2.errors.CardinalityViolation)):
+                raise Refused(error) from error
+            raise
+        return [tuple((v.replace(tzinfo=None) - EPOCH) // MICROSECOND if isinstance(v, datetime.datetime)
+                      else int(v) if isinstance(v, bool) else json.dumps(v) if isinstance(v, dict) else v for v in row)
+                for row in (self.cursor.fetchall() if self.cursor.description else [])]
+
+
 def sqlite(command):
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([command, "init", "--quiet", "--store", f"sqlite:{folder}/a.db?indexes=full"], check=True)
@@ -103,3 +148,17 @@ def mysql(command):
             subprocess.run([command, "init", "--quiet", "--store", url._replace(path=f"/{ours}").geturl()], check=True)
             database.run(f"USE {ours}")
             yield database
+
+
+def postgres(command):
+    server, name = os.environ["WAYBILL_TEST_POSTGRES"], f"waybill_guards_{os.getpid()}"
+    url, admin = urlsplit(server)._replace(path=f"/{name}").geturl(), Postgres(server).cursor
+    admin.execute(f"CREATE DATABASE {name}")
+    try:
+        subprocess.run([command, "init", "--quiet", "--store", url], check=True)
+        database = Postgres(url)
+        database.cursor.execute(statements("postgres")["create_subscription_tables"].format_map(
+            {"queue_storage": "fillfactor = 100", "eager_vacuum": "fillfactor = 100"}))
+        yield database
+    finally:
+        admin.execute(f"DROP DATABASE {name} WITH (FORCE)")

@@ -5,7 +5,7 @@ import re
 TOKEN = re.compile(r"/\*.*?\*/|'[^']*'|\{[^}]*\}|[\w.?]+|<>|<<|>>|<=>|[<>]=|\S")
 CLAUSES = {"WHERE", "ON", "HAVING", "WHEN"}
 ENDS = CLAUSES | {"ORDER", "GROUP", "LIMIT", "UNION", "FOR", "LOCK", "THEN", "SET", "JOIN", "LEFT", "RETURNING", ")",
-                  ";"}
+                  ";", "OFFSET"}
 OFF_BY_ONE = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}
 
 
@@ -59,7 +59,8 @@ def mutants(text):
         for guard, joined_by in guards(rest[:end]):
             words = text[guard[0].start():guard[-1].end()]
             # It stays in the text, and so do its parameters.
-            add(f"without {words}", guard[0], guard[-1], f"(({words}) {'OR 1' if joined_by == 'AND' else 'AND 0'})")
+            add(f"without {words}", guard[0], guard[-1],
+                f"(({words}) {'OR true' if joined_by == 'AND' else 'AND false'})")
             if len(split(guard, "AND")) == len(split(guard, "OR")) == 1:
                 for place, word in outermost(guard):
                     if word in OFF_BY_ONE:

@@ -1,4 +1,4 @@
-"""guards_test.py WAYBILL sqlite|mysql [STATEMENT...]: each statement with a guard does what models.py says, and would
+"""guards_test.py WAYBILL DIALECT [STATEMENT...]: each statement with a guard does what models.py says, and would
 not with any one guard left out or off by one. So a guard that is lost fails here, and so does a new one without a test.
 """
 
@@ -10,6 +10,7 @@ import adopted_models  # noqa: F401  (it adds cases)
 import databases
 import guards
 import models
+import postgres_models
 import schema_models  # noqa: F401  (it adds cases)
 import subscription_models  # noqa: F401  (it adds cases)
 import time_models  # noqa: F401  (it adds cases)
@@ -18,7 +19,7 @@ import write_once_models  # noqa: F401  (it adds cases)
 from cases import CASES, NAMES
 
 # Every statement meets all of them: a guard that is lost has no mutant that could ask for more.
-WORLDS = {"sqlite": 400, "mysql": 150}
+WORLDS = {"sqlite": 400, "mysql": 150, "postgres": 150}
 
 
 class Trial:
@@ -29,6 +30,7 @@ class Trial:
         self.alive = {fault: wrong for fault, wrong in guards.mutants(text).items()
                       if not fault.startswith(models.MAKES_NO_DIFFERENCE.get(name, ()))}
         self.written = re.match(r"(?:UPDATE(?: IGNORE)?|DELETE FROM|(?:INSERT|REPLACE)[A-Z ]* INTO) (\S+)", text)
+        self.has_effect = self.written or re.match(r"WITH .*\bUPDATE \w+ SET", text)
         self.is_ordered = not self.written and re.search(r"ORDER BY [^()]*$", text)
 
     def result(self, text, case):
@@ -39,7 +41,7 @@ class Trial:
                 sql = re.sub(r"\{([^}]*)\}", lambda found: names[found[1]], sql)
             return self.database.run(sql, values)
 
-        if not self.written and not case.after:
+        if not self.has_effect and not case.after:
             return self.normal(run(text, case.values), case)
         run("SAVEPOINT trial")
         try:
@@ -106,8 +108,10 @@ def problems_on(database, texts, cases, worlds):
 
 
 def main(command, dialect, *only):
-    cases = CASES[dialect]
     texts = {name: models.FRAMES.get(name, "%s") % text for name, text in databases.statements(dialect).items()}
+    if dialect == "postgres":
+        texts = postgres_models.prepare(texts)
+    cases = CASES[dialect]
     problems = [f"{name}: there is no such statement" for name in cases.keys() - texts.keys()]
     problems += [f"{name}: has guards, and no case in models.py" for name, text in texts.items()
                  if name not in cases and name not in models.TESTED_ELSEWHERE
