@@ -107,7 +107,8 @@ def start_server(kind, folder, stack):
 def find_servers(options, folder, stack):
     """The URLs by kind."""
     servers = {kind_of(url): url for url in os.environ.get("WAYBILL_TEST_MYSQL", "").split()}
-    servers |= {"postgres": url for url in os.environ.get("WAYBILL_TEST_POSTGRES", "").split()}
+    if url := os.environ.get("WAYBILL_TEST_POSTGRES"):
+        servers["postgres"] = url
     for kind in sorted(SERVERS.intersection(set().union(*options.cases)) - servers.keys()):
         if not options.given_servers:
             url = start_server(kind, folder, stack)

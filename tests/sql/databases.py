@@ -93,7 +93,7 @@ class Postgres:
     name = "PostgreSQL"
 
     def __init__(self, url):
-        self.names = {**postgres_fragments(), "floor": "0"}
+        self.names = {**postgres_fragments(), "floor": "0", "visible": "coalesce(t.deleted, 0) = 0"}
         self.connection = psycopg2.connect(url, options="-c TimeZone=UTC -c jit=off")
         self.connection.autocommit = True
         self.cursor = self.connection.cursor()
@@ -107,7 +107,8 @@ class Postgres:
 
     def run(self, text, values=()):
         places = itertools.count()
-        text = re.sub(r"\?|\$(\d+)", lambda found: self.literal(values[int(found[1]) - 1 if found[1] else next(places)]),
+        text = re.sub(r"\?|\$(\d+)",
+                      lambda found: self.literal(values[int(found[1]) - 1 if found[1] else next(places)]),
                       text.replace("$now", self.literal(NOW)))
         # An error would end the transaction that holds the world.
         guarded = not re.match("BEGIN|SAVEPOINT|ROLLBACK|RELEASE", text)

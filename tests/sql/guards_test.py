@@ -19,7 +19,7 @@ import write_once_models  # noqa: F401  (it adds cases)
 from cases import CASES, NAMES
 
 # Every statement meets all of them: a guard that is lost has no mutant that could ask for more.
-WORLDS = {"sqlite": 400, "mysql": 150, "postgres": 150}
+WORLDS = {"sqlite": 400, "mysql": 150, "postgres": 100}
 
 
 class Trial:

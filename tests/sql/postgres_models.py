@@ -1,6 +1,7 @@
 """A statement of PostgreSQL has the cases of MySQL's statement of that name, unless it has some of its own here."""
 
 import re
+from dataclasses import replace
 
 from cases import (CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, dead, due, is_in, least, new,
                    ours, ran_out, retryable, rows, scheduled, timed, unsettled)
@@ -12,6 +13,11 @@ from write_once_models import SKIPPED
 FLOOR = {"floor": str(ONE)}
 # These ask for the server's locks and settings, which no world has.
 TESTED_ELSEWHERE |= dict.fromkeys(["floor_facts", "wake_trigger", "take_wake_lock"], "tests/postgres")
+# These read the catalogue or ask for a plan.
+CATALOGUE = ["adopted_functions", "adopted_search_plan", "adopted_try_show", "adopted_table_name", "server_zone",
+             "zone_offset", "table_columns", "table_indexes"]
+# As in SQLite, the columns that an UPDATE sets have no table's name before them.
+SET_NAMES = {"adopted_refresh": {"refreshed": "remark = 'new'"}, "adopted_show": {"assignments": "remark = 'shown'"}}
 # These choose an index, save a write or a scan, or are about times and sizes that no world has.
 UNNOTICED = {
     "add_note": ("without false",),
@@ -108,8 +114,10 @@ for ordered, calm in ((0, ""), (0, CALM), (1, CALM)):
 
 def prepare(texts):
     """Completes the cases, and returns the texts to try."""
-    for name in texts.keys() & CASES["mysql"].keys() - CASES["postgres"].keys():
-        CASES["postgres"][name] = [one for one in CASES["mysql"][name] if "INTERVAL" not in one.after]
+    TESTED_ELSEWHERE.update(dict.fromkeys(CATALOGUE, "tests/adopted"))
+    for name in texts.keys() & CASES["mysql"].keys() - CASES["postgres"].keys() - set(CATALOGUE):
+        CASES["postgres"][name] = [replace(one, names=one.names | SET_NAMES.get(name, {}))
+                                   for one in CASES["mysql"][name] if "INTERVAL" not in one.after]
     for name, faults in UNNOTICED.items():
         known = MAKES_NO_DIFFERENCE.get(name, ())
         MAKES_NO_DIFFERENCE[name] = (*faults, *([known] if isinstance(known, str) else known))
