@@ -8,6 +8,9 @@ from traffic import waybill
 
 PRODUCER = """GRANT USAGE ON SCHEMA outbox TO {role};
 GRANT INSERT, SELECT (event_no) ON outbox.biz_outbox_event TO {role}"""
+APPEND = """GRANT USAGE ON SCHEMA outbox TO {role};
+GRANT SELECT ON outbox.biz_outbox_event_archive TO {role};
+GRANT SELECT, INSERT ON outbox.biz_outbox_event TO {role}"""
 PUT = """GRANT USAGE ON SCHEMA outbox TO {role};
 GRANT SELECT ON outbox.waybill_schema, outbox.waybill_note, outbox.biz_outbox_event_archive TO {role};
 GRANT SELECT, INSERT ON outbox.biz_outbox_event TO {role}"""
@@ -28,7 +31,7 @@ UNUSUAL_SETTINGS = {
 class Rights(Case):
     def setUp(self):
         super().setUp()
-        self.roles = [new_role(self.stack) for _ in range(3)]
+        self.roles = [new_role(self.stack) for _ in range(4)]
         self.database, owner = shared_database(self.stack), self.roles.pop()
         name = self.database.split("/")[3].split("?")[0]
         sql(self.database, f"REVOKE ALL ON DATABASE {name} FROM public; GRANT CONNECT ON DATABASE {name} TO public;"
@@ -46,13 +49,15 @@ class Rights(Case):
 
     def test_producers(self):
         sql(self.url_with(PRODUCER), f"SET search_path = outbox; {self.events.insert(range(10))}")
+        self.assertEqual(sql(self.url_with(APPEND), "SELECT outbox.waybill_append('E', 'ORDER', '1', 'PAID', '{}')"),
+                         [("inserted",)])
         self.events.put(self.store_with(PUT), range(10, 20))
-        self.assertEqual(self.stats(self.owner)["by_status"]["pending"], 20)
+        self.assertEqual(self.stats(self.owner)["by_status"]["pending"], 21)
 
     def test_a_relay_and_a_monitor(self):
-        relay = self.store_with(RELAY)
-        self.webhook.subscribe(self.owner)
+        self.webhook.subscribe(self.owner)  # The first subscription creates tables, which the GRANT must cover.
         waybill("subscriptions", self.owner, "remove", "hook")
+        relay = self.store_with(RELAY)
         self.tour(relay)
         monitor = self.store_with(MONITOR)
         for words in (["stats"], ["list"], ["show", "E7"], ["check"], ["subscriptions"]):

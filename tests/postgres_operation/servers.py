@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import psycopg2
 
 SCRIPT = Path(__file__).resolve().parents[2] / "tools/postgres-server"
-PATIENCE = int(os.environ.get("WAYBILL_TEST_PATIENCE", 120))  # seconds; for what takes a moment on an idle machine
+PATIENCE = 120  # seconds; for what takes a moment on an idle machine
 QUICK = ("--fsync=off", "--full-page-writes=off")  # A killed server loses nothing by these, only a power cut would.
 
 

@@ -3,10 +3,11 @@
 import re
 from dataclasses import replace
 
-from cases import (CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, dead, due, is_in, least, new,
-                   ours, ran_out, retryable, rows, scheduled, timed, unsettled)
+from adopted_models import live, stale
+from cases import (CANCELLED, CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, counts, dead, due,
+                   is_in, least, new, ours, ran_out, retryable, rows, scheduled, timed, unsettled)
 from models import MAKES_NO_DIFFERENCE, TESTED_ELSEWHERE, by_status, latest, waits
-from subscription_models import NEW, with_marks
+from subscription_models import NEW, marked, with_marks
 from world import EARLY, NOW, PAST
 from write_once_models import SKIPPED
 
@@ -44,8 +45,9 @@ def claimed_at_once(ordered, calmed=False):
     def model(w):
         got = rows(fresh, lambda e: e, limit=LIMIT)(w)
         ids = {e.id for e in got}
-        calm = (not any(note.name == "a" for note in w.note)
-                and not any((scheduled(e) or retryable(e)) and due(e) for e in w.event))
+        if not ordered and any(note.name == "a" for note in w.note):
+            return []
+        calm = not any((scheduled(e) or retryable(e)) and due(e) for e in w.event)
         archived = any(e.id in ids for e in w.archive)
         blocked = any(unsettled(e) and aggregate(e) == aggregate(one) and ONE <= e.id < one.id and e.id not in ids
                       for one in got for e in w.event)
@@ -101,13 +103,17 @@ case("counter", rows(lambda r: r.name == "b", lambda r: r.value, "counter"), pos
 case("last_published", latest(lambda e: is_in(e, DONE), lambda e: e.last_publish_time), postgres=[])
 case("pending_marks", with_marks(fresh), postgres=["a", ONE, LIMIT], **NEW)
 case("subscription_next_times", next_times, postgres=[], columns=2)
+case("adopted_pending_sign", counts(live, of="archive"), postgres=[])
+case("adopted_pending_key", lambda w: [t.id for t in w.archive if live(t) and t.id > ONE][1:2], postgres=[ONE, 1])
+case("adopted_stale", stale(lambda e: waiting(e) or e.publish_status == CANCELLED), postgres=[99])
+case("adopted_unmarked", lambda w: [t.id for t in w.archive if live(t) and not marked(w, t)], postgres=["a", 99])
 for blocks, floor in ((0, 2), (1, 8)):
     case("new_events", new_events(blocks, floor), postgres=[*SKIPPED, 99, blocks, blocks, 99], columns=4,
          names={"floor": str(floor)})
-# Few worlds have no pause, nothing due and no archived number, so two of the cases remove those.
-CALM = ("DELETE FROM waybill_note; DELETE FROM biz_outbox_event_archive; "
+# Few worlds have nothing due and no archived number, so two of the cases remove those. The last also has no pause.
+CALM = ("DELETE FROM biz_outbox_event_archive; "
         "UPDATE biz_outbox_event SET next_retry_time = 'infinity' WHERE next_retry_time IS NOT NULL")
-for ordered, calm in ((0, ""), (0, CALM), (1, CALM)):
+for ordered, calm in ((0, ""), (0, CALM), (1, f"{CALM}; DELETE FROM waybill_note")):
     case("claim_new", claimed_at_once(ordered, bool(calm)), postgres=[LIMIT, 999, "me", 1, ordered, "a", "c"],
          names=FLOOR, after=calm)
 
