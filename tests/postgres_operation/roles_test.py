@@ -55,8 +55,6 @@ class Rights(Case):
         self.assertEqual(self.stats(self.owner)["by_status"]["pending"], 21)
 
     def test_a_relay_and_a_monitor(self):
-        self.webhook.subscribe(self.owner)  # The first subscription creates tables, which the GRANT must cover.
-        waybill("subscriptions", self.owner, "remove", "hook")
         relay = self.store_with(RELAY)
         self.tour(relay)
         monitor = self.store_with(MONITOR)

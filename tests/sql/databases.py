@@ -157,9 +157,6 @@ def postgres(command):
     admin.execute(f"CREATE DATABASE {name}")
     try:
         subprocess.run([command, "init", "--quiet", "--store", url], check=True)
-        database = Postgres(url)
-        database.cursor.execute(statements("postgres")["create_subscription_tables"].format_map(
-            {"queue_storage": "fillfactor = 100", "eager_vacuum": "fillfactor = 100"}))
-        yield database
+        yield Postgres(url)
     finally:
         admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
