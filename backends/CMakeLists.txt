@@ -98,6 +98,7 @@ if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
     src/remote/remote_clock.cpp
     src/remote/remote_connection.cpp
     src/remote/remote_delivery.cpp
+    src/remote/remote_dump.cpp
     src/remote/remote_list.cpp
     src/remote/remote_locks.cpp
     src/remote/remote_queries.cpp
@@ -145,9 +146,11 @@ if(WAYBILL_WITH_POSTGRES)
   find_package(PkgConfig REQUIRED)
   pkg_check_modules(WAYBILL_POSTGRES REQUIRED IMPORTED_TARGET libpq>=14)
   target_sources(waybill_backends PRIVATE
+    src/postgres/postgres_backup.cpp
     src/postgres/postgres_claim.cpp
     src/postgres/postgres_connection.cpp
     src/postgres/postgres_diagnose.cpp
+    src/postgres/postgres_dialect.cpp
     src/postgres/postgres_errors.cpp
     src/postgres/postgres_floors.cpp
     src/postgres/postgres_options.cpp

@@ -107,7 +107,7 @@ TEST_CASE("a wrong store URL is wrong usage and shows no password") {
   const std::vector<std::pair<std::string, std::string>> mistakes{
       {"", "--store"},
       {"a.db", "scheme"},
-      {"mysqll://root:hunter2@localhost/db", "this build knows: mariadb, memory, mysql, sqlite"},
+      {"mysqll://root:hunter2@localhost/db", "this build knows: mariadb, memory, mysql, postgres, postgresql, sqlite"},
       {"sqlite:", "path"},
       {"sqlite:a.db?synchronus=full", "synchronous"},
       {"sqlite:a.db?synchronous=maybe", "normal"},
@@ -155,11 +155,11 @@ TEST_CASE("urls lists the stores and transports of this build with their options
     CHECK_THAT(text.out, Contains(word));
   const auto lines = parse_lines(cli.run({"urls", "--json"}).out);
   CHECK(column(lines, "scheme") ==
-        std::vector<std::string>{"mariadb",     "memory",  "mysql",      "sqlite", "amqp",          "amqps",
-                                 "exec",        "handler", "http",       "https",  "kafka",         "mqtt",
-                                 "mqtts",       "nats",    "rocketmq",   "stdout", "subscriptions", "zmq+ack",
-                                 "zmq+ack+ipc", "zmq+pub", "zmq+pub+ipc"});
-  CHECK(lines.at(15).at("options").at(0).at("name") == "format");
+        std::vector<std::string>{"mariadb",       "memory",  "mysql",       "postgres", "postgresql", "sqlite",
+                                 "amqp",          "amqps",   "exec",        "handler",  "http",       "https",
+                                 "kafka",         "mqtt",    "mqtts",       "nats",     "rocketmq",   "stdout",
+                                 "subscriptions", "zmq+ack", "zmq+ack+ipc", "zmq+pub",  "zmq+pub+ipc"});
+  CHECK(lines.at(17).at("options").at(0).at("name") == "format");
 }
 
 }  // namespace

@@ -158,6 +158,26 @@ class PostgresTestDatabase : public TestDatabase {
   PostgresDatabase database_;
   PostgresOptions options_{database_.options()};
 };
+class PostgresShopDatabase final : public PostgresTestDatabase {
+ public:
+  explicit PostgresShopDatabase(const StoreSettings& settings) : PostgresTestDatabase(settings) {
+    database_.run(kPostgresShopTable);
+    options_.table = shop_table();
+    PostgresOptions creating = options_;
+    creating.mode = OpenMode::create;
+    (void)open_postgres(creating);
+  }
+};
+
+class PostgresMessageDatabase final : public PostgresTestDatabase {
+ public:
+  explicit PostgresMessageDatabase(const StoreSettings& settings) : PostgresTestDatabase(settings) {
+    options_.table = *known_table("biz_message_event");
+  }
+  std::unique_ptr<IEventRepository> open() override {
+    return std::make_unique<MessageRepository>(PostgresTestDatabase::open());
+  }
+};
 #endif
 
 template <class Database>
@@ -195,6 +215,9 @@ const std::vector<StoreKind>& store_kinds() {
     all.push_back(kind<PostgresTestDatabase>("postgres"));
     all.back().can_be_bounded = false;
     all.back().share_percent = 30;
+    all.push_back(kind<PostgresShopDatabase>("a table in postgres"));
+    all.back().has_archive = all.back().can_be_bounded = false;
+    all.back().share_percent = 15;
 #endif
     return all;
   }();
@@ -219,6 +242,9 @@ const std::vector<StoreKind>& archiving_kinds() {
                      }});
       all.back().keeps_bytes = server.name != "mysql";
     }
+#endif
+#ifdef WAYBILL_WITH_POSTGRES
+    all.push_back(kind<PostgresMessageDatabase>("messages in postgres"));
 #endif
     return all;
   }();

@@ -15,7 +15,7 @@ set(CPACK_DEBIAN_COMMAND_PACKAGE_RECOMMENDS tzdata)  # for time_zone=NAME
 # Each is loaded when its broker is first used.
 set(CPACK_DEBIAN_COMMAND_PACKAGE_SUGGESTS "librdkafka1, librabbitmq4, libnats3.4, libmosquitto1")
 set(CPACK_DEBIAN_COMMAND_DESCRIPTION "transactional outbox and event delivery
- Keeps events beside the data they tell of, in SQLite, MySQL or MariaDB, and
+ Keeps events beside the data they tell of, in SQLite, MySQL or PostgreSQL, and
  delivers each of them at least once: over HTTP or ZeroMQ, to a message broker
  or to a program.")
 set(CPACK_DEBIAN_COMMAND_PACKAGE_CONTROL_EXTRA "${PROJECT_SOURCE_DIR}/tools/packaging/debian/conffiles"
@@ -26,7 +26,8 @@ set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION "transactional outbox and event delivery: headers and libraries
  For C++ programs that put events in, deliver them, or subscribe.")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "nlohmann-json3-dev, libsimdjson-dev, libsqlitecpp-dev, libsqlite3-dev, \
-default-libmysqlclient-dev, libcurl4-openssl-dev, libssl-dev, libzmq3-dev, cppzmq-dev, zlib1g-dev, libcsv-dev, \
+default-libmysqlclient-dev, libpq-dev, \
+libcurl4-openssl-dev, libssl-dev, libzmq3-dev, cppzmq-dev, zlib1g-dev, libcsv-dev, \
 pkg-config")
 
 # Debian wants each package's licence in /usr/share/doc/PACKAGE/copyright.

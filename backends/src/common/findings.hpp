@@ -32,6 +32,18 @@ template <class Check>
           "set it; until then events are delivered in order, but carry this time, and their ages are not known"};
 }
 
+[[nodiscard]] inline Finding server_clock_finding(Timestamp server) {
+  using Level = Finding::Level;
+  constexpr Duration kClockSlack = std::chrono::seconds{5};
+  if (server < kEarliestSetClock) return unset_clock_finding(server);
+  const Duration offset = SystemClock{}.now() - server;
+  const std::string seen = "this machine is " + std::to_string(std::chrono::abs(offset).count() / 1000) + " ms " +
+                           (offset.count() >= 0 ? "ahead of" : "behind") + " the server";
+  if (std::chrono::abs(offset) < kClockSlack) return {Level::ok, "clock", seen, {}};
+  return {Level::warning, "clock", seen,
+          "set the clocks; leases and due times follow the server's, so nothing is lost by it"};
+}
+
 /// `leaked`: the statement `count_expired` with its parameters.
 [[nodiscard]] inline Finding lease_finding(Statements& statements, Statement& leaked) {
   using Level = Finding::Level;

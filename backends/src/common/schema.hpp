@@ -10,11 +10,13 @@ namespace waybill::backends {
 /// A table or an index that `init` creates and `doctor` reports.
 struct MissingPart {
   std::string table;
-  std::string index;  ///< Empty if the table itself is missing.
-  std::string text;   ///< The statement that creates it.
+  std::string index;        ///< Empty if the table itself is missing.
+  std::string text;         ///< The statement that creates it.
+  std::string_view kind{};  ///< Set it for what is neither, such as `function` or `trigger`.
 
   [[nodiscard]] std::string name() const {
-    return index.empty() ? "table " + table : "index " + index + " of " + table;
+    const std::string what(!kind.empty() ? kind : index.empty() ? "table" : "index");
+    return what + " " + (index.empty() ? table : index + " of " + table);
   }
 };
 

@@ -2,17 +2,15 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <fstream>
-#include <set>
 
 #include "common/backups.hpp"
 #include "mysql/mysql_connection.hpp"
+#include "remote/remote_dump.hpp"
 
 namespace waybill::mysql {
 namespace {
 
 constexpr std::string_view kDumpTitle = "-- waybill backup of ";
-constexpr std::string_view kDumpEnd = "-- end, checksum ";
 constexpr std::string_view kDumpDelete = "DELETE FROM ";
 constexpr std::string_view kDumpInsert = "INSERT INTO ";
 constexpr std::string_view kDumpAlter = "ALTER TABLE ";
@@ -23,41 +21,11 @@ constexpr std::string_view kDumpSession =
     "SET NAMES utf8mb4, time_zone = '+00:00', sql_safe_updates = 0, foreign_key_checks = 0, "
     "sql_mode = 'STRICT_TRANS_TABLES,ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO';";
 
-/// An FNV-1a checksum, which detects accidental damage only.
-class DumpSum {
- public:
-  void add(std::string_view line) {
-    for (const char c : line) sum_ = (sum_ ^ static_cast<unsigned char>(c)) * 0x100000001B3;
-  }
-  [[nodiscard]] std::string last_line() const { return std::string(kDumpEnd) + std::to_string(sum_); }
-
- private:
-  std::uint64_t sum_{0xCBF29CE484222325};
-};
-
 /// Extends the timeout, since one statement may read or write a whole table.
 MysqlOptions patient(MysqlOptions options, OpenMode mode) {
   options.timeout = std::max<Duration>(options.timeout, std::chrono::hours{1});
   options.mode = mode;
   return options;
-}
-
-/// Returns waybill's data tables and the adopted one. A table of copies comes after its original, so that the dumped
-/// copies replace those that the trigger makes during the restore.
-std::vector<std::string> dumped_tables(Statements& statements, const MysqlOptions& options) {
-  std::set<std::string> tables{"biz_event_inbox",          "biz_event_stat",  "biz_message_stat", "waybill_stat_day",
-                               "waybill_message_stat_day", "waybill_attempt", "waybill_counter",  "waybill_note"};
-  // `init` creates no delivery table beside an unrelated table of that name.
-  if (const std::string& messages = known_table("biz_message_event")->delivery_table; has_table(statements, messages))
-    tables.insert(messages);
-  if (has_table(statements, "waybill_subscription"))
-    for (const char* part : {"", "_mark", "_queue", "_held"}) tables.insert(std::string("waybill_subscription") + part);
-  for (const std::string_view table : backends::kTablesOfEvents) tables.emplace(table);
-  std::vector<std::string> in_order(tables.begin(), tables.end());
-  if (options.table)
-    for (const std::string& table : tables_of(statements, *options.table))
-      if (!tables.contains(table)) in_order.push_back(table);
-  return in_order;
 }
 
 /// Leaves out generated columns.
@@ -127,31 +95,6 @@ bool raise_next_id(Connection& connection, const std::string& line) {
   return is_behind;
 }
 
-/// Passes each line but the first and the last to `use`, verifies the checksum, and returns the backup's time.
-std::string read_dump(const std::string& path, const std::function<void(const std::string&)>& use) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) backends::throw_file_error("read", path);
-  std::string line(kDumpTitle.size(), '\0');
-  std::string taken;
-  if (!file.read(line.data(), std::ssize(line)) || line != kDumpTitle || !std::getline(file, taken) ||
-      !parse_time(taken))
-    throw StorageError(ErrorCode::invalid, "'" + path + "' is not a MySQL backup from `waybill backup`");
-  DumpSum sum;
-  for (sum.add(line + taken); std::getline(file, line); sum.add(line)) {
-    if (line == sum.last_line()) return taken;
-    use(line);
-  }
-  throw StorageError(ErrorCode::corrupt, "'" + path + "' is truncated or damaged; nothing was restored");
-}
-
-/// Checks the table that the line would empty. Notes and counters are exempt, as even an unused store has some.
-void require_empty(Statements& statements, const std::string& line) {
-  const std::string table = line.substr(kDumpDelete.size(), line.size() - kDumpDelete.size() - 1);
-  if (table == "`waybill_note`" || table == "`waybill_counter`") return;
-  if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1")))
-    throw StorageError(ErrorCode::invalid, table + " has rows; --force replaces them with the backup's");
-}
-
 }  // namespace
 }  // namespace waybill::mysql
 
@@ -164,23 +107,18 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   connection.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
   BackupFacts facts{format_time(connection.now()), count_stored_events(connection.statements(), store.table), {}};
-  mysql::DumpSum sum;
-  const auto write = [&](std::string line) {
-    sum.add(line);
-    draft.write(line += '\n');
-  };
-  write(std::string(mysql::kDumpTitle) + facts.taken);
+  remote::DumpWriter dump(draft, mysql::kDumpTitle, facts.taken);
+  const auto write = [&](std::string line) { dump.write(std::move(line)); };
   write(std::string(mysql::kDumpSession));
   write("BEGIN;");
-  const std::vector<std::string> tables = mysql::dumped_tables(connection.statements(), store);
+  const std::vector<std::string> tables = remote::dumped_tables(connection.statements(), store.table);
   for (const std::string& table : tables) mysql::dump_table(connection, table, write);
   write("COMMIT;");
   for (const std::string& table : tables)
     if (const std::uint64_t next = mysql::next_id_of(connection, mysql::quoted_name(table)); next > 1)
       write(std::string(mysql::kDumpAlter) + mysql::quoted_name(table) + std::string(mysql::kDumpNextId) +
             std::to_string(next) + ";");
-  write(sum.last_line());
-  draft.publish();
+  dump.publish();
   return facts;
 }
 
@@ -188,7 +126,7 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   std::vector<std::string> deletes;
   std::vector<std::string> alters;
   // The whole file is verified first, so that no line of a damaged one is run.
-  const std::string taken = mysql::read_dump(file.path, [&](const std::string& line) {
+  const std::string taken = remote::read_dump(file.path, mysql::kDumpTitle, "MySQL", [&](const std::string& line) {
     if (line.starts_with(mysql::kDumpDelete)) deletes.push_back(line);
     if (line.starts_with(mysql::kDumpAlter)) alters.push_back(line);
   });
@@ -202,12 +140,14 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   require_current(statements, "'" + store.database + "'");
   connection.execute(std::string(mysql::kDumpSession));
   for (const std::string& line : deletes)
-    if (!file.replace) mysql::require_empty(statements, line);
+    if (!file.replace)
+      remote::require_empty(statements,
+                            line.substr(mysql::kDumpDelete.size(), line.size() - mysql::kDumpDelete.size() - 1));
   bool has_forgotten_ids = false;
   for (const std::string& line : alters)
     has_forgotten_ids = mysql::raise_next_id(connection, line) || has_forgotten_ids;
   mysql::Transaction transaction(connection);
-  (void)mysql::read_dump(file.path, [&](const std::string& line) {
+  (void)remote::read_dump(file.path, mysql::kDumpTitle, "MySQL", [&](const std::string& line) {
     if (line.starts_with(mysql::kDumpDelete) || line.starts_with(mysql::kDumpInsert)) connection.execute(line);
   });
   note_restore(statements, connection.now(), taken);

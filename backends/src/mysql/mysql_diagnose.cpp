@@ -19,7 +19,6 @@ using Level = Finding::Level;
 using backends::checked;
 using backends::index_finding;
 
-constexpr Duration kClockSlack = std::chrono::seconds{5};
 constexpr std::string_view kNoStatus = "never delivered, because their publish_status is none of 0 to 4: ";
 
 std::string number(std::int64_t value) { return std::to_string(value); }
@@ -92,16 +91,6 @@ Finding charset_finding(Statements& statements, const std::string& table) {
               "--print-sql` shows them: event numbers compare exactly"};
 }
 
-Finding clock_finding(Timestamp server) {
-  if (server < kEarliestSetClock) return backends::unset_clock_finding(server);
-  const Duration offset = SystemClock{}.now() - server;
-  const std::string seen = "this machine is " + number(std::chrono::abs(offset).count() / 1000) + " ms " +
-                           (offset.count() >= 0 ? "ahead of" : "behind") + " the server";
-  if (std::chrono::abs(offset) < kClockSlack) return {Level::ok, "clock", seen, {}};
-  return {Level::warning, "clock", seen,
-          "set the clocks; leases and due times follow the server's, so nothing is lost by it"};
-}
-
 Finding row_finding(Statements& statements) {
   const Query row(statements.get(texts::odd_rows));
   (void)row->next();
@@ -165,15 +154,16 @@ std::vector<Finding> findings_of(Store& store) {
   Statements& all = store.rows();
   const std::string& table = all.texts().table;
   const bool seed_index = store.connection().claim_index_has_tries(all);
-  std::vector<Finding> findings{server_finding(store.connection()),
-                                schema_finding(all),
-                                checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
-                                checked("claim-plan", [&] { return plan_finding(all, table, seed_index); }),
-                                checked("charset", [&] { return charset_finding(all, table); }),
-                                checked("session", [&] { return session_finding(all); }),
-                                checked("clock", [&] { return clock_finding(store.connection().now()); }),
-                                checked("transactions", [&] { return transaction_finding(all); }),
-                                checked("leases", [&] { return lease_finding(all, all.get(texts::count_expired)); })};
+  std::vector<Finding> findings{
+      server_finding(store.connection()),
+      schema_finding(all),
+      checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
+      checked("claim-plan", [&] { return plan_finding(all, table, seed_index); }),
+      checked("charset", [&] { return charset_finding(all, table); }),
+      checked("session", [&] { return session_finding(all); }),
+      checked("clock", [&] { return backends::server_clock_finding(store.connection().now()); }),
+      checked("transactions", [&] { return transaction_finding(all); }),
+      checked("leases", [&] { return lease_finding(all, all.get(texts::count_expired)); })};
   for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
   for (Finding& finding : setup_findings(store.connection(), store.table())) findings.push_back(std::move(finding));
   for (Finding& finding : cluster_findings(store.connection())) findings.push_back(std::move(finding));

@@ -1,14 +1,62 @@
 // `waybill doctor` for PostgreSQL.
 
+#include "common/backups.hpp"
 #include "common/findings.hpp"
 #include "postgres/postgres_store.hpp"
+#include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
+namespace {
+
+/// Runs the statement `check_NAME`, about that table if it asks for one.
+Finding checked_by_server(Statements& statements, const char* name, const std::string& table = {}) {
+  return backends::checked(name, [&]() -> Finding {
+    const Query row(statements.named(std::string("check_") + name).add(table));
+    if (!row->next()) return {Finding::Level::ok, name, "there is none", {}};
+    if (row->integer(0) == 0) return {Finding::Level::ok, name, std::string(row->text(1)), {}};
+    return {Finding::Level::warning, name, std::string(row->text(1)), std::string(row->text(2))};
+  });
+}
+
+Finding wakeup_finding(Store& store) {
+  const std::string& table = store.table().upkeep().texts().table;
+  const bool notifies = first_integer(store.rows().get(sql::postgres::wake_trigger).add(table)).has_value();
+  return {Finding::Level::ok,
+          "wakeup",
+          store.connection().is_pooled() ? "relays poll, because a pooler passes on no notifications"
+          : notifies                     ? "a commit wakes a sleeping relay"
+                     : "relays poll: the table has no trigger waybill_notify, or the server allows two-phase commits",
+          {}};
+}
+
+}  // namespace
 
 std::vector<Finding> Connection::outbox_findings() { return {}; }
 
-std::vector<Finding> Connection::writer_findings(Statements& /*table*/) { return {}; }
+std::vector<Finding> Connection::writer_findings(Statements& table) {
+  Finding sequence = checked_by_server(statements_, "sequence", table.texts().table);
+  if (sequence.level != Finding::Level::warning) return {};
+  return {std::move(sequence)};
+}
 
-std::vector<Finding> findings_of(Store& store) { return {schema_finding(store.rows())}; }
+std::vector<Finding> findings_of(Store& store) {
+  using backends::checked;
+  Statements& rows = store.rows();
+  Statements& plain = store.connection().statements();
+  std::vector<Finding> findings{
+      checked_by_server(plain, "server"),
+      schema_finding(rows),
+      checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
+      checked("clock", [&] { return backends::server_clock_finding(store.connection().now()); }),
+      checked("leases", [&] { return lease_finding(rows, rows.get(sql::postgres::count_expired)); }),
+      checked_by_server(plain, "snapshot"),
+      checked_by_server(plain, "bloat", rows.texts().table),
+      checked_by_server(plain, "writes"),
+      checked_by_server(plain, "rights", rows.texts().table),
+      checked("wakeup", [&] { return wakeup_finding(store); })};
+  for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
+  add_restore_finding(rows, store.now(), findings);
+  return findings;
+}
 
 }  // namespace waybill::postgres

@@ -1,16 +1,89 @@
-// Reads `postgres://user[:password]@host[:port]/database?options`.
+// Reads `postgres://user[:password]@host[:port][,host[:port]]/database?options`.
 
+#include <algorithm>
 #include <array>
 
+#include "common/adopted_columns.hpp"
+#include "common/sql_template.hpp"
+#include "common/time_zone.hpp"
+#include "remote/remote_options.hpp"
 #include "waybill/backends/postgres.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 2> kPostgresOptions{{
+constexpr std::array<OptionSpec, 9> kOwnOptions{{
     {"schema", OptionType::text, "", "schema of the tables; default: as the role's search_path says"},
+    {"password_file", OptionType::text, "", "file whose first line is the password; else PGPASSWORD or .pgpass"},
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},
+    remote::kTableOption,
+    remote::kMaxPayloadOption,
+    {"indexes", OptionType::choice, "lean", "init: lean: what delivery needs; full: also for searches", "full|lean"},
+    remote::kAttemptsOption,
+    remote::kExistingOption,
+    {"time_zone", OptionType::text, "",
+     "zone of the `timestamp` columns of your own table, as Asia/Shanghai or +08:00"},
 }};
+
+/// These are passed on to libpq, which checks their values.
+constexpr std::array<std::string_view, 28> kLibpqOptions{"host",
+                                                         "hostaddr",
+                                                         "port",
+                                                         "user",
+                                                         "dbname",
+                                                         "passfile",
+                                                         "service",
+                                                         "options",
+                                                         "application_name",
+                                                         "connect_timeout",
+                                                         "target_session_attrs",
+                                                         "load_balance_hosts",
+                                                         "sslmode",
+                                                         "sslrootcert",
+                                                         "sslcert",
+                                                         "sslkey",
+                                                         "sslcrl",
+                                                         "sslsni",
+                                                         "sslnegotiation",
+                                                         "channel_binding",
+                                                         "require_auth",
+                                                         "gssencmode",
+                                                         "krbsrvname",
+                                                         "keepalives",
+                                                         "keepalives_idle",
+                                                         "keepalives_interval",
+                                                         "keepalives_count",
+                                                         "tcp_user_timeout"};
+
+constexpr auto kPostgresOptions = [] {
+  std::array<OptionSpec, kOwnOptions.size() + kLibpqOptions.size()> all{};
+  auto* next = std::copy(kOwnOptions.begin(), kOwnOptions.end(), all.begin());
+  for (const std::string_view name : kLibpqOptions) *next++ = {name, OptionType::text, "", "as libpq takes it"};
+  return all;
+}();
+
+void add_parameter(std::string& connection, std::string_view key, std::string value) {
+  if (value.empty()) return;
+  for (const std::string mark : {"\\", "'"}) value = backends::replaced_everywhere(std::move(value), mark, "\\" + mark);
+  connection.append(key).append("='").append(value).append("' ");
+}
+
+/// libpq takes several servers as one list of hosts and one of ports.
+void add_hosts(std::string& connection, const Url& url) {
+  if (url.host.find(',') == std::string::npos) {
+    add_parameter(connection, "host", url.host);
+    return add_parameter(connection, "port", url.port ? std::to_string(*url.port) : "");
+  }
+  std::vector<std::string> hosts;
+  std::vector<std::string> ports;
+  for (const std::string& one : backends::split_at(url.host, ",")) {
+    const Url server = Url::parse("postgres://" + one);
+    hosts.push_back(server.host);
+    ports.push_back(std::to_string(server.port.value_or(5432)));
+  }
+  add_parameter(connection, "host", backends::list_of(hosts, ","));
+  add_parameter(connection, "port", backends::list_of(ports, ","));
+}
 
 }  // namespace
 
@@ -18,15 +91,15 @@ std::span<const OptionSpec> postgres_option_specs() noexcept { return kPostgresO
 
 PostgresOptions postgres_options(const Url& url, const OpenContext& context) {
   const Options given(url, kPostgresOptions);
-  Url plain = url;
-  plain.query.clear();
-  return {.connection = plain.to_string(),
-          .schema = given.text("schema"),
-          .timeout = given.duration("timeout"),
-          .mode = context.mode,
-          .table = context.table,
-          .clock = context.clock,
-          .log = context.log};
+  PostgresOptions options;
+  add_hosts(options.connection, url);
+  add_parameter(options.connection, "user", url.user);
+  add_parameter(options.connection, "password", remote::password_in(url, given).value_or(""));
+  add_parameter(options.connection, "dbname", url.path.substr(url.path.starts_with('/') ? 1 : 0));
+  for (const std::string_view name : kLibpqOptions) add_parameter(options.connection, name, given.text(name));
+  options.schema = given.text("schema");
+  remote::read_shared_options(given, context, options);
+  return options;
 }
 
 }  // namespace waybill

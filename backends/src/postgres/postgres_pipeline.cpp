@@ -61,7 +61,7 @@ Pipeline::Frame Pipeline::frame(bool is_report) {
   Frame frame{std::exchange(deferred_, {})};
   if (!session_) return frame;
   if (status == PQTRANS_IDLE && (wants_transaction_ || session_->is_pooled)) {
-    std::vector<std::string> begin{"BEGIN ISOLATION LEVEL READ COMMITTED"};
+    std::vector<std::string> begin{std::string("BEGIN ISOLATION LEVEL ") + isolation_};
     begin.insert(begin.end(), session_->settings.begin(), session_->settings.end());
     frame.before.insert(frame.before.begin(), begin.begin(), begin.end());
     if (!wants_transaction_) frame = {std::move(frame.before), {"COMMIT"}, "ROLLBACK"};

@@ -50,7 +50,12 @@ class Pipeline {
   /// Runs any number of statements without parameters.
   void execute(const std::string& sql);
 
-  void begin() noexcept { wants_transaction_ = true; }
+  void begin(const char* isolation = "READ COMMITTED") noexcept {
+    wants_transaction_ = true;
+    isolation_ = isolation;
+  }
+  /// Makes failed statements undo only themselves from the start, so that RepeatTransaction is never thrown.
+  void use_savepoints() noexcept { uses_savepoints_ = true; }
   void commit();
   void roll_back();
   /// Has the statement run with the next request.
@@ -93,6 +98,7 @@ class Pipeline {
   std::optional<ServerError> error_;  ///< The first of this round trip.
   std::optional<ServerError> lost_;
   std::string last_failure_;
+  const char* isolation_{"READ COMMITTED"};
   std::uint64_t names_{0};
   bool wants_transaction_{false};
   bool uses_savepoints_{false};  ///< It lasts until a transaction has no failed statement.

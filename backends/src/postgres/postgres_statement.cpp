@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "postgres/postgres_dialect.hpp"
 #include "waybill/fitted.hpp"
 #include "waybill/limits.hpp"
 #include "waybill_sql_postgres.hpp"
@@ -199,7 +200,7 @@ backends::Driver driver_of(Pipeline& pipeline, const SessionValues& session) {
   const auto has_table = [](Statements& statements, std::string_view name) {
     return first_integer(statements.get(sql::postgres::has_relation).add(name)) == 1;
   };
-  return {.dialect = backends::Dialect::mysql,
+  return {.dialect = &dialect(),
           .prepare = [&](const std::string& sql) { return std::make_unique<Prepared>(pipeline, session, sql); },
           .execute = execute,
           .text = [](std::string_view name) { return backends::text_among(sql::postgres::kQueries, name); },

@@ -23,14 +23,14 @@ std::string database_of(const PostgresOptions& options) {
 
 class Times final : public backends::StoreTimes {
  public:
-  explicit Times(Store& store) : store_(store) {}
+  explicit Times(Store& store) : store_(store), is_ours_(store.table().traits().archive) {}
 
   [[nodiscard]] std::string place() const override {
     const PostgresOptions& options = store_.options();
     return options.connection + " " + options.schema + " " + (options.table ? options.table->table : "");
   }
   // Waybill's tables have timestamptz, which leaves no doubt about a zone.
-  [[nodiscard]] bool counts_only() const override { return store_.table().traits().archive; }
+  [[nodiscard]] bool counts_only() const override { return is_ours_; }
   Offsets offsets() override {
     const std::optional<TableModel>& table = store_.options().table;
     if (counts_only()) return {Duration{0}, std::nullopt, true};
@@ -43,6 +43,7 @@ class Times final : public backends::StoreTimes {
 
  private:
   Store& store_;
+  bool is_ours_;  ///< Only the outbox and the table of messages have an archive.
 };
 
 }  // namespace

@@ -42,6 +42,8 @@ class Store final : public remote::Store {
 [[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
                                              const ClaimRequest& request);
 [[nodiscard]] NewEvents list_new_events(Store& store, const NewEventsRequest& request);
+/// Returns what the database lacks of the tables, indexes and functions that this table relies on.
+[[nodiscard]] std::vector<backends::MissingPart> missing_parts(backends::Table& table);
 void create_subscription_tables(Store& store);
 [[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
 [[nodiscard]] std::vector<Finding> findings_of(Store& store);

@@ -13,6 +13,9 @@
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
 #endif
+#ifdef WAYBILL_WITH_POSTGRES
+#include "waybill/backends/postgres.hpp"
+#endif
 #ifdef WAYBILL_WITH_SQLITE
 #include "waybill/backends/sqlite.hpp"
 #endif
@@ -22,7 +25,7 @@ namespace {
 
 constexpr const char* kBackupExamples =
     R"(Writes the store as of one moment, while producers and relays go on. Of SQLite that is a copy of the whole
-database, your own tables too; of MySQL, waybill's tables as SQL. FILE appears when it is complete.
+database, your own tables too; of a server, waybill's tables as SQL. FILE appears when it is complete.
 
 Examples:
   waybill backup --store sqlite:events.db monday.db
@@ -49,8 +52,11 @@ BackupFacts on_stored_data(const Session& session, const BackupFile& file, OpenM
 #ifdef WAYBILL_WITH_MYSQL
   if (url.scheme == "mysql" || url.scheme == "mariadb") return work(mysql_options(url, context), file);
 #endif
+#ifdef WAYBILL_WITH_POSTGRES
+  if (url.scheme == "postgres" || url.scheme == "postgresql") return work(postgres_options(url, context), file);
+#endif
   throw ConfigError("the store " + redacted_with_unknown(url, {}) +
-                    " can't be backed up or restored; only SQLite and MySQL can");
+                    " can't be backed up or restored; only SQLite, MySQL and PostgreSQL can");
 }
 
 int tell_of_backup(const BackupFacts& facts, const char* done, const BackupFile& file, const Session& session) {
@@ -83,7 +89,7 @@ Action define_backup(CLI::App& app, Session& session) {
 Action define_restore(CLI::App& app, Session& session) {
   const auto file = std::make_shared<BackupFile>();
   app.add_option("FILE", file->path, "what `waybill backup` has written");
-  app.add_flag("--force", file->replace, "replace a SQLite file that exists, or the rows in MySQL's tables");
+  app.add_flag("--force", file->replace, "replace a SQLite file that exists, or the rows in a server's tables");
   app.footer(kRestoreExamples);
   return [file, &session] {
     const auto work = [](const auto& store, const BackupFile& from) { return restore(store, from); };

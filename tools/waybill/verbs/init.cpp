@@ -13,6 +13,9 @@
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
 #endif
+#ifdef WAYBILL_WITH_POSTGRES
+#include "waybill/backends/postgres.hpp"
+#endif
 #ifdef WAYBILL_WITH_SQLITE
 #include "waybill/backends/sqlite.hpp"
 #endif
@@ -24,7 +27,7 @@ constexpr const char* kInitExamples =
     R"(Creates the tables, brings older ones up to date, makes again what they have lost, such as an index, and mends
 what an ORM has altered, without making a column narrower. It says each change to a table that was there; running
 it again changes nothing. With [[store]]s in --config it does so for each, or for that of --store NAME.
-  --indexes lean   what delivery needs (default on SQLite)
+  --indexes lean   what delivery needs (default on SQLite and PostgreSQL)
   --indexes full   also indexes for searching big tables; costs every write (default on MySQL)
 
 --print-sql gives single statements, an empty line behind each, for the plain client or a migration tool. MySQL and
@@ -82,6 +85,10 @@ std::string schema_text(const Url& url, [[maybe_unused]] const InitOptions& opti
   if (is_server(url))
     return server_schema(mysql_options(url, session.open_context(OpenMode::read_only)), options.server);
 #endif
+#ifdef WAYBILL_WITH_POSTGRES
+  if (url.scheme == "postgres" || url.scheme == "postgresql")
+    return postgres_schema_sql(postgres_options(url, session.open_context(OpenMode::read_only)));
+#endif
   throw ConfigError("the store " + redacted_with_unknown(url, {}) + " has no tables to print");
 }
 
@@ -91,6 +98,10 @@ std::vector<std::string> planned_changes(const Url& url, const Session& session)
 #endif
 #ifdef WAYBILL_WITH_MYSQL
   if (is_server(url)) return mysql_init_plan(mysql_options(url, session.open_context(OpenMode::read_only)));
+#endif
+#ifdef WAYBILL_WITH_POSTGRES
+  if (url.scheme == "postgres" || url.scheme == "postgresql")
+    return postgres_init_plan(postgres_options(url, session.open_context(OpenMode::read_only)));
 #endif
   session.stores.check(url.to_string());
   return {};

@@ -8,6 +8,7 @@ namespace waybill {
 
 struct SqliteOptions;
 struct MysqlOptions;
+struct PostgresOptions;
 
 struct BackupFile {
   std::string path{};
@@ -25,10 +26,12 @@ struct BackupFacts {
 /// `file.replace` is false, `schema` if the tables are missing, `full` if the disk is full.
 BackupFacts back_up(const SqliteOptions& store, const BackupFile& file);
 BackupFacts back_up(const MysqlOptions& store, const BackupFile& file);
+BackupFacts back_up(const PostgresOptions& store, const BackupFile& file);
 /// Replaces the store's contents with the backup, completely or not at all. Stop all users of the store first: for
-/// SQLite that is checked (StorageError `busy`), for MySQL it is not. Throws StorageError `corrupt` for a damaged
-/// backup, and `invalid` if `file.replace` is false and the SQLite file exists or the MySQL tables have rows.
+/// SQLite that is checked (StorageError `busy`), on a server it is not. Throws StorageError `corrupt` for a damaged
+/// backup, and `invalid` if `file.replace` is false and the SQLite file exists or a server's tables have rows.
 BackupFacts restore(const SqliteOptions& store, const BackupFile& file);
 BackupFacts restore(const MysqlOptions& store, const BackupFile& file);
+BackupFacts restore(const PostgresOptions& store, const BackupFile& file);
 
 }  // namespace waybill

@@ -7,12 +7,17 @@
 namespace waybill {
 
 struct MysqlOptions;
+struct PostgresOptions;
 struct SqliteOptions;
 
 /// Returns the changes that opening the store with OpenMode::create would make, one line each, such as `create table
 /// biz_event_stat`. It changes nothing and creates no file. Throws the errors that opening would throw.
 [[nodiscard]] std::vector<std::string> sqlite_init_plan(const SqliteOptions& options);
 [[nodiscard]] std::vector<std::string> mysql_init_plan(const MysqlOptions& options);
+[[nodiscard]] std::vector<std::string> postgres_init_plan(const PostgresOptions& options);
+
+/// Returns the whole schema as SQL. The server is only asked about a table of the user's.
+[[nodiscard]] std::string postgres_schema_sql(const PostgresOptions& options);
 
 enum class MysqlServerKind { mysql, mariadb };
 

@@ -1,0 +1,131 @@
+// A PostgreSQL backup is a script of COPY statements with their rows, which psql can load as well.
+
+#include <algorithm>
+
+#include "common/adopted_columns.hpp"
+#include "common/dialect.hpp"
+#include "postgres/postgres_store.hpp"
+#include "remote/remote_dump.hpp"
+#include "waybill_sql_postgres.hpp"
+
+namespace waybill::postgres {
+namespace {
+
+constexpr std::string_view kTitle = "-- waybill backup for PostgreSQL of ";
+constexpr std::string_view kDelete = "DELETE FROM ";
+constexpr std::string_view kEndOfRows = "\\.";
+
+/// A connection for COPY, which is not sent in a pipeline. One statement may read or write a whole table.
+class Copier {
+ public:
+  Copier(PostgresOptions options, OpenMode mode) : connection(patient(std::move(options), mode)) {
+    require_current(connection.statements(), "the database");
+    (void)PQsetnonblocking(connection.handle(), 0);
+  }
+
+  void begin(const std::string& sql) const { expect(PQexec(connection.handle(), sql.c_str())); }
+  /// Returns false after the last row.
+  bool read(std::string& row) const {
+    char* bytes = nullptr;
+    const int count = PQgetCopyData(connection.handle(), &bytes, 0);
+    if (count > 0) row.assign(bytes, static_cast<std::size_t>(count) - 1);
+    PQfreemem(bytes);
+    if (count <= 0) end();
+    return count > 0;
+  }
+  void write(std::string row) const {
+    const bool ends = row == kEndOfRows;
+    row += '\n';
+    if ((ends ? PQputCopyEnd(connection.handle(), nullptr)
+              : PQputCopyData(connection.handle(), row.data(), static_cast<int>(row.size()))) != 1)
+      throw lost_connection(PQerrorMessage(connection.handle()));
+    if (ends) end();
+  }
+
+  Connection connection;
+
+ private:
+  static PostgresOptions patient(PostgresOptions options, OpenMode mode) {
+    options.timeout = std::max<Duration>(options.timeout, std::chrono::hours{1});
+    options.mode = mode;
+    return options;
+  }
+  static void expect(PGresult* answer) {
+    const Result result(answer, PQclear);
+    if (PQresultStatus(answer) == PGRES_FATAL_ERROR) throw error_of(answer);
+  }
+  void end() const {
+    while (PGresult* result = PQgetResult(connection.handle())) expect(result);
+  }
+};
+
+void require_replaceable(Statements& statements, const std::string& table, bool replace) {
+  if (!replace) remote::require_empty(statements, table);
+  if (const auto other = first_text(statements.get(sql::postgres::referring_table).add(table)))
+    throw StorageError(ErrorCode::invalid,
+                       *other + " has a foreign key to " + table + "; restore both with pg_restore");
+}
+
+}  // namespace
+}  // namespace waybill::postgres
+
+namespace waybill {
+
+BackupFacts back_up(const PostgresOptions& store, const BackupFile& file) {
+  backends::DraftFile draft(file);
+  postgres::Copier copier(store, OpenMode::read_only);
+  backends::Statements& statements = copier.connection.statements();
+  copier.connection.pipeline().begin("REPEATABLE READ, READ ONLY");
+  const BackupFacts facts{format_time(copier.connection.now()), count_stored_events(statements, store.table), {}};
+  remote::DumpWriter dump(draft, postgres::kTitle, facts.taken);
+  dump.write("BEGIN; SET LOCAL client_encoding = 'UTF8'; SET LOCAL DateStyle = 'ISO';");
+  for (const std::string& name : remote::dumped_tables(statements, store.table)) {
+    const std::string table = statements.driver().dialect->quoted_table(name);
+    const backends::Query about(statements.get(sql::postgres::dumped_table).add(table));
+    (void)about->next();
+    const std::string copy = "COPY " + table + " (" + std::string(about->text(0)) + ")";
+    dump.write(std::string(postgres::kDelete) + table + ";");
+    dump.write(copy + " FROM stdin;");
+    copier.begin("COPY (SELECT " + std::string(about->text(0)) + " FROM " + table + ") TO STDOUT");
+    for (std::string row; copier.read(row);) dump.write(row);
+    dump.write(std::string(postgres::kEndOfRows));
+    if (!about->is_null(1)) dump.write(std::string(about->text(1)));
+  }
+  dump.write("COMMIT;");
+  dump.publish();
+  return facts;
+}
+
+BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
+  // The whole file is verified first, so that no line of a damaged one is run.
+  const std::string taken = remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [](const std::string&) {});
+  if (schema_version(postgres::Connection(store).statements()) == 0) {
+    PostgresOptions fresh = store;
+    fresh.mode = OpenMode::create;
+    (void)open_postgres(fresh);
+  }
+  postgres::Copier copier(store, OpenMode::read_write);
+  backends::Statements& statements = copier.connection.statements();
+  remote::Transaction transaction(copier.connection);
+  bool in_rows = false;
+  bool has_forgotten_ids = false;
+  (void)remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [&](const std::string& line) {
+    if (std::exchange(in_rows, in_rows ? line != postgres::kEndOfRows : line.starts_with("COPY ")))
+      return copier.write(line);
+    if (in_rows) return copier.begin(line);
+    if (line.starts_with("SELECT"))  // It returns a row if the sequence was behind the backup.
+      for (const std::string& raise : backends::split_at(line, "; "))
+        has_forgotten_ids = first_integer(*statements.driver().prepare(raise)) || has_forgotten_ids;
+    if (!line.starts_with(postgres::kDelete)) return;
+    const std::size_t name = postgres::kDelete.size();
+    postgres::require_replaceable(statements, line.substr(name, line.size() - name - 1), file.replace);
+    statements.driver().execute(line, "restore");
+  });
+  note_restore(statements, copier.connection.now(), taken);
+  if (has_forgotten_ids) backends::renumber_lost_keys(statements, copier.connection.now());
+  BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
+  copier.connection.commit();
+  return facts;
+}
+
+}  // namespace waybill

@@ -1,0 +1,49 @@
+#include "remote/remote_dump.hpp"
+
+#include <fstream>
+#include <set>
+
+#include "common/dialect.hpp"
+
+namespace waybill::remote {
+
+std::vector<std::string> dumped_tables(backends::Statements& statements, const std::optional<TableModel>& chosen) {
+  std::set<std::string> tables{"biz_event_inbox",          "biz_event_stat",  "biz_message_stat", "waybill_stat_day",
+                               "waybill_message_stat_day", "waybill_attempt", "waybill_counter",  "waybill_note"};
+  // `init` creates no delivery table beside an unrelated table of that name.
+  if (const std::string& messages = known_table("biz_message_event")->delivery_table; has_table(statements, messages))
+    tables.insert(messages);
+  if (has_table(statements, "waybill_subscription"))
+    for (const char* part : {"", "_mark", "_queue", "_held"}) tables.insert(std::string("waybill_subscription") + part);
+  for (const std::string_view table : backends::kTablesOfEvents) tables.emplace(table);
+  std::vector<std::string> in_order(tables.begin(), tables.end());
+  if (chosen)
+    for (const std::string& table : tables_of(statements, *chosen))
+      if (!tables.contains(table)) in_order.push_back(table);
+  return in_order;
+}
+
+std::string read_dump(const std::string& path, std::string_view title, const std::string& server,
+                      const std::function<void(const std::string&)>& use) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) backends::throw_file_error("read", path);
+  std::string line(title.size(), '\0');
+  std::string taken;
+  if (!file.read(line.data(), std::ssize(line)) || line != title || !std::getline(file, taken) || !parse_time(taken))
+    throw StorageError(ErrorCode::invalid, "'" + path + "' is not a " + server + " backup from `waybill backup`");
+  DumpSum sum;
+  for (sum.add(line + taken); std::getline(file, line); sum.add(line)) {
+    if (line == sum.last_line()) return taken;
+    use(line);
+  }
+  throw StorageError(ErrorCode::corrupt, "'" + path + "' is truncated or damaged; nothing was restored");
+}
+
+void require_empty(backends::Statements& statements, const std::string& table) {
+  for (const char* exempt : {"waybill_note", "waybill_counter"})
+    if (table == statements.driver().dialect->quoted_table(exempt)) return;
+  if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1")))
+    throw StorageError(ErrorCode::invalid, table + " has rows; --force replaces them with the backup's");
+}
+
+}  // namespace waybill::remote
