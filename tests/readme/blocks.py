@@ -26,7 +26,12 @@ class Block:
     @property
     def runs(self):
         needs_broker = "broker_source(" in self.text  # tests/brokers runs that program
-        return (self.is_program and not needs_broker) or self.language in ("sh", "python", "sql", "mysql")
+        languages = ("sh", "python", "sql", "mysql", "postgres")
+        return (self.is_program and not needs_broker) or self.language in languages
+
+    @property
+    def needs_postgres(self) -> bool:
+        return self.language == "postgres" or (self.runs and "PG_STORE" in self.text)
 
     @property
     def needs_mysql(self):

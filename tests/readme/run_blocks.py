@@ -40,6 +40,22 @@ class Shop:
         return {"SHOP": self.url, "SHOP_PORT": str(self.server.port or 3306), "SHOP_DATABASE": self.name}
 
 
+class PostgresShop(Shop):
+    """An empty database on the server of WAYBILL_TEST_POSTGRES."""
+
+    def client(self, sql, database=""):
+        folder = subprocess.check_output([ROOT / "tools/postgres-server", "bindir"], text=True).strip()
+        return [Path(folder, "psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", f"--command={sql}",
+                self.url if database else self.server.geturl()]
+
+    def __enter__(self):
+        subprocess.run(self.client(f"CREATE DATABASE {self.name}"), check=True)
+        return self
+
+    def environment(self):
+        return {"PG_STORE": self.url}
+
+
 def command_for(block, page, shop):
     if block.language == "sh":
         return ["bash", "-euo", "pipefail", "-c", block.text]
@@ -47,7 +63,7 @@ def command_for(block, page, shop):
         return [sys.executable, "-c", block.text]
     if block.language == "sql":
         return ["sqlite3", "-bail", "orders.db", block.text]
-    if block.language == "mysql":
+    if block.language in ("mysql", "postgres"):
         return shop.client(block.text, shop.name)
     return [programs(page)[block]]
 
@@ -85,6 +101,10 @@ def run(page, programs_folder, shop=None):
 def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwinds, so that the blocks' processes end too
     page, programs_folder = Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve()
+    if any(block.needs_postgres for block in read_blocks(page)):
+        with PostgresShop(os.environ["WAYBILL_TEST_POSTGRES"]) as shop:
+            run(page, programs_folder, shop)
+        return
     if not any(block.needs_mysql for block in read_blocks(page)):
         run(page, programs_folder)
         return

@@ -13,7 +13,10 @@ from write_once_models import SKIPPED
 
 FLOOR = {"floor": str(ONE)}
 # These ask for the server's locks and settings, which no world has.
-TESTED_ELSEWHERE |= dict.fromkeys(["floor_facts", "wake_trigger", "take_wake_lock"], "tests/postgres")
+TESTED_ELSEWHERE |= dict.fromkeys(["wake_trigger", "take_wake_lock", "has_part", "dumped_table",
+                                   "referring_table", "check_writes", "check_snapshot", "check_bloat",
+                                   "check_sequence", "check_rights", "check_server"], "tests/postgres")
+TESTED_ELSEWHERE["floor_facts"] = "tests/postgres_operation/order_test.py"
 # These read the catalogue or ask for a plan.
 CATALOGUE = ["adopted_functions", "adopted_search_plan", "adopted_try_show", "adopted_table_name", "server_zone",
              "zone_offset", "table_columns", "table_indexes"]

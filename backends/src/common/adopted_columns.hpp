@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/text_lists.hpp"
 #include "waybill/error.hpp"
 #include "waybill/table_model.hpp"
 
@@ -111,25 +112,6 @@ using Names = std::map<std::string, std::string, std::less<>>;
   std::string tag;
   for (std::uint32_t hash = hash_of_text(text); tag.size() < 8; hash >>= 4U) tag += "0123456789abcdef"[hash & 15U];
   return tag;
-}
-
-/// The parts between the separators.
-[[nodiscard]] inline std::vector<std::string> split_at(std::string_view text, std::string_view separator) {
-  std::vector<std::string> parts;
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find(separator), text.size());
-    parts.emplace_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + separator.size(), text.size()));
-  }
-  return parts;
-}
-
-[[nodiscard]] inline std::vector<std::string> words_of(std::string_view list) { return split_at(list, ", "); }
-
-[[nodiscard]] inline std::string list_of(const std::vector<std::string>& names, const char* separator = ", ") {
-  std::string text;
-  for (const std::string& name : names) text += (text.empty() ? "" : separator) + name;
-  return text;
 }
 
 }  // namespace waybill::backends

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "common/adopted_columns.hpp"
 #include "common/dialect.hpp"
+#include "common/text_lists.hpp"
 #include "postgres/postgres_store.hpp"
 #include "remote/remote_dump.hpp"
 #include "waybill_sql_postgres.hpp"

@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "common/adopted_columns.hpp"
+#include "common/text_lists.hpp"
 #include "common/time_zone.hpp"
 #include "remote/remote_writer.hpp"
 #include "waybill_sql_postgres.hpp"

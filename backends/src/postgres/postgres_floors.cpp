@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "common/adopted_columns.hpp"
+#include "common/text_lists.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {

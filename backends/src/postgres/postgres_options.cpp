@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "common/adopted_columns.hpp"
 #include "common/sql_template.hpp"
+#include "common/text_lists.hpp"
 #include "common/time_zone.hpp"
 #include "remote/remote_options.hpp"
 #include "waybill/backends/postgres.hpp"

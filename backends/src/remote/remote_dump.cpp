@@ -40,8 +40,8 @@ std::string read_dump(const std::string& path, std::string_view title, const std
 }
 
 void require_empty(backends::Statements& statements, const std::string& table) {
-  for (const char* exempt : {"waybill_note", "waybill_counter"})
-    if (table == statements.driver().dialect->quoted_table(exempt)) return;
+  const backends::Dialect& names = *statements.driver().dialect;
+  if (table == names.quoted_table("waybill_note") || table == names.quoted_table("waybill_counter")) return;
   if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1")))
     throw StorageError(ErrorCode::invalid, table + " has rows; --force replaces them with the backup's");
 }

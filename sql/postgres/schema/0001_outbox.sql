@@ -1,4 +1,4 @@
--- The columns, defaults and names are those of the other stores. `json` keeps a payload's bytes, which `jsonb` does not.
+-- Columns, defaults and names are those of the other stores. `json` keeps a payload's bytes, which `jsonb` does not.
 -- Each event is written three times, and a row whose next version fits on its page logs only what has changed: hence
 -- the fillfactor. Vacuum starts after few dead rows, always cleans the indexes, and never locks the table to shrink it.
 CREATE TABLE IF NOT EXISTS biz_outbox_event (

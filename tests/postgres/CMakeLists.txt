@@ -1,0 +1,9 @@
+# What only PostgreSQL has, through the library. The contract suite and tests/postgres_operation have the rest.
+if(NOT WAYBILL_WITH_POSTGRES)
+  return()
+endif()
+waybill_test(postgres LIBS waybill::backends SOURCES
+  ../support/postgres_server.cpp
+  administration_test.cpp
+  claim_test.cpp
+  outbox_test.cpp)

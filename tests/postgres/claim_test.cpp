@@ -1,0 +1,98 @@
+// How claims meet PostgreSQL: transactions, plans, locks and notifications.
+
+#include <future>
+#include <thread>
+
+#include "support/catch.hpp"
+#include "support/postgres_server.hpp"
+#include "support/store_calls.hpp"
+
+namespace waybill::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::string inserting(int first, int last) {
+  return "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+         "publish_channel, event_payload) SELECT 'e' || n, 'ORDER', n % 50, 'PAID', 'shop', 'MQ', '1' "
+         "FROM generate_series(" +
+         std::to_string(first) + ", " + std::to_string(last) + ") AS n";
+}
+
+std::vector<Settlement> successes_of(const std::vector<Event>& events) {
+  std::vector<Settlement> settlements;
+  settlements.reserve(events.size());
+  for (const Event& event : events) {
+    settlements.push_back(settlement_of(event, Command::succeed));
+    settlements.back().skip_locked = true;
+  }
+  return settlements;
+}
+
+TEST_CASE_METHOD(PostgresDatabase, "a locked row keeps an exchange from settling only that row", "[claim]") {
+  const auto store = open_postgres(options());
+  run(inserting(1, 4));
+  const std::vector<Event> first = store->claim(claim_request(2)).events;
+  run("BEGIN; SELECT FROM biz_outbox_event WHERE event_no = 'e1' FOR UPDATE");
+  const ExchangeResult result = store->exchange(successes_of(first), claim_request(2));
+  CHECK(result.settled == std::vector{SettleStatus::locked, SettleStatus::applied});
+  CHECK(numbers_of(result.claimed.events) == std::vector<std::string>{"e3", "e4"});
+}
+
+TEST_CASE_METHOD(PostgresSchema, "plans made for an empty table read few rows of a full one", "[claim]") {
+  constexpr int kRounds = 20;
+  ClaimRequest request = claim_request(50);
+  request.ordering = GENERATE(Ordering::none, Ordering::aggregate);
+  if (GENERATE(false, true)) request.partitions.bits >>= 1U;  // Such claims take several statements.
+  {
+    const auto store = init();
+    run("ALTER TABLE biz_outbox_event SET (autovacuum_enabled = off); ANALYZE biz_outbox_event");
+    for (int round = 0; round < kRounds; ++round) {
+      if (round == kRounds / 2) run(inserting(100, 20'000));
+      if (round < kRounds / 2) run(inserting(round, round));
+      const std::vector<Event> events = store->claim(request).events;
+      REQUIRE((round < kRounds / 2 || events.size() == request.limit));
+      (void)store->exchange(successes_of(events), claim_request(1));
+      run("UPDATE biz_outbox_event SET publish_status = 2 WHERE publish_status + 0 = 1 AND deleted + 0 = 0");
+    }
+  }
+  // A session reports its counts when it ends, at the latest.
+  const std::string scans = "SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelid = 'idx_outbox_new'::regclass";
+  const auto until = std::chrono::steady_clock::now() + 30s;
+  while (std::stoi(value(scans)) < 2 * kRounds && std::chrono::steady_clock::now() < until)
+    std::this_thread::sleep_for(20ms);
+  CHECK(std::stoi(value(
+            "SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = 'biz_outbox_event'::regclass")) < 20'000);
+}
+
+TEST_CASE_METHOD(PostgresSchema, "writers notify only while a relay sleeps, and that wakes it", "[claim]") {
+  (void)init();
+  PostgresOptions rarely = options();
+  rarely.look_every = 10min;
+  const auto store = open_postgres(rarely);
+  run("LISTEN waybill_" + value("SELECT 'biz_outbox_event'::regclass::oid"));
+  const auto notifies = [&](int number) {
+    run(inserting(number, number));
+    run("SELECT 1");
+    const std::unique_ptr<PGnotify, decltype(&PQfreemem)> heard(PQnotifies(handle()), PQfreemem);
+    return heard != nullptr;
+  };
+  CHECK_FALSE(notifies(1));
+  REQUIRE(store->claim(claim_request()).events.size() == 1);
+  while (store->wait_for_work(1ms)) continue;
+  auto woken = std::async(std::launch::async, [&] { return store->wait_for_work(60s); });
+  std::this_thread::sleep_for(50ms);
+  CHECK(notifies(2));
+  CHECK(woken.get());
+  REQUIRE(store->claim(claim_request()).events.size() == 1);
+  CHECK_FALSE(notifies(3));
+}
+
+TEST_CASE_METHOD(PostgresDatabase, "the server and the relay agree on an aggregate's partition", "[claim]") {
+  for (const std::string id : {"", "1", "order-4711", "订单 9", "0f8fad5b-d9cb-469f-a165-70867728950e"})
+    CHECK(value("SELECT waybill_partition('" + id + "')") ==
+          std::to_string(Partitions::hash_of(id) % Partitions::kCount));
+}
+
+}  // namespace
+}  // namespace waybill::test

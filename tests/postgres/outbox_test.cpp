@@ -1,0 +1,78 @@
+// Appending and consuming within the caller's transaction, from C++ and from plain SQL.
+
+#include "support/catch.hpp"
+#include "support/postgres_server.hpp"
+#include "support/store_calls.hpp"
+#include "waybill/backends/postgres_outbox.hpp"
+
+namespace waybill::test {
+namespace {
+
+constexpr const char* kCountEvents = "SELECT COUNT(*) FROM biz_outbox_event";
+
+TEST_CASE_METHOD(PostgresDatabase, "an event commits and rolls back with the caller's transaction", "[outbox]") {
+  PostgresOutbox outbox(handle());
+  CHECK_THROWS_WITH(outbox.append(make_event("outside")), Catch::Contains("no transaction is open"));
+  run("BEGIN");
+  CHECK(outbox.append(make_event("lost")).status == AppendStatus::inserted);
+  run("ROLLBACK; BEGIN");
+  NewEvent event = make_event("kept");
+  event.event_payload = R"({"z": 1.50,  "a": "\u0000 \u00e9", "n": 123456789012345678901234567890})";
+  CHECK(outbox.append(event).status == AppendStatus::inserted);
+  CHECK(outbox.append(event).status == AppendStatus::duplicate);
+  CHECK(outbox.append(make_event("kept")).status == AppendStatus::conflict);
+  run("COMMIT");
+  CHECK(value(kCountEvents) == "1");
+  CHECK(open_postgres(options())->find("kept").value_or(Event{}).event_payload == event.event_payload);
+}
+
+TEST_CASE_METHOD(PostgresDatabase, "a duplicate that the snapshot hides does not abort the transaction", "[outbox]") {
+  PostgresOutbox outbox(handle());
+  run("BEGIN ISOLATION LEVEL REPEATABLE READ");
+  CHECK(outbox.append(make_event("before")).status == AppendStatus::inserted);
+  const NewEvent raced = make_event("raced");
+  (void)open_postgres(options())->append({&raced, 1});
+  CHECK_THROWS_WITH(outbox.append(raced), Catch::Contains("40001"));
+  CHECK(outbox.append(make_event("after")).status == AppendStatus::inserted);
+  run("COMMIT");
+  CHECK(value(kCountEvents) == "3");
+}
+
+TEST_CASE_METHOD(PostgresSchema, "outbox and inbox find their schema without the search_path", "[outbox]") {
+  CHECK_THROWS_WITH(PostgresOutbox(handle()), Catch::Contains("waybill init"));
+  const auto store = init();
+  PostgresClient caller({.connection = options().connection});
+  PostgresOutbox outbox(caller.handle(), {.schema = options().schema});
+  PostgresInbox inbox(caller.handle(), options().schema);
+  caller.run("BEGIN");
+  CHECK(inbox.consume_once("billing", "e1"));
+  CHECK_FALSE(inbox.consume_once("billing", "e1"));
+  CHECK(outbox.append(make_event("e2")).status == AppendStatus::inserted);
+  CHECK(outbox.append(make_event("e2")).status == AppendStatus::duplicate);
+  caller.run("COMMIT");
+  CHECK(store->find("e2").has_value());
+  CHECK(inbox.forget(Timestamp::max(), 10) == 1);
+  CHECK(caller.value("SELECT COUNT(*) FROM pg_prepared_statements") == "0");
+}
+
+TEST_CASE_METHOD(PostgresDatabase, "waybill_append answers as the library does, also after an archive", "[outbox]") {
+  const auto store = open_postgres(options());
+  const auto append = [&](const std::string& payload, const std::string& more = "") {
+    return value("SELECT waybill_append('e1', 'ORDER', '1', 'PAID', '" + payload + "'" + more + ")");
+  };
+  REQUIRE(append(R"({"a": 1, "b": 2})") == "inserted");
+  for (const bool is_archived : {false, true}) {
+    if (is_archived) run("UPDATE biz_outbox_event SET publish_status = 2");
+    REQUIRE(store->archive(Timestamp::max(), 10) == (is_archived ? 1U : 0U));
+    CHECK(append(R"({"b":2,"a":1})") == "duplicate");
+    CHECK(append(R"({"a": 1, "b": 2})", R"(, event_headers => '{"traceparent": "x"}')") == "duplicate");
+    CHECK(append(R"({"a": 1, "b": 2})", R"(, event_headers => '{"tenant": "x"}')") == "conflict");
+    CHECK(append(R"({"a": 1, "b": 2})", ", topic => 't'") == "conflict");
+    CHECK(append(R"({"a": "\u0000"})") == "conflict");
+    CHECK(value(kCountEvents) == (is_archived ? "0" : "1"));
+  }
+  CHECK_THROWS_WITH(value("SELECT waybill_append('', 'ORDER', '1', 'PAID', '1')"), Catch::Contains("not be empty"));
+}
+
+}  // namespace
+}  // namespace waybill::test
