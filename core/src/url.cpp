@@ -146,7 +146,11 @@ class Parser {
       if (!text.empty() && text.front() != ':') fail("something else than :PORT behind the host");
     } else {
       url_.host = take_until(text, ":");
-      const auto allowed = [](char c) {
+      // To libpq, such a host is the folder of a socket. It stays as it is written.
+      const bool is_socket =
+          url_.scheme.starts_with("postgres") && percent_decode(url_.host).value_or("").starts_with('/');
+      const auto allowed = [&](char c) {
+        if (c == '%') return is_socket;
         return is_lower(c) || (c >= 'A' && c <= 'Z') || is_digit(c) || c == '.' || c == '-' || c == '_' || c == '*';
       };
       if (!std::all_of(url_.host.begin(), url_.host.end(), allowed))

@@ -25,7 +25,7 @@ Finding wakeup_finding(Store& store) {
           "wakeup",
           store.connection().is_pooled() ? "relays poll, because a pooler passes on no notifications"
           : notifies                     ? "a commit wakes a sleeping relay"
-                     : "relays poll: the table has no trigger waybill_notify, or the server allows two-phase commits",
+                     : "relays poll: writers to this table do not notify, or the server allows two-phase commits",
           {}};
 }
 

@@ -71,14 +71,14 @@ void add_parameter(std::string& connection, std::string_view key, std::string va
 /// libpq takes several servers as one list of hosts and one of ports.
 void add_hosts(std::string& connection, const Url& url) {
   if (url.host.find(',') == std::string::npos) {
-    add_parameter(connection, "host", url.host);
+    add_parameter(connection, "host", percent_decode(url.host).value_or(url.host));
     return add_parameter(connection, "port", url.port ? std::to_string(*url.port) : "");
   }
   std::vector<std::string> hosts;
   std::vector<std::string> ports;
   for (const std::string& one : backends::split_at(url.host, ",")) {
     const Url server = Url::parse("postgres://" + one);
-    hosts.push_back(server.host);
+    hosts.push_back(percent_decode(server.host).value_or(server.host));
     ports.push_back(std::to_string(server.port.value_or(5432)));
   }
   add_parameter(connection, "host", backends::list_of(hosts, ","));
