@@ -7,3 +7,4 @@ waybill_test(postgres LIBS waybill::backends SOURCES
   administration_test.cpp
   claim_test.cpp
   outbox_test.cpp)
+target_compile_definitions(waybill_postgres_tests PRIVATE WAYBILL_WITH_POSTGRES=1)

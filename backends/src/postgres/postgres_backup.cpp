@@ -20,6 +20,7 @@ class Copier {
  public:
   Copier(PostgresOptions options, OpenMode mode) : connection(patient(std::move(options), mode)) {
     require_current(connection.statements(), "the database");
+    connection.pipeline().use_savepoints();  // Counting the events goes on after some errors.
     (void)PQsetnonblocking(connection.handle(), 0);
   }
 

@@ -144,8 +144,9 @@ void Store::run_transaction(const char* doing, const Task& task) {
     }
   };
   guarded(doing, [&] {
-    if (!is_committed() && !is_committed())
-      throw StorageError(ErrorCode::unavailable, "the server has aborted the transaction twice");
+    if (is_committed()) return;
+    // The connection now undoes failed statements one by one.
+    if (!is_committed()) throw StorageError(ErrorCode::unavailable, "the server has aborted the transaction twice");
   });
 }
 
