@@ -13,7 +13,7 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr int kPlainColumn = 27;  // It stands behind kEventColumns.
+constexpr int kPlainColumn = 27;  // The column of `claim_new` that says whether it could do the claim.
 constexpr unsigned kLongestPause = 64;
 
 struct Direct {
@@ -33,7 +33,10 @@ bool may_go_direct(Store& store, std::span<const Settlement> settlements, const 
            !store.memory().settled_apart.contains(one.token.id);
   };
   unsigned& skipped = store.direct_claims().skipped;
-  if (skipped != 0) return --skipped, false;
+  if (skipped != 0) {
+    --skipped;
+    return false;
+  }
   return store.table().traits().other_writers && request.restriction == nullptr && !request.probe &&
          request.partitions.all() && accepts_all(request.routes) && !store.scanner().cursor().engaged() &&
          std::all_of(settlements.begin(), settlements.end(), is_plain);
@@ -84,7 +87,8 @@ Direct run_direct(Store& store, std::span<const Settlement> settlements, const C
   return done;
 }
 
-// The ids went with the answer. No other connection claims under this owner's name, so its newest leases are those.
+// The claimed ids were in the lost answer. No other connection claims under this owner's name, so its newest leases are
+// those.
 Direct after_lost_answer(Store& store, std::span<const Settlement> settlements, const std::string& owner,
                          Timestamp since) {
   Direct done{remote::settle_apart(store, settlements), ClaimResult{}};

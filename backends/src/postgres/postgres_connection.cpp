@@ -88,7 +88,8 @@ void Connection::set_session(const PostgresOptions& options) {
       render(sql::postgres::set_session, {{"local", local}, {"lock_wait", lock_wait}, {"timeout", limit}}),
       planner(false, local)};
   if (!options.schema.empty())
-    settings.push_back((is_pooled_ ? "SET LOCAL search_path = " : "SET search_path = ") + in_quotes(options.schema));
+    settings.push_back((is_pooled_ ? "SET LOCAL search_path = " : "SET search_path = ") +
+                       dialect().quoted(options.schema));
   if (is_pooled_)
     session.settings = std::move(settings);
   else

@@ -51,7 +51,7 @@ class Borrowed {
   backends::Driver driver_in(const std::string& schema) {
     backends::Driver driver = driver_of(pipeline_, values_);
     if (schema.empty()) return driver;
-    driver.prepare = [prepare = driver.prepare, prefix = in_quotes(schema) + "."](std::string sql) {
+    driver.prepare = [prepare = driver.prepare, prefix = dialect().quoted(schema) + "."](std::string sql) {
       sql = backends::replaced_everywhere(std::move(sql), "to_regclass(", "to_regclass(" + literal(prefix) + " || ");
       for (const std::string before : {"FROM ", "INTO "})
         for (const std::string name : {"biz_", "waybill_"})

@@ -20,7 +20,10 @@ std::string name_behind(const std::string& statement, std::string_view mark) {
   return statement.substr(begin, end - begin);
 }
 
-std::string without_quotes(std::string name) { return std::erase(name, '"'), name; }
+std::string without_quotes(std::string name) {
+  std::erase(name, '"');
+  return name;
+}
 
 /// Each statement of the script is a CREATE at the start of a line.
 std::vector<MissingPart> missing_of(Statements& statements, const std::string& script) {
@@ -73,7 +76,7 @@ void Store::migrate() {
   remote::Transaction transaction(connection);
   connection.pipeline().execute(render(sql::postgres::lock_init));
   if (lacks_schema(statements, options_.schema))
-    statements.driver().execute("CREATE SCHEMA " + in_quotes(options_.schema), "create the schema");
+    statements.driver().execute("CREATE SCHEMA " + dialect().quoted(options_.schema), "create the schema");
   const std::size_t found = known_version(statements, "the database");
   make_parts(statements, missing_of(statements, whole_script(options_.full_indexes)),
              found != 0 ? options_.log : LogSink{});
@@ -99,7 +102,7 @@ void create_subscription_tables(Store& store) {
 namespace waybill {
 
 std::string postgres_schema_sql(const PostgresOptions& options) {
-  const std::string schema = postgres::in_quotes(options.schema);
+  const std::string schema = postgres::dialect().quoted(options.schema);
   std::string text =
       options.schema.empty() ? "" : "CREATE SCHEMA IF NOT EXISTS " + schema + ";\nSET search_path = " + schema + ";\n";
   postgres::Pipeline unconnected(nullptr);

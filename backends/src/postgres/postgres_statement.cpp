@@ -5,7 +5,6 @@
 #include <cstdlib>
 #include <utility>
 
-#include "postgres/postgres_dialect.hpp"
 #include "waybill/fitted.hpp"
 #include "waybill/limits.hpp"
 #include "waybill_sql_postgres.hpp"
@@ -112,10 +111,7 @@ void Prepared::put(Timestamp value) {
 }
 
 Statement& Prepared::add_bytes(std::string_view bytes) {
-  std::string text = "\\x";
-  for (const unsigned char c : std::span(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size()))
-    text += {"0123456789abcdef"[c >> 4U], "0123456789abcdef"[c & 15U]};
-  place(kBytea, std::move(text));
+  place(kBytea, dialect().bytes_parameter(bytes));
   return *this;
 }
 
@@ -183,10 +179,6 @@ Timestamp Prepared::time(int column) const {
 std::string render(std::string_view text, std::vector<backends::Substitution> more) {
   more.insert(more.end(), kNames.begin(), kNames.end());
   return backends::render_sql(text, more);
-}
-
-std::string in_quotes(std::string_view name) {
-  return '"' + backends::replaced_everywhere(std::string(name), "\"", "\"\"") + '"';
 }
 
 backends::Driver driver_of(Pipeline& pipeline, const SessionValues& session) {

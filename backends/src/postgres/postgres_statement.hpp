@@ -3,6 +3,7 @@
 
 #include <limits>
 
+#include "postgres/postgres_dialect.hpp"
 #include "postgres/postgres_pipeline.hpp"
 
 namespace waybill::postgres {
@@ -83,7 +84,5 @@ class Prepared final : public Statement {
 [[nodiscard]] backends::Driver driver_of(Pipeline& pipeline, const SessionValues& session);
 /// Fills in the names in braces that all texts of sql/postgres may use.
 [[nodiscard]] std::string render(std::string_view text, std::vector<backends::Substitution> more = {});
-/// Returns the name of a schema or a table in double quotes.
-[[nodiscard]] std::string in_quotes(std::string_view name);
 
 }  // namespace waybill::postgres
