@@ -6,6 +6,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 _FENCE = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
+_FILE = re.compile(r"(?://|#|<!--) File: (\S+)")
 
 
 @dataclass(frozen=True)
@@ -13,6 +14,12 @@ class Block:
     language: str
     text: str
     line: int
+
+    @property
+    def file(self) -> str | None:
+        """The path under which the block is saved, if it is a file."""
+        named = _FILE.match(self.text)
+        return named[1] if named else "waybill.toml" if self.language == "toml" else None
 
     @property
     def is_program(self):
@@ -27,7 +34,7 @@ class Block:
     def runs(self):
         needs_broker = "broker_source(" in self.text  # tests/brokers runs that program
         languages = ("sh", "python", "sql", "mysql", "postgres")
-        return (self.is_program and not needs_broker) or self.language in languages
+        return (self.is_program and not needs_broker) or (self.language in languages and not self.file)
 
     @property
     def needs_postgres(self) -> bool:

@@ -79,8 +79,9 @@ def run(page, programs_folder, shop=None):
     ran = 0
     with tempfile.TemporaryDirectory(prefix="waybill-readme.") as folder, contextlib.ExitStack() as ends:
         for block in read_blocks(page):
-            if block.language == "toml":
-                (Path(folder) / "waybill.toml").write_text(block.text, encoding="utf-8")
+            if block.file:
+                Path(folder, block.file).parent.mkdir(parents=True, exist_ok=True)
+                Path(folder, block.file).write_text(block.text, encoding="utf-8")
             if not block.runs:
                 continue
             command = command_for(block, page, shop)

@@ -1,0 +1,36 @@
+-- The statements of the client packages in tools/clients, whose README has the steps that run them.
+-- Every parameter is bound as text or NULL, because drivers disagree about large integers and about times.
+
+-- name: clock
+-- The store's time in microseconds since 1970, and the time zone of its tables, which is NULL for UTC.
+SELECT CAST(CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) AS TEXT) AS now, NULL AS zone
+
+-- name: insert
+-- The 14 columns before next_retry_time, the due time in microseconds since 1970, and the event number again.
+INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
+    publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
+    next_retry_time)
+SELECT ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?
+WHERE NOT EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE event_no = ?)
+ON CONFLICT (event_no) DO NOTHING
+
+-- name: find
+-- The event number, twice.
+SELECT {content} FROM biz_outbox_event WHERE event_no = ?
+UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no = ?
+
+-- name: events
+SELECT {content}, trace_id, remark, CAST(max_retry_count AS TEXT) AS max_retry_count,
+    CAST(next_retry_time AS TEXT) AS due
+FROM biz_outbox_event ORDER BY id
+
+-- name: consume
+-- The consumer and the event number.
+INSERT INTO biz_event_inbox (consumer, event_no, consume_time)
+VALUES (?, ?, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)) ON CONFLICT DO NOTHING
+
+-- name: content
+-- What tells a duplicate from a conflict. It is filled into the statements above.
+event_no, aggregate_type, aggregate_id, event_type, CAST(event_version AS TEXT) AS event_version, event_source,
+    publish_channel, topic, routing_key, CAST(event_payload AS TEXT) AS event_payload,
+    CAST(event_headers AS TEXT) AS event_headers

@@ -1,0 +1,200 @@
+"""Plays vectors.json to the agent of one language, with each of its drivers on each database."""
+
+import argparse
+import itertools
+import json
+import re
+import sys
+import time
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from agent import LANGUAGES, Agent
+from stores import DIALECTS, drain, empty_database, run_sql, servers, waybill
+
+VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text(encoding="utf-8"))
+ZONES = ("Asia/Shanghai", "America/New_York")  # The servers' sessions are in +03:00 and +05:45.
+STORE_ZONES = ("Europe/Berlin", "-03:30")
+
+
+def expanded(value):
+    if not isinstance(value, str):
+        return value
+    return re.sub(r"\{(.)\*(\d+)\}", lambda match: match[1] * int(match[2]), value)
+
+
+def event_of(members, number):
+    base = dict(VECTORS["base"])
+    for member, column in (("data", "event_payload"), ("aggregate_number", "aggregate_id")):
+        if member in members:
+            del base[column]
+    event = {name: expanded(value) for name, value in {**base, **members}.items()}
+    return {**event, "event_no": event["event_no"].replace("$", number)}
+
+
+def now_ms():
+    return time.time_ns() // 1_000_000
+
+
+class Round:
+    """The cases on one connection. Their event numbers begin with `prefix`."""
+
+    def __init__(self, agent, kind, url, prefix):
+        self.agent, self.kind, self.url, self.prefix = agent, kind, url, prefix
+        self.faults = []
+        self.committed = []  # Each is a step, its event, and the times before and after the call.
+
+    def check(self, what, found, wanted):
+        if found != wanted:
+            self.faults.append(f"{what}: {str(found)[:300]}, but expected {str(wanted)[:300]}")
+
+    def check_answer(self, what, answer, step):
+        if step["expect"] == "invalid":
+            is_right = answer.get("invalid") == step["field"] and step.get("says", "") in answer["message"]
+        else:
+            is_right = (answer.get("result"), answer.get("field") or None) == (step["expect"], step.get("field"))
+        if not is_right:
+            self.faults.append(f"{what}: {str(answer)[:300]}, for {json.dumps(step)[:400]}")
+
+    def play(self, case, number):
+        inserted = []
+        self.agent.do("begin")
+        for step in case["steps"]:
+            if isinstance(step, str):
+                self.agent.do(step)
+                self.committed += inserted if step == "commit" else []
+                inserted = []
+                self.agent.do("begin")
+            elif "append" in step:
+                event, before = event_of(step["append"], number), now_ms()
+                self.check_answer(case["name"], self.agent.ask("append", event=event), step)
+                inserted += [(step, event, before, now_ms())] if step["expect"] == "inserted" else []
+            else:
+                consumer, event_no = (expanded(text).replace("$", number) for text in step["consume_once"])
+                answer = self.agent.ask("consume_once", consumer=consumer, event_no=event_no)
+                self.check_answer(case["name"], answer, step)
+        self.agent.do("commit")
+        self.committed += inserted
+
+    def check_stored(self):
+        """The test helper and the command must agree with what was written."""
+        self.agent.do("begin")
+        listed = self.agent.do("events")["result"]
+        self.agent.do("rollback")
+        self.check("events", [one["event_no"] for one in listed], [one[1]["event_no"] for one in self.committed])
+        for one, (_, event, before, after) in zip(listed, self.committed, strict=False):
+            name, due = event["event_no"], one["not_before_ms"]
+            if "event_payload" in event and self.kind != "mysql9":  # MySQL's JSON type rewrites the text.
+                self.check(f"the bytes of {name}", one["event_payload"], event["event_payload"])
+            if "delay_ms" in event:
+                self.check(f"the delay of {name}", before - 5 <= (due or 0) - event["delay_ms"] <= after + 5, True)
+            else:
+                self.check(f"the due time of {name}", due, event.get("not_before_ms"))
+            if due is not None or {"remark", "max_retry_count"} & set(event):
+                shown = json.loads(waybill("show", self.url, "--json", name))
+                shown = shown.get("event", shown)
+                self.check(f"the stored time of {name}", milliseconds(shown["next_retry_time"]), due)
+                self.check(f"the remark of {name}", shown["remark"], event.get("remark"))
+                self.check(f"the attempts of {name}", shown["max_retry_count"], event.get("max_retry_count", 5))
+
+    def check_delivered(self):
+        delivered = drain(self.url)
+        due = [(step, event) for step, event, *_ in self.committed
+               if "delay_ms" not in event and event.get("not_before_ms", 0) < now_ms()]
+        self.check("delivered", sorted(one["id"] for one in delivered), sorted(event["event_no"] for _, event in due))
+        by_number = {one["id"]: one for one in delivered}
+        for step, event in due:
+            data = event["data"] if "data" in event else json.loads(event["event_payload"])
+            wanted = {"data": data, "type": event["event_type"], **step.get("delivered", {})}
+            found = {name: by_number.get(event["event_no"], {}).get(name) for name in wanted}
+            self.check(f"delivered {event['event_no']}", without_blanks(found), wanted)
+        return [event for _, event in due]
+
+    def check_archived(self, events):
+        waybill("archive", self.url, "--older-than", "0s")
+        for event in events[:6]:
+            self.check("after archive", self.agent.append_alone(event).get("result"), "duplicate")
+        answer = self.agent.append_alone({**events[0], "event_type": "OTHER"})
+        self.check("after archive", (answer.get("result"), answer.get("field")), ("conflict", "event_type"))
+
+    def check_outside_a_transaction(self):
+        for op, members in (("append", {"event": event_of({}, self.prefix)}),
+                            ("consume_once", {"consumer": "billing", "event_no": self.prefix})):
+            answer = self.agent.ask(op, **members)
+            if not answer.get("cannot_tell") and "no transaction" not in answer.get("error", ""):
+                self.faults.append(f"{op} outside a transaction: {answer}")
+
+    def run(self, only_times=False):
+        for index, case in enumerate(VECTORS["cases"]):
+            if self.kind in case.get("on", [self.kind]) and (not only_times or is_about_times(case)):
+                self.play(case, f"{self.prefix}-{index}")
+        self.check_stored()
+        delivered = self.check_delivered()
+        if not only_times:
+            self.check_archived(delivered)
+            self.check_outside_a_transaction()
+        run_sql(self.url, "DELETE FROM biz_outbox_event")
+        return self.faults
+
+
+def is_about_times(case):
+    return case["name"] in ("a delay", "an instant")
+
+
+def without_blanks(attributes):
+    """MySQL puts blanks into the JSON of a nested header."""
+    return {name: value.replace(" ", "") if name == "nested" and value else value for name, value in attributes.items()}
+
+
+def milliseconds(text):
+    return text and (datetime.fromisoformat(text) - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(milliseconds=1)
+
+
+def create_schema(agent, driver, url):
+    agent.do("connect", driver=driver, url=url)
+    agent.do("begin")
+    answer = agent.ask("append", event=event_of({}, "early"))
+    agent.do("rollback")
+    assert "has no waybill tables" in answer.get("error", ""), f"without tables: {answer}"
+    agent.do("create_schema")
+    assert json.loads(waybill("init", url, "--dry-run", "--json"))["changes"] == [], "init finds the schema incomplete"
+
+
+def rounds_on(kind, url, agents, drivers):
+    """Yields a name and the faults of each round. Each driver meets all cases in one zone, and the times in both."""
+    numbers = (f"r{number}" for number in itertools.count())
+    create_schema(agents[0], drivers[0], url)
+    for index, driver in enumerate(drivers):
+        for place, agent in enumerate(agents):
+            agent.do("connect", driver=driver, url=url)
+            yield f"{driver} in {ZONES[place]}", Round(agent, kind, url, next(numbers)).run(place != index % 2)
+    for zone, agent in zip(STORE_ZONES if DIALECTS[kind] == "mysql" else (), agents, strict=False):
+        waybill("init", f"{url}?time_zone={zone}")
+        agent.do("connect", driver=drivers[-1], url=url)
+        yield f"{drivers[-1]} on tables in {zone}", Round(agent, kind, url, next(numbers)).run(only_times=True)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("language", choices=LANGUAGES)
+    parser.add_argument("work")
+    parser.add_argument("--only", default="", help="a regular expression for 'DATABASE DRIVER'")
+    options = parser.parse_args()
+    failed = 0
+    with Agent(options.language, options.work, TZ=ZONES[0]) as east, \
+            Agent(options.language, options.work, TZ=ZONES[1]) as west:
+        offered = east.do("drivers")
+        for kind, server in servers().items():
+            assert offered[DIALECTS[kind]], f"no driver for {kind}"
+            drivers = [name for name in offered[DIALECTS[kind]] if re.search(options.only, f"{kind} {name}")]
+            if not drivers:
+                continue
+            with empty_database(server) as url:
+                for name, faults in rounds_on(kind, url, (east, west), drivers):
+                    print(f"{kind}, {name}: {len(faults)} faults", *faults, sep="\n  ", flush=True)
+                    failed += len(faults)
+    sys.exit(1 if failed else 0)
+
+
+if __name__ == "__main__":
+    main()
