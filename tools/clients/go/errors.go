@@ -1,0 +1,126 @@
+package waybill
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+var (
+	// ErrNoTransaction is returned for anything that cannot commit, such as a *sql.DB. An event that is stored apart
+	// from its data is what an outbox is there to prevent.
+	ErrNoTransaction = errors.New("waybill: no transaction is open; begin one, write your data, and pass it here")
+	// ErrNoTables matches, by [errors.Is], the error for a missing table. That error wraps the driver's.
+	ErrNoTables = errors.New(
+		"waybill: the database has no waybill tables; create them with `waybill init` or Dialect.CreateTables")
+	// ErrCharacterSet matches, by [errors.Is], the error for a MySQL connection that would damage text.
+	ErrCharacterSet = errors.New("waybill: the connection's character set must be utf8mb4")
+)
+
+// InvalidEventError is the refusal of an event. Nothing was written, and the transaction is still usable.
+type InvalidEventError struct {
+	// EventNo is the number of the refused event.
+	EventNo string
+	// Field is the name of the column at fault, such as "event_no".
+	Field string
+	// Reason says what is wrong, as in "event_no is 65 characters long, the limit is 64".
+	Reason string
+
+	cause error
+}
+
+func (e *InvalidEventError) Error() string {
+	// The number may be what is wrong, so it is cut and kept to one line.
+	number := []rune(e.EventNo)
+	if len(number) > 64 {
+		number = append(number[:64], '.', '.', '.')
+	}
+	for i, c := range number {
+		if c < ' ' || c == 0x7f {
+			number[i] = '\ufffd'
+		}
+	}
+	return fmt.Sprintf("event '%s': %s", string(number), e.Reason)
+}
+
+// Unwrap returns the error of the encoder or the database that led to the refusal, if one did.
+func (e *InvalidEventError) Unwrap() error { return e.cause }
+
+func invalid(field, format string, values ...any) *InvalidEventError {
+	return &InvalidEventError{Field: field, Reason: field + " " + fmt.Sprintf(format, values...)}
+}
+
+func (e *InvalidEventError) because(cause error) *InvalidEventError {
+	e.cause = cause
+	return e
+}
+
+func (e *InvalidEventError) of(eventNo string) error {
+	e.EventNo = eventNo
+	return e
+}
+
+type noTablesError struct{ cause error }
+
+func (e noTablesError) Error() string        { return fmt.Sprintf("%v (%v)", ErrNoTables, e.cause) }
+func (e noTablesError) Is(target error) bool { return target == ErrNoTables }
+func (e noTablesError) Unwrap() error        { return e.cause }
+
+// These are error numbers of MySQL and MariaDB.
+const (
+	mysqlDuplicateKey = 1062
+	mysqlNoSuchTable  = 1146
+	mysqlInvalidJSON  = 3140
+	mysqlJSONTooDeep  = 3157
+	mariaCheckFailed  = 4025
+)
+
+// mysqlNumber reads the field Number of go-sql-driver's error, whose type this package cannot import. It returns 0
+// for any other error.
+func mysqlNumber(err error) uint64 {
+	for ; err != nil; err = errors.Unwrap(err) {
+		if value := reflect.Indirect(reflect.ValueOf(err)); value.Kind() == reflect.Struct {
+			if number := value.FieldByName("Number"); number.CanUint() {
+				return number.Uint()
+			}
+		}
+	}
+	return 0
+}
+
+// explain recognises a missing table. Other errors stay as they are, so that the caller can retry a deadlock.
+func explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	var postgres interface{ SQLState() string }
+	text := err.Error()
+	missing := mysqlNumber(err) == mysqlNoSuchTable || strings.Contains(text, "no such table") ||
+		errors.As(err, &postgres) && postgres.SQLState() == "42P01"
+	// The missing table could also be one that a trigger of the caller's writes to.
+	for _, prefix := range tablePrefixes {
+		if missing && strings.Contains(text, prefix) {
+			return noTablesError{err}
+		}
+	}
+	return err
+}
+
+// explainInsert recognises JSON that is valid, but more than MySQL or MariaDB can store.
+func explainInsert(err error, r *row) error {
+	number := mysqlNumber(err)
+	for _, i := range [...]int{colPayload, colHeaders} {
+		name, what := columns[i].name, "valid JSON"
+		if i == colHeaders {
+			what = "a valid JSON object"
+		}
+		named := strings.Contains(err.Error(), name)
+		// MySQL's error for the depth names no column.
+		deepest := i == colHeaders || number == mysqlJSONTooDeep && depthOf(r[i]) >= depthOf(r[colHeaders])
+		if named && (number == mysqlInvalidJSON || number == mariaCheckFailed) || deepest && number == mysqlJSONTooDeep {
+			return invalid(name, "is not %s for this server: %v", what, err).because(err).of(r[colNo])
+		}
+	}
+	return err
+}
