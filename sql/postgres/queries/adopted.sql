@@ -27,16 +27,16 @@ CREATE INDEX IF NOT EXISTS {done_index} ON {delivery} (publish_status, update_ti
 -- Before version 16, only a handler can tell whether a conversion fails. The operator #> refuses some \u escapes
 -- anywhere in its input, so they are hidden from it. The path '$' gives the text itself if it is JSON.
 CREATE OR REPLACE FUNCTION waybill_utf8(bytes bytea) RETURNS text LANGUAGE plpgsql STABLE STRICT AS $body$
-BEGIN RETURN convert_from(bytes, 'UTF8'); EXCEPTION WHEN data_exception THEN RETURN NULL; END $body$;
+    BEGIN RETURN convert_from(bytes, 'UTF8'); EXCEPTION WHEN data_exception THEN RETURN NULL; END $body$;
 CREATE OR REPLACE FUNCTION waybill_json(whole text, path text) RETURNS text LANGUAGE plpgsql STABLE STRICT AS $body$
-DECLARE checked json;
-BEGIN
-    checked := CAST(whole AS json);
-    IF path = '$' THEN RETURN whole; END IF;
-    checked := CAST(replace(whole, E'\\u', E'\\/waybill-u') AS json) #> (string_to_array(path, '.'))[2:];
-    RETURN replace(CAST(checked AS text), E'\\/waybill-u', E'\\u');
-EXCEPTION WHEN data_exception OR statement_too_complex THEN RETURN NULL;
-END $body$;
+    DECLARE checked json;
+    BEGIN
+        checked := CAST(whole AS json);
+        IF path = '$' THEN RETURN whole; END IF;
+        checked := CAST(replace(whole, E'\\u', E'\\/waybill-u') AS json) #> (string_to_array(path, '.'))[2:];
+        RETURN replace(CAST(checked AS text), E'\\/waybill-u', E'\\u');
+    EXCEPTION WHEN data_exception OR statement_too_complex THEN RETURN NULL;
+    END $body$;
 
 -- name: adopted_has_functions
 SELECT to_regproc('waybill_utf8') IS NOT NULL AND to_regproc('waybill_json') IS NOT NULL
