@@ -1,0 +1,25 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+
+  <!-- `run fetch` builds everything with one start of Maven, in a copy of the sources. -->
+  <groupId>waybill</groupId>
+  <artifactId>waybill-all</artifactId>
+  <version>0.2.0</version>
+  <packaging>pom</packaging>
+
+  <modules>
+    <module>../../../tools/clients/java</module>
+    <module>../../../tools/clients/java/example</module>
+    <module>programs</module>
+  </modules>
+
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-install-plugin</artifactId>
+        <version>3.1.4</version>
+      </plugin>
+    </plugins>
+  </build>
+</project>

@@ -1,0 +1,143 @@
+package waybill.test;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.stream.Stream;
+import org.springframework.util.FileSystemUtils;
+import waybill.Schema;
+import waybill.Sqlite;
+
+/** A database with Waybill's tables, which is gone when it is closed. JUnit closes the arguments of a test. */
+final class Database implements AutoCloseable {
+    private final String driver;
+    private final String server;
+    private final String name = "waybill_java_" + UUID.randomUUID().toString().substring(0, 8);
+    private final Path folder;
+    private final String store;
+
+    /** The server is null for SQLite. */
+    private Database(String driver, String server) {
+        this.driver = driver;
+        this.server = server;
+        try {
+            folder = server == null ? Files.createTempDirectory(name) : null;
+            store = server == null
+                    ? "sqlite:" + folder.resolve("orders.db") : server.replaceFirst("/[^/?]*(\\?.*)?$", "/" + name);
+            if (server != null) onServer("CREATE DATABASE " + name);
+            try (Connection connection = connect()) {
+                Schema.create(connection);
+            } catch (SQLException error) {
+                close();
+                throw error;
+            }
+        } catch (IOException | SQLException error) {
+            throw new IllegalStateException(error);
+        }
+    }
+
+    static Database sqlite() {
+        return new Database("sqlite-jdbc", null);
+    }
+
+    static Stream<Database> mysql() {
+        // The vectors pair each driver with each server, so here one driver a server is enough.
+        List<String> urls = List.of(variable("WAYBILL_TEST_MYSQL").strip().split(" +"));
+        return urls.stream()
+                .map(url -> new Database(urls.indexOf(url) == 0 ? "mariadb-java-client" : "mysql-connector-j", url));
+    }
+
+    static Stream<Database> servers() {
+        Stream<String> postgres = Stream.of(variable("WAYBILL_TEST_POSTGRES"));
+        return Stream.concat(mysql(), postgres.map(url -> new Database("pgjdbc", url)));
+    }
+
+    static Stream<Database> all() {
+        return Stream.concat(Stream.of(sqlite()), servers());
+    }
+
+    boolean isPostgres() {
+        return "pgjdbc".equals(driver);
+    }
+
+    String jdbcUrl() {
+        return Drivers.jdbcUrl(driver, store);
+    }
+
+    Connection connect() throws SQLException {
+        Connection connection = DriverManager.getConnection(jdbcUrl());
+        if (server == null) Sqlite.configure(connection);
+        return connection;
+    }
+
+    Connection begin() throws SQLException {
+        Connection connection = connect();
+        connection.setAutoCommit(false);
+        return connection;
+    }
+
+    /** Runs a statement on a connection of its own, and returns the first value of its result, if it has one. */
+    String sql(String sql) throws SQLException {
+        try (Connection connection = connect()) {
+            return sql(connection, sql);
+        }
+    }
+
+    static String sql(Connection connection, String sql) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            if (!statement.execute(sql)) return null;
+            ResultSet result = statement.getResultSet();
+            return result.next() ? result.getString(1) : null;
+        }
+    }
+
+    /** Runs the real command on this database, and returns the JSON values that it prints. */
+    List<JsonNode> waybill(String verb, String... words) throws IOException, InterruptedException {
+        List<String> command = new ArrayList<>(List.of(variable("WAYBILL_COMMAND"), verb, "--store", store));
+        command.addAll(List.of(words));
+        Path log = Files.createTempFile(name, ".log");
+        Process process = new ProcessBuilder(command).redirectError(log.toFile()).start();
+        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        assertEquals(0, process.waitFor(), Files.readString(log));
+        Files.delete(log);
+        return new ObjectMapper().readerFor(JsonNode.class).<JsonNode>readValues(output).readAll();
+    }
+
+    @Override
+    public void close() throws SQLException, IOException {
+        if (server == null) {
+            FileSystemUtils.deleteRecursively(folder);
+        } else {
+            onServer("DROP DATABASE " + name + (isPostgres() ? " WITH (FORCE)" : ""));
+        }
+    }
+
+    @Override
+    public String toString() {
+        return driver;
+    }
+
+    private void onServer(String sql) throws SQLException {
+        try (Connection connection = DriverManager.getConnection(Drivers.jdbcUrl(driver, server))) {
+            sql(connection, sql);
+        }
+    }
+
+    private static String variable(String variable) {
+        return Objects.requireNonNull(System.getenv(variable), variable + " is not set; tools/test sets it");
+    }
+}
