@@ -1,0 +1,7 @@
+// install.test.mjs compiles and runs this in a project that has no other package.
+import { postgresOutbox } from "waybill";
+
+const event = { no: "E1", aggregate: ["ORDER", 1n], type: "ORDER_PAID", data: {}, topic: undefined } as const;
+void postgresOutbox().append(() => 1, event).then(({ status }) => {
+  if (status !== "inserted") throw new Error(status);
+});

@@ -1,0 +1,144 @@
+// Query builders, pools and races, on every database.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import mysql from "mysql2/promise";
+import pg from "pg";
+import { postgresOutbox, RawJson } from "waybill";
+import { postgresPool } from "./connections.mjs";
+import { paid, required, withDatabase } from "./support.mjs";
+
+async function queryBuilder(driver, { open, outbox }) {
+  const db = await open(driver);
+  const event = paid({ no: `${driver} ? $1`, data: { text: "'\\?$1😀" }, delayMs: 60_000 });
+  const listed = async () => (await outbox.events(db.handle)).filter(({ no }) => no === event.no);
+  for (const end of [db.rollback, db.commit]) {
+    assert.deepEqual(await listed(), []);
+    await db.begin();
+    assert.deepEqual(await outbox.append(db.handle, event), { status: "inserted" });
+    assert.deepEqual(await outbox.append(db.handle, event), { status: "duplicate" });
+    assert.deepEqual(await outbox.append(db.handle, { ...event, topic: "" }), { status: "conflict", field: "topic" });
+    assert.equal(await outbox.consumeOnce(db.handle, "billing", event.no), true);
+    assert.equal(await outbox.consumeOnce(db.handle, "billing", event.no), false);
+    await end();
+  }
+  assert.deepEqual((await listed()).map(({ data }) => data), [event.data]);
+}
+
+async function untilInserting(observer, dialect) {
+  const sql = dialect === "postgres"
+    ? "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+    : "SELECT 1 FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT%'";
+  for (const deadline = Date.now() + 60_000; (await observer.run(sql)).length === 0; await setTimeout(5)) {
+    assert.ok(Date.now() < deadline, "the second writer does not wait for the first");
+  }
+}
+
+/** The second writer's INSERT waits for the first writer's transaction, whose row its snapshot does not have. */
+async function races(isolation, { open, outbox, dialect }) {
+  const [first, second, observer] = [await open(), await open(), await open()];
+  const session = dialect === "postgres" ? "SESSION CHARACTERISTICS AS" : "SESSION";
+  await second.run(`SET ${session} TRANSACTION ISOLATION LEVEL ${isolation}`);
+  const cases = [["commit", 1, "duplicate"], ["commit", 2, "conflict"], ["rollback", 2, "inserted"]];
+  for (const [end, data, status] of cases) {
+    const no = `${isolation} ${status}`;
+    await first.begin();
+    await second.begin();
+    await outbox.append(first.handle, paid({ no, data: 1 }));
+    const outcome = outbox.append(second.handle, paid({ no, data })).catch((error) => error);
+    try {
+      await untilInserting(observer, dialect);
+    } finally {
+      await first[end]();
+    }
+    if (dialect === "postgres" && isolation === "REPEATABLE READ" && end === "commit") {
+      assert.ok((await outcome) instanceof pg.DatabaseError);
+      assert.equal((await outcome).code, "40001");
+    } else {
+      assert.equal((await outcome).status, status, String(await outcome));
+    }
+    await second.rollback();
+  }
+}
+
+async function pools({ url, dialect, outbox }) {
+  const pool = dialect === "mysql" ? mysql.createPool(url) : await postgresPool(url);
+  const connection = await (dialect === "mysql" ? pool.getConnection() : pool.connect());
+  const event = paid({ no: "pool" });
+  try {
+    await assert.rejects(outbox.append(pool, event), { code: "no_transaction", message: /a pool is no transaction/ });
+    await connection.query("BEGIN");
+    assert.equal((await outbox.append(connection, event)).status, "inserted");
+    await connection.query("COMMIT");
+    await assert.rejects(outbox.append(connection, event), { code: "no_transaction" });
+  } finally {
+    connection.release();
+    await pool.end();
+  }
+}
+
+async function mysqlSettings({ open, outbox }) {
+  const latin = await open("mysql2", { charset: "latin1" });
+  await latin.begin();
+  await assert.rejects(outbox.append(latin.handle, paid()), { code: "character_set", message: /latin1.*utf8mb4/ });
+  await assert.rejects(outbox.append(latin.handle.connection, paid()), /mysql2\/promise/);
+  await latin.rollback();
+
+  const odd = await open("mysql2", { rowsAsArray: true, nestTables: true, namedPlaceholders: true });
+  await odd.run("SET autocommit = 0, sql_mode = 'NO_BACKSLASH_ESCAPES'");
+  for (const status of ["inserted", "duplicate"]) {
+    assert.deepEqual(await outbox.append(odd.handle, paid({ data: "\\'", delayMs: 1 })), { status });
+  }
+  await odd.rollback();
+}
+
+async function mysqlWithoutStatus({ open, outbox }) {
+  const db = await open();
+  const older = { execute: (options) => db.handle.execute(options), query: (sql) => db.handle.query(sql) };
+  await assert.rejects(outbox.append(older, paid()), { code: "no_transaction" });
+  await db.begin();
+  assert.equal((await outbox.append(older, paid())).status, "inserted");
+  await db.rollback();
+}
+
+async function mysqlRefusal({ open, outbox }) {
+  const db = await open();
+  const wrapping = (sql, values) => db.handle.execute(sql, values).catch((cause) => {
+    throw new Error(`failed query: ${sql}`, { cause });
+  });
+  await db.begin();
+  const event = paid({ headers: new RawJson('{"a":"\\ud83d"}') });
+  for (const on of [db.handle, wrapping]) await assert.rejects(outbox.append(on, event), { field: "event_headers" });
+  await db.rollback();
+}
+
+async function postgresUnprepared({ open, outbox }) {
+  const db = await open();
+  const count = async () => (await db.run("SELECT FROM pg_prepared_statements")).length;
+  await db.begin();
+  await postgresOutbox({ prepare: false }).append(db.handle, paid({ no: "unprepared" }));
+  assert.equal(await count(), 0);
+  await outbox.append(db.handle, paid({ no: "prepared" }));
+  assert.equal(await count(), 1);
+  await db.rollback();
+}
+
+const servers = ["sqlite:", ...required("WAYBILL_TEST_MYSQL").trim().split(/\s+/), required("WAYBILL_TEST_POSTGRES")];
+
+for (const [index, server] of servers.entries()) {
+  test(`database ${index + 1} of ${servers.length}`, (t) => withDatabase(server, async (database) => {
+    const check = (name, work) => t.test(`${database.kind}: ${name}`, () => work(database));
+    for (const driver of ["knex", "kysely"]) {
+      await check(`${driver} commits and rolls back`, () => queryBuilder(driver, database));
+    }
+    if (database.dialect === "sqlite") return;
+    for (const isolation of ["READ COMMITTED", "REPEATABLE READ"]) {
+      await check(`two writers race under ${isolation}`, () => races(isolation, database));
+    }
+    await check("a pool is refused, and its connections work", pools);
+    if (database.dialect === "postgres") return check("prepared statements can be turned off", postgresUnprepared);
+    await check("the connection's settings do no harm", mysqlSettings);
+    await check("a driver that keeps no status is asked", mysqlWithoutStatus);
+    await check("headers that the server refuses are named, also through an ORM's error", mysqlRefusal);
+  }));
+}

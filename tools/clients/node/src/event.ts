@@ -1,0 +1,97 @@
+import type { RawJson } from "./json";
+
+/** An event to append. Lengths count Unicode code points. */
+export interface NewEvent {
+  /** `event_no`: the unique, case-sensitive idempotency key, of 1 to 64 characters. */
+  no: string;
+  /** The type and id of the entity that the event is about. A numeric id must be a safe integer or a bigint. */
+  aggregate: readonly [type: string, id: string | number | bigint];
+  /** `event_type`: what happened, in 1 to 64 characters. */
+  type: string;
+  /** `event_payload`: a value to serialise, or a {@link RawJson}. */
+  data: unknown;
+  /** `event_source`: the producer. The default is the outbox's `source`. */
+  source?: string | undefined;
+  /** `publish_channel`: selects a route, together with `topic`. The default is `MQ`. */
+  channel?: string | undefined;
+  topic?: string | null | undefined;
+  routingKey?: string | null | undefined;
+  /** `event_version`: the version of the payload's schema. The default is 1. */
+  version?: number | undefined;
+  /** `event_headers`: a JSON object of at most 64 KiB, delivered as CloudEvents extensions. */
+  headers?: Readonly<Record<string, unknown>> | RawJson | null | undefined;
+  /** The default is the id of the active OpenTelemetry trace. */
+  traceId?: string | null | undefined;
+  remark?: string | null | undefined;
+  /** `max_retry_count`: the failed attempts after which the event is dead. The default is 5. */
+  maxAttempts?: number | undefined;
+  /** Delays delivery by this many milliseconds, on the database's clock. It excludes `notBefore`. */
+  delayMs?: number | null | undefined;
+  /** The earliest time of delivery. It excludes `delayMs`. */
+  notBefore?: Date | null | undefined;
+}
+
+/** After `duplicate` and `conflict` the stored event is unchanged. `field` is the first column that differs. */
+export type AppendResult = { status: "inserted" | "duplicate" } | { status: "conflict"; field: string };
+
+/** An event as the outbox table holds it. */
+export interface StoredEvent {
+  no: string;
+  aggregate: [type: string, id: string];
+  type: string;
+  /** The payload after JSON.parse, which rounds large integers. */
+  data: unknown;
+  /** The payload's text. */
+  json: string;
+  source: string;
+  channel: string;
+  topic: string | null;
+  routingKey: string | null;
+  version: number;
+  headers: Record<string, unknown>;
+  traceId: string | null;
+  remark: string | null;
+  maxAttempts: number;
+  notBefore: Date | null;
+}
+
+/** The columns that are compared. The statements take and return every value as text. */
+export interface Content {
+  event_no: string;
+  aggregate_type: string;
+  aggregate_id: string;
+  event_type: string;
+  event_version: string;
+  event_source: string;
+  publish_channel: string;
+  topic: string | null;
+  routing_key: string | null;
+  event_payload: string;
+  event_headers: string | null;
+}
+
+export interface Row extends Content {
+  trace_id: string | null;
+  remark: string | null;
+  max_retry_count: string;
+}
+
+export function storedEvent(row: Row, notBefore: Date | null): StoredEvent {
+  return {
+    no: row.event_no,
+    aggregate: [row.aggregate_type, row.aggregate_id],
+    type: row.event_type,
+    data: JSON.parse(row.event_payload),
+    json: row.event_payload,
+    source: row.event_source,
+    channel: row.publish_channel,
+    topic: row.topic,
+    routingKey: row.routing_key,
+    version: Number(row.event_version),
+    headers: JSON.parse(row.event_headers ?? "{}") as Record<string, unknown>,
+    traceId: row.trace_id,
+    remark: row.remark,
+    maxAttempts: Number(row.max_retry_count),
+    notBefore,
+  };
+}
