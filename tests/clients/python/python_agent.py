@@ -1,0 +1,115 @@
+"""The agent that ../README.md describes. With WAYBILL_ALL_DRIVERS set, it offers every driver instead of a few."""
+
+import asyncio
+import json
+import os
+import sys
+import time
+from datetime import UTC, datetime, timedelta
+
+from clients import client_for, complete
+from waybill import Event, InvalidEventError, RawJSON
+
+DRIVERS = {"sqlite": ["sqlite3", "django", "sqlalchemy-async"], "mysql": ["pymysql", "django", "sqlalchemy"],
+           "postgres": ["psycopg", "asyncpg", "sqlalchemy-async"]}
+FRAMEWORKS = ["sqlalchemy", "sqlalchemy-async", "django"]
+ALL_DRIVERS = {"sqlite": ["sqlite3", "aiosqlite", *FRAMEWORKS],
+               "mysql": ["pymysql", "mysqlclient", "aiomysql", *FRAMEWORKS],
+               "postgres": ["psycopg", "psycopg-async", "psycopg2", "asyncpg", *FRAMEWORKS]}
+EPOCH, MILLISECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(milliseconds=1)
+OPTIONS = {"event_version": "version", "event_source": "source", "publish_channel": "channel", "topic": "topic",
+           "routing_key": "routing_key", "trace_id": "trace_id", "remark": "remark", "max_retry_count": "max_attempts"}
+ORDER = {"customer": "Ada Lovelace", "currency": "EUR", "cents": 5990, "paid": True, "address": "12 St James's Square",
+         "lines": [{"sku": "A-1001", "count": 2, "cents": 1995}, {"sku": "B-2002", "count": 1, "cents": 2000}]}
+
+
+def event_of(members):
+    aggregate_id = int(members["aggregate_number"]) if "aggregate_number" in members else members["aggregate_id"]
+    data = members["data"] if "data" in members else RawJSON(members["event_payload"])
+    event = Event(members["event_no"], (members["aggregate_type"], aggregate_id), members["event_type"], data,
+                  **{option: members[column] for column, option in OPTIONS.items() if column in members})
+    if members.get("event_headers") is not None:
+        event.headers = RawJSON(members["event_headers"])
+    if "delay_ms" in members:
+        event.delay = members["delay_ms"] * MILLISECOND
+    if "not_before_ms" in members:
+        event.not_before = instant(members["not_before_ms"])
+    return event
+
+
+def instant(milliseconds):
+    try:
+        return (EPOCH + milliseconds * MILLISECOND).astimezone()
+    except (OverflowError, ValueError):
+        # A datetime ends with the year 9999, so a later instant can be written only in a zone west of UTC.
+        return datetime.fromisoformat("9999-12-31T23:59:59-23:00")
+
+
+async def measure(client, what, prefix, count, per_transaction):
+    marks = ", ".join(client.placeholder.format(position) for position in range(1, 9))
+    sql = ("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+           f"publish_channel, topic, event_payload) VALUES ({marks})")
+    start = time.perf_counter()
+    for first in range(0, count, per_transaction):
+        await client.begin()
+        for number in range(first, min(count, first + per_transaction)):
+            if what == "append":
+                event = Event(f"{prefix}{number}", ("ORDER", number), "ORDER_PAID", ORDER, topic="order.paid")
+                call = client.outbox.append(client.connection, event)
+            else:
+                call = client.execute(sql, (f"{prefix}{number}", "ORDER", str(number), "ORDER_PAID", "waybill", "MQ",
+                                            "order.paid", json.dumps(ORDER)))
+            if client.is_async:
+                await call
+        await client.end("COMMIT")
+    return {"seconds": time.perf_counter() - start}
+
+
+async def answer(client, op, **members):
+    match op:
+        case "begin" | "create_schema":
+            await getattr(client, op)()
+        case "commit" | "rollback":
+            await client.end(op.upper())
+        case "append":
+            result = await client.append(event_of(members["event"]))
+            return {"result": result.status, "field": result.field}
+        case "consume_once":
+            return {"result": await client.consume_once(**members)}
+        case "events":
+            return {"result": [{"event_no": one.no, "event_payload": one.raw_data,
+                                "not_before_ms": one.not_before and (one.not_before - EPOCH) // MILLISECOND}
+                               for one in await client.events()]}
+        case "time":
+            return await measure(client, **members)
+        case _:
+            raise ValueError(f"unknown op {op}")
+    return {}
+
+
+def main():
+    client = None
+    with asyncio.Runner() as runner:
+        for line in sys.stdin.buffer:
+            request = json.loads(json.dumps(json.loads(line), ensure_ascii=False).replace("\uf8ff", "\ud800"))
+            try:
+                if request["op"] == "drivers":
+                    reply = ALL_DRIVERS if os.environ.get("WAYBILL_ALL_DRIVERS") else DRIVERS
+                elif request["op"] == "connect":
+                    if client:
+                        complete(runner, client, client.close())
+                    client = client_for(request["driver"], request["url"])
+                    reply = complete(runner, client, client.connect()) or {}
+                else:
+                    reply = complete(runner, client, answer(client, **request))
+            except InvalidEventError as error:
+                reply = {"invalid": error.field, "message": str(error)}
+            except Exception as error:
+                reply = {"error": f"{type(error).__name__}: {error}"}
+            print(json.dumps(reply), flush=True)
+        if client:
+            complete(runner, client, client.close())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,209 @@
+"""One thin adapter for each kind of connection. None imports its driver before a caller has passed a connection."""
+
+import sys
+from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
+from typing import Any
+
+from ._errors import WaybillError
+from ._row import Row
+from ._sql import Dialect, statements
+
+# PostgreSQL would otherwise infer other types from the casts, and asyncpg would apply the application's codecs to them.
+_NUMBERED = "${}::text"
+_DIALECTS: dict[str, Dialect] = {"sqlite": "sqlite", "mysql": "mysql", "mariadb": "mariadb", "postgresql": "postgres"}
+
+
+def _dialect(name: str, is_mariadb: bool) -> Dialect:
+    if name not in _DIALECTS:
+        raise WaybillError(f"Waybill does not support the database {name}")
+    return "mariadb" if is_mariadb else _DIALECTS[name]
+
+
+def _plain(rows: Iterable[Any]) -> list[Row]:
+    """Undoes the application's choice of dictionaries for rows or bytes for text."""
+    values = (row.values() if isinstance(row, Mapping) else row for row in rows)
+    return [[value.decode() if isinstance(value, bytes) else value for value in row] for row in values]
+
+
+def _changed(count: int) -> int:
+    if count < 0:
+        raise WaybillError("the driver does not tell whether a row was written, as in psycopg's pipeline mode")
+    return count
+
+
+class BaseLink:
+    """A caller's connection for the time of one call."""
+
+    dialect: Dialect
+    placeholder = "%s"
+
+    def __init__(self, connection: Any) -> None:
+        self.connection = connection
+        self.sql = statements(self.dialect, self.placeholder)
+
+    def in_transaction(self) -> bool:
+        """Tells whether a write would wait for the caller's commit, in an open transaction or one that it begins."""
+        raise NotImplementedError
+
+    def cursor(self) -> Any:
+        return self.connection.cursor()
+
+
+class Link(BaseLink):
+    def execute(self, sql: str, values: Row | None) -> Any:
+        with self.cursor() as cursor:
+            cursor.execute(sql, values)
+            return _plain(cursor.fetchall()) if sql.startswith("SELECT") else values and _changed(cursor.rowcount)
+
+
+class AsyncLink(BaseLink):
+    async def execute(self, sql: str, values: Row | None) -> Any:
+        async with self.cursor() as cursor:
+            await cursor.execute(sql, values)
+            return _plain(await cursor.fetchall()) if sql.startswith("SELECT") else values and _changed(cursor.rowcount)
+
+
+class _SqliteRules(BaseLink):
+    dialect = "sqlite"
+    placeholder = "?"
+
+    def in_transaction(self) -> bool:
+        # With an isolation level, an INSERT begins a transaction, unless Python 3.12's `autocommit` overrides that.
+        db = self.connection
+        return bool(db.in_transaction or (db.isolation_level is not None and getattr(db, "autocommit", -1) == -1))
+
+
+class _MysqlRules(BaseLink):
+    def __init__(self, connection: Any) -> None:
+        self.dialect = "mariadb" if "MariaDB" in connection.get_server_info() else "mysql"
+        super().__init__(connection)
+
+    def in_transaction(self) -> bool:
+        # The lowest bit of the status means that a transaction is open. mysqlclient does not reveal the status.
+        return bool(not self.connection.get_autocommit() or getattr(self.connection, "server_status", 0) & 1)
+
+
+class _PsycopgRules(BaseLink):
+    dialect = "postgres"
+
+    def in_transaction(self) -> bool:
+        idle = 0
+        return bool(not self.connection.autocommit or self.connection.info.transaction_status != idle)
+
+
+class _Psycopg3Rules(_PsycopgRules):
+    def cursor(self) -> Any:
+        return self.connection.cursor(row_factory=sys.modules["psycopg.rows"].tuple_row)
+
+
+class _Sqlite3(_SqliteRules, Link):
+    def execute(self, sql: str, values: Row | None) -> Any:
+        cursor = self.connection.execute(sql, values or ())
+        if not sql.startswith("SELECT"):
+            return cursor.rowcount
+        cursor.row_factory = None
+        return _plain(cursor.fetchall())
+
+
+class _Aiosqlite(_SqliteRules, AsyncLink):
+    async def execute(self, sql: str, values: Row | None) -> Any:
+        cursor = await self.connection.execute(sql, values)
+        if not sql.startswith("SELECT"):
+            return cursor.rowcount
+        cursor.row_factory = None
+        return _plain(await cursor.fetchall())
+
+
+class _Mysql(_MysqlRules, Link): ...
+
+
+class _AsyncMysql(_MysqlRules, AsyncLink): ...
+
+
+class _Psycopg2(_PsycopgRules, Link): ...
+
+
+class _Psycopg(_Psycopg3Rules, Link): ...
+
+
+class _AsyncPsycopg(_Psycopg3Rules, AsyncLink): ...
+
+
+class _Asyncpg(AsyncLink):
+    dialect = "postgres"
+    placeholder = _NUMBERED
+
+    def in_transaction(self) -> bool:
+        return bool(self.connection.is_in_transaction())
+
+    async def execute(self, sql: str, values: Row | None) -> Any:
+        if sql.startswith("SELECT"):
+            return [tuple(record) for record in await self.connection.fetch(sql, *values or ())]
+        status = await self.connection.execute(sql, *values or ())
+        return values and int(status.rpartition(" ")[2])
+
+
+class _Django(Link):
+    def __init__(self, connection: Any) -> None:
+        vendor = connection.vendor
+        self.dialect = _dialect(vendor, vendor == "mysql" and connection.mysql_is_mariadb)
+        super().__init__(connection)
+
+    def in_transaction(self) -> bool:
+        return bool(self.connection.in_atomic_block or not self.connection.get_autocommit())
+
+
+class _Alchemy(Link):
+    def __init__(self, connection: Any) -> None:
+        dialect = connection.dialect
+        self.dialect = _dialect(dialect.name, getattr(dialect, "is_mariadb", False))
+        self.placeholder = {"qmark": "?", "numeric_dollar": _NUMBERED}.get(dialect.paramstyle, "%s")
+        super().__init__(connection)
+
+    def in_transaction(self) -> bool:
+        # SQLAlchemy reports a transaction even under AUTOCOMMIT, so the driver is asked. It knows only after the
+        # listeners for "begin" have run, as they would for the first statement.
+        if not self.connection.in_transaction():
+            self.connection.begin()
+        pooled = self.connection.connection
+        adapter = adapter_for(pooled.driver_connection.__class__)
+        if adapter in (None, _Asyncpg):
+            return getattr(pooled.dbapi_connection, "autocommit", False) is not True
+        return bool(adapter and adapter(pooled.driver_connection).in_transaction())
+
+    def execute(self, sql: str, values: Row | None) -> Any:
+        with self.connection.exec_driver_sql(sql, values, None if values else {"no_parameters": True}) as result:
+            return _plain(result) if sql.startswith("SELECT") else values and _changed(result.rowcount)
+
+
+def _session(session: Any) -> Link:
+    # The aggregate's row must be locked before the event gets its id, or events could overtake each other.
+    session.flush()
+    return _Alchemy(session.connection())
+
+
+_ADAPTERS: dict[str, Callable[[Any], BaseLink]] = {
+    "sqlite3.Connection": _Sqlite3,
+    "aiosqlite.Connection": _Aiosqlite,
+    "pymysql.Connection": _Mysql,
+    "MySQLdb.Connection": _Mysql,
+    "aiomysql.Connection": _AsyncMysql,
+    "psycopg2.connection": _Psycopg2,
+    "psycopg.Connection": _Psycopg,
+    "psycopg.AsyncConnection": _AsyncPsycopg,
+    "asyncpg.Connection": _Asyncpg,
+    "asyncpg.PoolConnectionProxy": _Asyncpg,
+    "django.BaseDatabaseWrapper": _Django,
+    "django.ConnectionProxy": _Django,
+    "sqlalchemy.Connection": _Alchemy,
+    "sqlalchemy.Session": _session,
+    "sqlalchemy.scoped_session": _session,
+}
+
+
+@lru_cache(maxsize=64)
+def adapter_for(kind: type) -> Callable[[Any], BaseLink] | None:
+    """Callers pass `__class__` rather than `type()`, because the proxies of instrumentation forward it."""
+    names = (f"{base.__module__.partition('.')[0]}.{base.__name__}" for base in kind.__mro__)
+    return next((_ADAPTERS[name] for name in names if name in _ADAPTERS), None)

@@ -1,0 +1,38 @@
+"""The errors of this package. Those of the driver pass unchanged, so that a caller can retry a deadlock."""
+
+import re
+
+
+class WaybillError(Exception):
+    """The base of this package's errors."""
+
+
+class NoTransactionError(WaybillError):
+    """The connection would commit the row by itself, apart from the caller's changes."""
+
+
+class NoTablesError(WaybillError):
+    """The database lacks Waybill's tables."""
+
+
+class InvalidEventError(WaybillError, ValueError):
+    """A value was refused, and nothing was written. `field` is the name of its column."""
+
+    def __init__(self, field: str, message: str) -> None:
+        # Task queues pickle an error, which rebuilds it from these arguments.
+        super().__init__(field, message)
+        self.field = field
+
+    def __str__(self) -> str:
+        return str(self.args[1])
+
+
+def refusal(field: str, fault: str, separator: str = " ") -> InvalidEventError:
+    return InvalidEventError(field, field + separator + fault)
+
+
+def of_event(event_no: object, error: InvalidEventError) -> InvalidEventError:
+    """Puts the event's number before the message, in a form that is safe to log."""
+    number = str(event_no)
+    shown = re.sub("[\0-\x1f\x7f\ud800-\udfff]", "\ufffd", number[:64]) + ("..." if len(number) > 64 else "")
+    return InvalidEventError(error.field, f"event '{shown}': {error}")

@@ -1,0 +1,71 @@
+"""Runs the algorithms on a connection, with and without asyncio."""
+
+import sys
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from ._drivers import AsyncLink, BaseLink, Link, adapter_for
+from ._errors import NoTransactionError
+from ._steps import Steps, raise_if_no_tables
+
+T = TypeVar("T")
+L = TypeVar("L", bound=BaseLink)
+
+
+def _link(connection: object, wanted: type[L], writes: bool) -> L:
+    adapter = adapter_for(connection.__class__)
+    link = adapter and adapter(connection)
+    if not isinstance(link, wanted):
+        raise TypeError(
+            f"{type(connection).__module__}.{type(connection).__name__} is not a connection that this call takes. Pass "
+            "the connection or session of your transaction; those for asyncio go to waybill.asyncio"
+        )
+    if writes and not link.in_transaction():
+        raise NoTransactionError(
+            "no transaction is open on the connection, so the row would be committed apart from your changes; "
+            "begin one, or turn autocommit off"
+        )
+    return link
+
+
+def run(connection: object, writes: bool, algorithm: Callable[..., Steps[T]], *arguments: object) -> T:
+    link = _link(connection, Link, writes)
+    steps = algorithm(link, *arguments)
+    try:
+        statement = next(steps)
+        while True:
+            try:
+                reply = link.execute(*statement)
+            except Exception as error:
+                raise_if_no_tables(error)
+                statement = steps.throw(error)
+            else:
+                statement = steps.send(reply)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+
+
+async def run_async(connection: Any, writes: bool, algorithm: Callable[..., Steps[T]], *arguments: object) -> T:
+    result: T
+    if alchemy := sys.modules.get("sqlalchemy.ext.asyncio"):
+        if isinstance(connection, alchemy.async_scoped_session):
+            connection = connection()
+        if isinstance(connection, (alchemy.AsyncSession, alchemy.AsyncConnection)):
+            result = await connection.run_sync(run, writes, algorithm, *arguments)
+            return result
+    link = _link(connection, AsyncLink, writes)
+    steps = algorithm(link, *arguments)
+    try:
+        statement = next(steps)
+        while True:
+            try:
+                reply = await link.execute(*statement)
+            except Exception as error:
+                raise_if_no_tables(error)
+                statement = steps.throw(error)
+            else:
+                statement = steps.send(reply)
+    except StopIteration as end:
+        result = end.value
+        return result

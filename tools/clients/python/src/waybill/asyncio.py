@@ -1,0 +1,38 @@
+"""The calls of `waybill` for aiosqlite, aiomysql, asyncpg, psycopg and the asyncio extension of SQLAlchemy."""
+
+from typing import Any
+
+from . import _steps
+from ._api import OutboxOptions
+from ._row import text, to_row
+from ._run import run_async
+from ._sqlite import PRAGMAS
+from ._types import AppendResult, Event
+
+__all__ = ["Outbox", "configure_sqlite", "consume_once", "create_schema"]
+
+
+class Outbox(OutboxOptions):
+    """Appends events. It holds no connection, and tasks and threads may share it."""
+
+    async def append(self, connection: object, event: Event) -> AppendResult:
+        """Writes the event in the connection's transaction, as `waybill.Outbox.append` does."""
+        row = to_row(event, self.source, self.channel, self.max_payload)
+        return await run_async(connection, True, _steps.append, event, row)
+
+
+async def consume_once(connection: object, consumer: str, event_no: str) -> bool:
+    """Records in the connection's transaction that the consumer has the event. Returns False if it had it before."""
+    key = text("consumer", consumer, 64), text("event_no", event_no, 64)
+    return await run_async(connection, True, _steps.consume_once, *key)
+
+
+async def create_schema(connection: object) -> None:
+    """Creates Waybill's tables in a database that has none. The caller commits."""
+    await run_async(connection, False, _steps.create_schema)
+
+
+async def configure_sqlite(connection: Any) -> None:
+    """Applies SQLite's settings to a connection of aiosqlite. An AsyncEngine goes to `waybill.configure_sqlite`."""
+    for pragma in PRAGMAS:
+        await connection.execute_fetchall(pragma)

@@ -1,0 +1,17 @@
+"""Lists what a test has appended."""
+
+from . import _steps
+from ._run import run, run_async
+from ._types import StoredEvent
+
+__all__ = ["StoredEvent", "events", "events_async"]
+
+
+def events(connection: object) -> list[StoredEvent]:
+    """Returns the events in the outbox in the order of their ids, those of the open transaction included."""
+    return run(connection, False, _steps.events)
+
+
+async def events_async(connection: object) -> list[StoredEvent]:
+    """Returns the same as `events`, on a connection for asyncio."""
+    return await run_async(connection, False, _steps.events)
