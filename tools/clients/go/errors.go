@@ -109,18 +109,24 @@ func explain(err error) error {
 
 // explainInsert recognises JSON that is valid, but more than MySQL or MariaDB can store.
 func explainInsert(err error, r *row) error {
-	number := mysqlNumber(err)
-	for _, i := range [...]int{colPayload, colHeaders} {
-		name, what := columns[i].name, "valid JSON"
-		if i == colHeaders {
-			what = "a valid JSON object"
-		}
-		named := strings.Contains(err.Error(), name)
-		// MySQL's error for the depth names no column.
-		deepest := i == colHeaders || number == mysqlJSONTooDeep && depthOf(r[i]) >= depthOf(r[colHeaders])
-		if named && (number == mysqlInvalidJSON || number == mariaCheckFailed) || deepest && number == mysqlJSONTooDeep {
-			return invalid(name, "is not %s for this server: %v", what, err).because(err).of(r[colNo])
-		}
+	var inPayload, inHeaders bool
+	server := "MySQL"
+	switch mysqlNumber(err) {
+	case mysqlJSONTooDeep: // This error names no column.
+		inPayload = depthOf(r[colPayload]) >= depthOf(r[colHeaders])
+		inHeaders = !inPayload
+	case mariaCheckFailed:
+		server = "MariaDB, which limits the depth to 32 levels"
+		fallthrough
+	case mysqlInvalidJSON:
+		inPayload = strings.Contains(err.Error(), "event_payload")
+		inHeaders = strings.Contains(err.Error(), "event_headers")
+	}
+	switch {
+	case inPayload:
+		return invalid("event_payload", "is not valid JSON for %s: %v", server, err).because(err).of(r[colNo])
+	case inHeaders:
+		return invalid("event_headers", "is not a valid JSON object for %s: %v", server, err).because(err).of(r[colNo])
 	}
 	return err
 }

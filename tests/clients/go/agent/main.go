@@ -1,0 +1,147 @@
+// The agent answers the requests of vectors_test.py and bench.py. The README of tests/clients has the protocol.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+
+	"waybill"
+	"waybilltests/store"
+)
+
+type request struct {
+	Op, Driver, URL, Consumer, What, Prefix string
+	EventNo                                 string `json:"event_no"`
+	Event                                   event
+	Count                                   int
+	PerTransaction                          int `json:"per_transaction"`
+}
+
+type answer = map[string]any
+
+type agent struct {
+	store     *store.Store
+	tx        *store.Tx
+	outbox    *waybill.Outbox
+	inbox     *waybill.Inbox
+	toPrepare bool
+}
+
+var ctx = context.Background()
+
+func main() {
+	var a agent
+	input, output := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	input.UseNumber()
+	for {
+		var r request
+		if err := input.Decode(&r); err == io.EOF {
+			return
+		} else if err != nil {
+			log.Fatal(err)
+		}
+		reply, err := a.handle(&r)
+		var invalid *waybill.InvalidEventError
+		if errors.As(err, &invalid) {
+			reply = answer{"invalid": invalid.Field, "message": err.Error()}
+		} else if err != nil {
+			reply = answer{"error": err.Error()}
+		}
+		if err := output.Encode(reply); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+func (a *agent) handle(r *request) (answer, error) {
+	if a.tx == nil && (r.Op == "append" || r.Op == "consume_once") && a.store.Native != nil {
+		return answer{"cannot_tell": true}, nil // waybill.Pgx does not compile with a connection.
+	}
+	switch r.Op {
+	case "drivers":
+		drivers := answer{}
+		for kind, names := range store.Drivers {
+			drivers[kind] = names
+		}
+		return drivers, nil
+	case "connect":
+		return answer{}, a.connect(r.Driver, r.URL)
+	case "create_schema":
+		return answer{}, a.store.Dialect.CreateTables(ctx, a.executor())
+	case "begin":
+		return answer{}, a.begin()
+	case "commit", "rollback":
+		return answer{}, a.end(r.Op == "commit")
+	case "append":
+		result, err := a.outbox.Append(ctx, a.executor(), r.Event.native())
+		return answer{"result": result.Status, "field": result.Field}, err
+	case "consume_once":
+		isNew, err := a.inbox.ConsumeOnce(ctx, a.executor(), broken(r.Consumer), broken(r.EventNo))
+		return answer{"result": isNew}, err
+	case "events":
+		return a.events()
+	case "time":
+		return a.measure(r)
+	}
+	return nil, fmt.Errorf("unknown op %q", r.Op)
+}
+
+func (a *agent) connect(driver, url string) (err error) {
+	if a.store != nil {
+		a.store.Close()
+	}
+	*a = agent{toPrepare: strings.Contains(driver, "prepared")}
+	opened, err := store.Open(ctx, driver, url)
+	if err == nil {
+		a.store, a.inbox = opened, waybill.NewInbox(opened.Dialect)
+		a.outbox = waybill.NewOutbox(opened.Dialect, waybill.Options{})
+	}
+	return err
+}
+
+func (a *agent) begin() (err error) {
+	// Preparing needs the tables, which may be created after the connection.
+	if a.toPrepare {
+		if prepared, err := a.outbox.Prepare(ctx, a.store.DB); err == nil {
+			a.outbox, a.toPrepare = prepared, false
+		} else if !errors.Is(err, waybill.ErrNoTables) {
+			return err
+		}
+	}
+	a.tx, err = a.store.Begin(ctx)
+	return err
+}
+
+func (a *agent) end(commit bool) error {
+	tx := a.tx
+	if a.tx = nil; commit {
+		return tx.Commit()
+	}
+	return tx.Rollback()
+}
+
+func (a *agent) executor() waybill.Executor {
+	if a.tx == nil {
+		return a.store.DB
+	}
+	return a.tx.Executor
+}
+
+func (a *agent) events() (answer, error) {
+	events, err := a.outbox.Events(ctx, a.executor())
+	listed := []answer{}
+	for _, event := range events {
+		one := answer{"event_no": event.No, "event_payload": string(event.Payload), "not_before_ms": nil}
+		if !event.NotBefore.IsZero() {
+			one["not_before_ms"] = event.NotBefore.UnixMilli()
+		}
+		listed = append(listed, one)
+	}
+	return answer{"result": listed}, err
+}

@@ -1,0 +1,11 @@
+//go:build go1.21
+
+package waybilltests
+
+import (
+	"github.com/jackc/pgx/v5"
+	"waybill"
+)
+
+// This must compile: from Go 1.21, Pgx needs no type arguments. The vectors test what it does.
+var _ = func(tx pgx.Tx) waybill.Executor { return waybill.Pgx(tx) }
