@@ -46,7 +46,9 @@ public final class SpringTransactions {
 
     /** JdbcTemplate applies the transaction's timeout, and translates the driver's exceptions. */
     private <T> T join(ConnectionCallback<T> work) {
+        // In an AFTER_COMMIT listener the ended transaction still counts as active, but its synchronisation does not.
         if (!TransactionSynchronizationManager.isActualTransactionActive()
+                || !TransactionSynchronizationManager.isSynchronizationActive()
                 || !TransactionSynchronizationManager.hasResource(dataSource)) {
             throw new IllegalTransactionStateException(
                     "no transaction is open on Waybill's DataSource; call this from a @Transactional method");

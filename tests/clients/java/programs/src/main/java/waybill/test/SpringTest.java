@@ -21,6 +21,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.stream.IntStream;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
@@ -40,6 +41,7 @@ import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.transaction.support.TransactionTemplate;
 import shop.Shop;
 import waybill.Event;
@@ -63,6 +65,10 @@ class SpringTest {
 
     @EnableAutoConfiguration(exclude = HibernateJpaAutoConfiguration.class)
     static class WithJdbc {
+        @TransactionalEventListener
+        void afterCommit(FutureTask<?> task) {
+            task.run();
+        }
     }
 
     static class WithFake extends WithJdbc {
@@ -144,6 +150,7 @@ class SpringTest {
             TransactionTemplate transactions = context.getBean(TransactionTemplate.class);
             assertThrows(IllegalTransactionStateException.class, () -> outbox.append(event("outside")));
             assertThrows(IllegalTransactionStateException.class, () -> inbox.consumeOnce("billing", "outside"));
+            FutureTask<?> late = new FutureTask<>(() -> outbox.append(event("after the commit")));
             transactions.executeWithoutResult(status -> {
                 outbox.append(event("undone"));
                 assertTrue(inbox.consumeOnce("billing", "E"));
@@ -152,6 +159,7 @@ class SpringTest {
             transactions.executeWithoutResult(status -> {
                 assertTrue(inbox.consumeOnce("billing", "E"));
                 assertFalse(inbox.consumeOnce("billing", "E"));
+                context.publishEvent(late);
                 outbox.append(event("E").payload(Map.of("day", LocalDate.of(2030, 1, 2))));
                 for (Object bad : List.of("x".repeat(1024), List.of(Double.NaN), new double[] {Double.NaN})) {
                     assertThrows(InvalidEventException.class, () -> outbox.append(event("bad").payload(bad)));
@@ -161,6 +169,8 @@ class SpringTest {
                 TransactionalInbox other = SpringTransactions.inbox(new DriverManagerDataSource("jdbc:sqlite:"));
                 assertThrows(IllegalTransactionStateException.class, () -> other.consumeOnce("billing", "E"));
             });
+            Throwable refusal = assertThrows(Exception.class, late::get).getCause();
+            assertEquals(IllegalTransactionStateException.class, refusal.getClass());
             try (Connection connection = database.connect()) {
                 assertEquals(List.of("shop {\"day\":[2030,1,2]}"),
                         Outbox.events(connection).stream().map(one -> one.source() + " " + one.payload()).toList());
