@@ -11,13 +11,13 @@ from ._sql import Dialect, statements
 
 # PostgreSQL would otherwise infer other types from the casts, and asyncpg would apply the application's codecs to them.
 _NUMBERED = "${}::text"
-_DIALECTS: dict[str, Dialect] = {"sqlite": "sqlite", "mysql": "mysql", "mariadb": "mariadb", "postgresql": "postgres"}
+DIALECTS: dict[str, Dialect] = {"sqlite": "sqlite", "mysql": "mysql", "mariadb": "mariadb", "postgresql": "postgres"}
 
 
 def _dialect(name: str, is_mariadb: bool) -> Dialect:
-    if name not in _DIALECTS:
+    if name not in DIALECTS:
         raise WaybillError(f"Waybill does not support the database {name}")
-    return "mariadb" if is_mariadb else _DIALECTS[name]
+    return "mariadb" if is_mariadb else DIALECTS[name]
 
 
 def _plain(rows: Iterable[Any]) -> list[Row]:
@@ -52,6 +52,7 @@ class BaseLink:
 
 class Link(BaseLink):
     def execute(self, sql: str, values: Row | None) -> Any:
+        """Returns the rows of a SELECT, or the count of changed rows. The schema's statements have neither."""
         with self.cursor() as cursor:
             cursor.execute(sql, values)
             return _plain(cursor.fetchall()) if sql.startswith("SELECT") else values and _changed(cursor.rowcount)
@@ -139,7 +140,7 @@ class _Asyncpg(AsyncLink):
 
     async def execute(self, sql: str, values: Row | None) -> Any:
         if sql.startswith("SELECT"):
-            return [tuple(record) for record in await self.connection.fetch(sql, *values or ())]
+            return [list(record) for record in await self.connection.fetch(sql, *values or ())]
         status = await self.connection.execute(sql, *values or ())
         return values and int(status.rpartition(" ")[2])
 
@@ -168,9 +169,9 @@ class _Alchemy(Link):
             self.connection.begin()
         pooled = self.connection.connection
         adapter = adapter_for(pooled.driver_connection.__class__)
-        if adapter in (None, _Asyncpg):
+        if adapter is None or adapter is _Asyncpg:
             return getattr(pooled.dbapi_connection, "autocommit", False) is not True
-        return bool(adapter and adapter(pooled.driver_connection).in_transaction())
+        return adapter(pooled.driver_connection).in_transaction()
 
     def execute(self, sql: str, values: Row | None) -> Any:
         with self.connection.exec_driver_sql(sql, values, None if values else {"no_parameters": True}) as result:

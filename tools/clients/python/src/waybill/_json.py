@@ -68,7 +68,6 @@ def depth(text: str) -> int:
 
 def to_text(column: str, value: object, max_bytes: int, kind: str) -> str:
     """Returns the JSON text of a value or of RawJSON, or refuses it as not being of that `kind`."""
-    raw = isinstance(value, RawJSON)
     try:
         if isinstance(value, RawJSON):
             text = value.text if isinstance(value.text, str) else str(value.text, "utf-8")
@@ -76,8 +75,9 @@ def to_text(column: str, value: object, max_bytes: int, kind: str) -> str:
             text = serialise(value)
         size = len(text) if text.isascii() else len(text.encode())
         if size <= max_bytes:
-            if raw:
+            if isinstance(value, RawJSON):
                 _validate(text)
+            # Counting brackets rules out nearly every text, at a fraction of the cost of finding its depth.
             if text.count("{") + text.count("[") > MAX_DEPTH and depth(text) > MAX_DEPTH:
                 raise ValueError(_TOO_DEEP)
             return text

@@ -40,6 +40,8 @@ def text(column: str, value: object, limit: int, required: bool = True) -> str:
 
 
 def _integer(column: str, value: object, smallest: int) -> str:
+    if type(value) is int and smallest <= value < 2**31:
+        return str(value)
     if not isinstance(value, int) or isinstance(value, bool):
         raise refusal(column, f"must be an integer, not {type(value).__name__}")
     if value < smallest:
@@ -50,6 +52,8 @@ def _integer(column: str, value: object, smallest: int) -> str:
 
 
 def _aggregate_id(value: object) -> str:
+    if type(value) is int and -(2**63) <= value < 2**64:
+        return str(value)
     if isinstance(value, int) and not isinstance(value, bool):
         value = int.__repr__(value)
     elif not isinstance(value, str):
@@ -97,7 +101,7 @@ def _with_current_trace(headers: str | None) -> tuple[str | None, str | None]:
 def to_row(event: Event, source: str, channel: str, max_payload: int) -> Row:
     """Returns the 14 parameters before the due time, each as text or None."""
     try:
-        if not isinstance(event.aggregate, tuple | list) or len(event.aggregate) != 2:
+        if not isinstance(event.aggregate, (tuple, list)) or len(event.aggregate) != 2:
             raise refusal("aggregate_type", "and aggregate_id must be given as a pair")
         row = [
             text("event_no", event.no, 64),

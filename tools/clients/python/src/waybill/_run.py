@@ -12,7 +12,7 @@ T = TypeVar("T")
 L = TypeVar("L", bound=BaseLink)
 
 
-def _link(connection: object, wanted: type[L], writes: bool) -> L:
+def _link(connection: Any, wanted: type[L], writes: bool) -> L:
     adapter = adapter_for(connection.__class__)
     link = adapter and adapter(connection)
     if not isinstance(link, wanted):

@@ -62,8 +62,7 @@ def _insert_on_mysql(link: BaseLink, row: Row, due: str | None) -> Steps[list[Ro
     no = row[0]
     [(state,)] = yield link.sql["look"], (no, no)
     if state == "taken":
-        stored: list[Row] = yield link.sql["find"], (no, no)
-        return stored
+        return list((yield link.sql["find"], (no, no)))
     if state != "free":
         raise WaybillError(f"the connection's character set is {state}, which would damage text; connect with utf8mb4")
     try:
@@ -73,8 +72,7 @@ def _insert_on_mysql(link: BaseLink, row: Row, due: str | None) -> Steps[list[Ro
         if _native(error)[0] != _DUPLICATE_KEY:
             _raise_if_json_refused(error, row)
             raise
-    stored = yield link.sql["find_latest"], (no,)
-    return stored
+    return list((yield link.sql["find_latest"], (no,)))
 
 
 def append(link: BaseLink, event: Event, row: Row) -> Steps[AppendResult]:
@@ -113,5 +111,6 @@ def create_schema(link: BaseLink) -> Steps[None]:
 def events(link: BaseLink) -> Steps[list[StoredEvent]]:
     [(_, zone)] = yield link.sql["clock"], None
     rows = yield link.sql["events"], None
-    values = ([*row[:4], int(row[4]), *row[5:13], int(row[13]), _time.from_store(row[14], zone)] for row in rows)
-    return [StoredEvent(*columns) for columns in values]
+    for row in rows:
+        row[4], row[13], row[14] = int(row[4]), int(row[13]), _time.from_store(row[14], zone)
+    return [StoredEvent(*row) for row in rows]

@@ -7,13 +7,14 @@ from django.db import migrations, transaction
 from django.db.backends.base.schema import BaseDatabaseSchemaEditor
 
 from waybill import WaybillError, create_schema, schema_statements
+from waybill._drivers import DIALECTS
 
 
 def create_tables(apps: object, editor: BaseDatabaseSchemaEditor) -> None:
     connection = editor.connection
-    if connection.vendor not in ("sqlite", "mysql", "postgresql"):
+    if connection.vendor not in DIALECTS:
         return
-    script = "\n".join(schema_statements("postgres" if connection.vendor == "postgresql" else connection.vendor))
+    script = "\n".join(schema_statements(DIALECTS[connection.vendor]))
     wanted = set(re.findall(r"^CREATE TABLE (?:IF NOT EXISTS )?(\w+)", script, re.MULTILINE))
     missing = wanted - set(connection.introspection.table_names())
     if missing == wanted:

@@ -1,0 +1,102 @@
+"""One project with a database of each kind. MariaDB's has its tables from `waybill init`, the others by migration."""
+
+import json
+import unittest
+from unittest import mock
+
+import django.conf
+import django.test
+import stores
+import waybill
+import waybill.testing
+from clients import django_database
+from django.core import checks
+from django.core.management import call_command
+from django.db import connections, transaction
+from support import event, servers
+
+KINDS = {"default": "sqlite", "mariadb": "mariadb", "mysql9": "mysql9", "postgres": "postgres"}
+URLS = {}
+outbox = waybill.Outbox()
+
+
+class Router:
+    def allow_migrate(self, alias, app_label, **hints):
+        return alias != "reports"
+
+
+def setUpModule():
+    for alias, kind in {**KINDS, "reports": "sqlite", "partial": "mariadb"}.items():
+        URLS[alias] = unittest.enterModuleContext(stores.empty_database(servers()[kind]))
+    databases = {alias: django_database(url) for alias, url in URLS.items()}
+    databases["reports"]["OPTIONS"] = {}
+    django.conf.settings.configure(INSTALLED_APPS=["waybill.django"], DATABASES=databases, DATABASE_ROUTERS=[Router()])
+    django.setup()
+    unittest.addModuleCleanup(connections.close_all)
+    stores.waybill("init", URLS["mariadb"])
+    for alias in (*KINDS, "reports"):
+        call_command("migrate", database=alias, verbosity=0)
+
+
+class Migration(unittest.TestCase):
+    def test_init_finds_nothing_to_add(self):
+        for alias in KINDS:
+            self.assertEqual(json.loads(stores.waybill("init", URLS[alias], "--dry-run", "--json"))["changes"], [])
+
+    def test_a_router_keeps_the_tables_out(self):
+        with transaction.atomic("reports"):
+            self.assertRaises(waybill.NoTablesError, outbox.append, connections["reports"], event())
+
+    def test_an_interrupted_migration_goes_on_after_init(self):
+        stores.run_sql(URLS["partial"], ";".join(waybill.schema_statements("mariadb")[:4]))
+        with self.assertRaisesRegex(waybill.WaybillError, "run `waybill init`"):
+            call_command("migrate", database="partial", verbosity=0)
+        stores.waybill("init", URLS["partial"])
+        call_command("migrate", database="partial", verbosity=0)
+
+    def test_going_back_and_flushing_by_hand_keep_the_events(self):
+        new = event()
+        with transaction.atomic():
+            outbox.append(connections["default"], new)
+        call_command("migrate", "waybill", "zero", verbosity=0)
+        call_command("migrate", verbosity=0)
+        call_command("flush", "--noinput", verbosity=0)
+        self.assertEqual([one["id"] for one in stores.drain(URLS["default"])], [new.no])
+        stores.run_sql(URLS["default"], "DELETE FROM biz_outbox_event")
+
+
+class Check(unittest.TestCase):
+    def warnings(self, options):
+        with mock.patch.dict(connections["default"].settings_dict, OPTIONS=options):
+            return [one.id for one in checks.run_checks(tags=["waybill"])]
+
+    def test_the_settings_of_sqlite(self):
+        self.assertEqual(self.warnings(connections["default"].settings_dict["OPTIONS"]), [])
+        self.assertEqual(self.warnings({"timeout": 0}), [f"waybill.W00{number}" for number in (1, 2, 3, 4)])
+        own = {"transaction_mode": "immediate", "init_command": "pragma synchronous=2;PRAGMA wal_autocheckpoint=1000"}
+        self.assertEqual(self.warnings(own), ["waybill.W002"])
+
+
+class Transactions(django.test.TransactionTestCase):
+    databases = set(KINDS)
+
+    def test_atomic_blocks(self):
+        for alias in KINDS:
+            with self.subTest(alias):
+                db, kept = connections[alias], event()
+                self.assertRaises(waybill.NoTransactionError, outbox.append, db, kept)
+                with transaction.atomic(alias):
+                    with self.assertRaises(KeyError), transaction.atomic(alias):
+                        outbox.append(db, event())
+                        raise KeyError
+                    self.assertEqual([outbox.append(db, kept).status for _ in range(2)], ["inserted", "duplicate"])
+                self.assertEqual([one.no for one in waybill.testing.events(db)], [kept.no])
+
+    def test_each_test_begins_with_empty_tables(self):
+        for alias in KINDS:
+            with transaction.atomic(alias):
+                self.assertEqual(waybill.testing.events(connections[alias]), [])
+                self.assertTrue(waybill.consume_once(connections[alias], "billing", "E1"))
+                outbox.append(connections[alias], event())
+
+    test_the_next_one_does_too = test_each_test_begins_with_empty_tables

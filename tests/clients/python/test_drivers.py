@@ -1,0 +1,156 @@
+"""What differs between drivers: transactions, errors, the application's settings, and races."""
+
+import asyncio
+import dataclasses
+import json
+import sqlite3
+import time
+import unittest
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from datetime import UTC, datetime
+
+import asyncpg
+import psycopg
+import pymysql
+import stores
+import waybill
+import waybill.asyncio
+import waybill.testing
+from clients import mysql_options
+from python_agent import ALL_DRIVERS
+from support import Blocking, database, event, servers
+
+outbox = waybill.Outbox()
+
+
+def drivers():
+    """The vectors use only a few of these. Django has tests of its own."""
+    return [(kind, name) for kind in servers() for name in ALL_DRIVERS[stores.DIALECTS[kind]] if name != "django"]
+
+
+class EveryDriver(unittest.TestCase):
+    def test_results_and_transactions(self):
+        # aiomysql turns the note of INSERT IGNORE into a warning.
+        warnings.filterwarnings("ignore", "Duplicate entry")
+        for kind, driver in drivers():
+            with self.subTest(kind=kind, driver=driver), Blocking(driver, database(kind)) as client:
+                new = event({"a": "100% ?"}, not_before=datetime(2040, 1, 1, 0, 0, 0, 7, UTC))
+                self.assertRaises(waybill.NoTransactionError, client.append, new)
+                self.assertRaises(waybill.NoTransactionError, client.consume_once, "billing", new.no)
+                for end in ("ROLLBACK", "COMMIT"):
+                    client.begin()
+                    results = [client.append(one) for one in (new, new, dataclasses.replace(new, topic=""))]
+                    consumed = [client.consume_once("billing", new.no) for _ in range(2)]
+                    client.end(end)
+                    self.assertEqual([(one.status, one.field) for one in results],
+                                     [("inserted", None), ("duplicate", None), ("conflict", "topic")])
+                    self.assertEqual(consumed, [True, False])
+                self.assertEqual([(one.data, one.not_before) for one in client.stored(new)],
+                                 [(new.data, new.not_before)])
+
+    def test_missing_tables(self):
+        urls = {kind: self.enterContext(stores.empty_database(server)) for kind, server in servers().items()}
+        for kind, driver in drivers():
+            with self.subTest(kind=kind, driver=driver), Blocking(driver, urls[kind]) as client:
+                client.begin()
+                self.assertRaises(waybill.NoTablesError, client.append, event())
+                client.end("ROLLBACK")
+
+
+class Settings(unittest.TestCase):
+    def sqlite(self):
+        return self.enterContext(closing(sqlite3.connect(database("sqlite").removeprefix("sqlite:"))))
+
+    def test_configure_sqlite(self):
+        db = self.sqlite()
+        waybill.configure_sqlite(db)
+        names = ("busy_timeout", "journal_mode", "synchronous", "wal_autocheckpoint")
+        self.assertEqual([db.execute(f"PRAGMA {name}").fetchone()[0] for name in names], [5000, "wal", 2, 0])
+
+    def test_a_transaction_that_the_driver_begins_by_itself_counts(self):
+        connections = (self.sqlite(), pymysql.connect(**mysql_options(database("mariadb"))),
+                       psycopg.connect(database("postgres")))
+        for connection in connections:
+            with self.subTest(type(connection)), closing(connection):
+                new = event()
+                for _ in range(2):
+                    self.assertEqual(outbox.append(connection, new).status, "inserted")
+                    connection.rollback()
+
+    def test_the_factories_of_sqlite3_do_not_matter(self):
+        db, new = self.sqlite(), event()
+        db.row_factory, db.text_factory = lambda cursor, row: object(), bytes
+        self.assertEqual([outbox.append(db, new).status for _ in range(2)], ["inserted", "duplicate"])
+
+    def test_the_json_codec_of_an_asyncpg_pool_does_not_serialise_again(self):
+        def init(connection):
+            return connection.set_type_codec("json", schema="pg_catalog", encoder=json.dumps, decoder=json.loads)
+
+        async def stored():
+            async with asyncpg.create_pool(database("postgres"), min_size=1, init=init) as pool:
+                async with pool.acquire() as connection, connection.transaction():
+                    await waybill.asyncio.Outbox().append(connection, event({"a": 1}))
+                    return (await waybill.testing.events_async(connection))[-1]
+
+        self.assertEqual(asyncio.run(stored()).data, {"a": 1})
+
+    def test_a_pipeline_is_refused_instead_of_guessing_the_result(self):
+        with closing(psycopg.connect(database("postgres"))) as connection, connection.pipeline():
+            self.assertRaisesRegex(waybill.WaybillError, "pipeline", waybill.consume_once, connection, "billing", "E")
+
+    def test_a_character_set_that_damages_text_is_refused(self):
+        with pymysql.connect(**{**mysql_options(database("mariadb")), "charset": "latin1"}) as connection:
+            self.assertRaisesRegex(waybill.WaybillError, "latin1.*utf8mb4", outbox.append, connection, event())
+
+    def test_other_errors_of_the_driver_pass(self):
+        with pymysql.connect(**mysql_options(database("mariadb"))) as connection:
+            connection.query("START TRANSACTION READ ONLY")
+            self.assertRaises(pymysql.OperationalError, outbox.append, connection, event())
+
+    def test_what_is_no_connection_of_this_kind_is_refused(self):
+        self.assertRaisesRegex(TypeError, "sqlite3.Cursor", outbox.append, self.sqlite().cursor(), event())
+        with Blocking("aiosqlite", database("sqlite")) as other:
+            self.assertRaisesRegex(TypeError, "waybill.asyncio", outbox.append, other.client.connection, event())
+
+
+class Races(unittest.TestCase):
+    def wait_until_blocked(self, url, connection, pending):
+        if url.startswith("postgres"):
+            sql = f"SELECT count(*) FROM pg_locks WHERE NOT granted AND pid = {connection.info.backend_pid}"
+        else:
+            sql = (f"SELECT count(*) FROM information_schema.processlist WHERE id = {connection.thread_id()} "
+                   "AND info LIKE 'INSERT%'")
+        deadline = time.monotonic() + 120
+        while not pending.done() and stores.run_sql(url, sql) == "0":
+            self.assertLess(time.monotonic(), deadline)
+
+    def race(self, kind, isolation, end, **change):
+        """Returns the result of an append that waits for another transaction's, which ends with `end`."""
+        url, new = database(kind), event()
+        driver = "psycopg" if kind == "postgres" else "pymysql"
+        with Blocking(driver, url) as second, ThreadPoolExecutor(1) as pool, Blocking(driver, url) as first:
+            scope = "SESSION CHARACTERISTICS AS" if kind == "postgres" else "SESSION"
+            second.client.execute(f"SET {scope} TRANSACTION ISOLATION LEVEL {isolation}")
+            first.begin()
+            second.begin()
+            first.append(new)
+            pending = pool.submit(second.append, dataclasses.replace(new, **change))
+            self.wait_until_blocked(url, second.client.connection, pending)
+            first.end(end)
+            result = pending.result()
+            second.end("COMMIT")
+            self.assertEqual(len(second.stored(new)), 1)
+            return result.status
+
+    def test_two_transactions_race_for_one_number(self):
+        for kind in servers().keys() - {"sqlite"}:
+            for isolation in ("READ COMMITTED", "REPEATABLE READ"):
+                with self.subTest(kind=kind, isolation=isolation):
+                    self.assertEqual(self.race(kind, isolation, "ROLLBACK"), "inserted")
+                    if (kind, isolation) == ("postgres", "REPEATABLE READ"):
+                        self.assertRaises(psycopg.errors.SerializationFailure, self.race, kind, isolation, "COMMIT")
+                        continue
+                    self.assertEqual(self.race(kind, isolation, "COMMIT"), "duplicate")
+                    self.assertEqual(self.race(kind, isolation, "COMMIT", data=1), "conflict")
