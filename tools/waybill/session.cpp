@@ -76,7 +76,7 @@ Session::Session() {
 
 void Session::add_common_options(CLI::App& app) {
   app.add_option("--store", common.store,
-                 "the store: sqlite:PATH, mysql://USER@HOST/DATABASE (see `waybill urls`), or the name of a [[store]]")
+                 "the store: sqlite:PATH, mysql://…, postgres://… (see `waybill urls`), or the name of a [[store]]")
       ->type_name("URL")
       ->group(kCommonGroup);
   app.add_option("--config", common.config, "a TOML file of settings; flags take precedence")

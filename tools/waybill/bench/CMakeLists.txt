@@ -9,9 +9,11 @@ add_library(waybill_bench STATIC
   measures/subscriptions.cpp
   measures/threads.cpp
   measures/throughput.cpp
+  measures/wakeup.cpp
   process.cpp
   report.cpp
   samples.cpp
+  server.cpp
   workspace.cpp)
 add_library(waybill::bench ALIAS waybill_bench)
 waybill_target(waybill_bench)
@@ -27,10 +29,17 @@ if(WAYBILL_WITH_HTTP)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_bench PRIVATE waybill::transports CURL::libcurl)
 endif()
+if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
+  target_sources(waybill_bench PRIVATE measures/servers.cpp)
+endif()
+if(WAYBILL_WITH_POSTGRES)
+  target_sources(waybill_bench PRIVATE baselines/postgres_server.cpp)
+  target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_POSTGRES=1)
+endif()
 if(WAYBILL_WITH_MYSQL)
   target_sources(waybill_bench PRIVATE
-    measures/mysql.cpp
     baselines/mysql_client.cpp
+    baselines/mysql_server.cpp
     baselines/naive_mysql.cpp)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_MYSQL=1)
 endif()

@@ -11,10 +11,7 @@
 #include "context.hpp"
 #include "interrupt.hpp"
 #include "measures/measures.hpp"
-#ifdef WAYBILL_WITH_MYSQL
-#include "baselines/mysql_client.hpp"
-#include "waybill/backends/mysql.hpp"
-#endif
+#include "server.hpp"
 #ifdef WAYBILL_WITH_SQLITE
 #include <sqlite3.h>
 
@@ -27,64 +24,74 @@ namespace {
 struct Measure {
   MeasureInfo info;
   void (*run)(Context&);
-  enum class For { any, sql, sqlite, sqlite_by_name, mysql, mysql_by_name } store{For::any};
+  /// The schemes of the stores that it runs on, as a message names them. Empty means every store.
+  std::string_view schemes{};
+  bool only_when_named{false};
 };
 
-using For = Measure::For;
+constexpr std::string_view kSqlite = "sqlite:";
+constexpr std::string_view kServers = "mysql: or postgres:";
 
 constexpr Measure kMeasures[] = {
-    {{"append-1", "append one event a transaction"}, measure_append_1, For::any},
-    {{"append-100", "append 100 events a transaction"}, measure_append_100, For::any},
-    {{"claim-settle", "deliver a waiting backlog, 100 at a time"}, measure_claim_settle, For::any},
-    {{"cycle-100", "append, claim and settle, 100 at a time"}, measure_cycle_100, For::any},
-    {{"cycle-1000", "append, claim and settle, 1000 at a time"}, measure_cycle_1000, For::any},
-    {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes, For::any},
-    {{"group-commit", "8 producers through one Appender"}, measure_group_commit, For::any},
-    {{"drain", "a relay with and without --write-once, and the server's CPU for each event"}, measure_drain, For::sql},
-    {{"routes", "three routes beside one whose destination hangs"}, measure_routes, For::any},
-    {{"subscriptions", "ten subscriptions beside one: deliveries and bytes"}, measure_subscriptions, For::any},
-    {{"many-subscriptions", "a claim with 1,000 subscriptions beside one with 10"},
-     measure_many_subscriptions,
-     For::any},
+    {{"append-1", "append one event a transaction"}, measure_append_1},
+    {{"append-100", "append 100 events a transaction"}, measure_append_100},
+    {{"claim-settle", "deliver a waiting backlog, 100 at a time"}, measure_claim_settle},
+    {{"cycle-100", "append, claim and settle, 100 at a time"}, measure_cycle_100},
+    {{"cycle-1000", "append, claim and settle, 1000 at a time"}, measure_cycle_1000},
+    {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes},
+    {{"group-commit", "8 producers through one Appender"}, measure_group_commit},
+    {{"drain", "a relay with and without --write-once, and the server's CPU for each event"},
+     measure_drain,
+     "sqlite:, mysql: or postgres:"},
+    {{"routes", "three routes beside one whose destination hangs"}, measure_routes},
+    {{"subscriptions", "ten subscriptions beside one: deliveries and bytes"}, measure_subscriptions},
+    {{"many-subscriptions", "a claim with 1,000 subscriptions beside one with 10"}, measure_many_subscriptions},
 #ifdef WAYBILL_WITH_HTTP
-    {{"http", "HTTP to nginx beside the bare libcurl, and in batches"}, measure_http, For::any},
+    {{"http", "HTTP to nginx beside the bare libcurl, and in batches"}, measure_http},
 #endif
+    {{"wakeup", "how soon another process sees a commit, and what waiting costs"},
+     measure_wakeup,
+     "sqlite: or postgres:"},
 #ifdef WAYBILL_WITH_SQLITE
-    {{"wakeup", "how soon another process sees a commit, and what waiting costs"}, measure_wakeup, For::sqlite},
-    {{"contention", "the longest claim beside a tight writer in another process"}, measure_contention, For::sqlite},
-    {{"ordered", "ordered claim with 10,000 blocked aggregates in front"}, measure_ordered, For::sqlite},
-    {{"history", "the cycle at 100 beside 1,000,000 finished rows"}, measure_history, For::sqlite},
-    {{"claim", "one claim beside 2,200,000 rows"}, measure_claim, For::sqlite},
-    {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, For::sqlite},
-    {{"retention", "30 days of 100,000 events with upkeep; only when named"}, measure_retention, For::sqlite_by_name},
-    {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_wear, For::sqlite},
+    {{"contention", "the longest claim beside a tight writer in another process"}, measure_contention, kSqlite},
+    {{"ordered", "ordered claim with 10,000 blocked aggregates in front"}, measure_ordered, kSqlite},
+    {{"history", "the cycle at 100 beside 1,000,000 finished rows"}, measure_history, kSqlite},
+    {{"claim", "one claim beside 2,200,000 rows"}, measure_claim, kSqlite},
+    {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, kSqlite},
+    {{"retention", "30 days of 100,000 events with upkeep; only when named"}, measure_retention, kSqlite, true},
+    {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_wear, kSqlite},
 #endif
 #ifdef WAYBILL_WITH_SERVE
-    {{"ingest", "waybill serve with 32 connections beside 32 threads and one Appender"}, measure_ingest, For::sqlite},
+    {{"ingest", "waybill serve with 32 connections beside 32 threads and one Appender"}, measure_ingest, kSqlite},
 #endif
 #if defined(WAYBILL_WITH_SQLITE) && defined(WAYBILL_WITH_ZMQ)
-    {{"zmq", "a relay to zmq+pub with 1 and 4 subscribers, and a replay of 100,000 events"}, measure_zmq, For::sqlite},
-    {{"zmq-latency", "from a commit in another process to a subscriber"}, measure_zmq_latency, For::sqlite},
+    {{"zmq", "a relay to zmq+pub with 1 and 4 subscribers, and a replay of 100,000 events"}, measure_zmq, kSqlite},
+    {{"zmq-latency", "from a commit in another process to a subscriber"}, measure_zmq_latency, kSqlite},
 #endif
-#ifdef WAYBILL_WITH_MYSQL
-    {{"two-relays", "two relays on one table beside one"}, measure_mysql_relays, For::mysql},
-    {{"partitions", "four relays with partitions beside one relay"}, measure_mysql_partitions, For::mysql},
+#if defined(WAYBILL_WITH_MYSQL) || defined(WAYBILL_WITH_POSTGRES)
+    {{"two-relays", "two relays on one table beside one"}, measure_server_relays, kServers},
+    {{"partitions", "four relays with partitions beside one relay"}, measure_server_partitions, kServers},
     {{"mysql-claim", "one claim beside 1,100,000 rows, without and with an old snapshot open"},
-     measure_mysql_claim,
-     For::mysql},
-    {{"mysql-ordered", "ordered drain with 10,000 blocked aggregates in front"}, measure_mysql_ordered, For::mysql},
+     measure_server_claim,
+     "mysql:"},
+    {{"mysql-ordered", "ordered drain with 10,000 blocked aggregates in front"}, measure_server_ordered, "mysql:"},
+    {{"postgres-claim", "as mysql-claim, on PostgreSQL"}, measure_server_claim, "postgres:"},
+    {{"postgres-ordered", "as mysql-ordered, on PostgreSQL"}, measure_server_ordered, "postgres:"},
     {{"deadlocks", "10 minutes of 4 producers, 3 relays and an archiver; only when named"},
-     measure_mysql_deadlocks,
-     For::mysql_by_name},
+     measure_server_deadlocks,
+     kServers,
+     true},
     {{"partition-deadlocks", "the same with 4 relays that have partitions; only when named"},
-     measure_mysql_partition_deadlocks,
-     For::mysql_by_name},
+     measure_server_partition_deadlocks,
+     kServers,
+     true},
 #endif
 #ifdef WAYBILL_WITH_SQLITE
     // This must come last: the threads of its libraries stay, and other measures fork.
     {{"brokers", "a relay to each --broker beside the bare client; only with that flag"},
      measure_brokers,
-     For::sqlite_by_name},
+     kSqlite,
+     true},
 #endif
 };
 
@@ -108,29 +115,19 @@ const Measure& measure_named(const std::string& name) {
                     " The measures are " + list);
 }
 
-bool needs_sqlite(For wanted) { return wanted == For::sqlite || wanted == For::sqlite_by_name; }
-
-const char* schemes_of(For wanted) {
-  if (wanted == For::sql) return "sqlite: or mysql:";
-  return needs_sqlite(wanted) ? "sqlite:" : "mysql:";
-}
-
-bool fits(For wanted, const OurStore& store) {
-  if (wanted == For::sql) return store.is_sqlite() || store.is_mysql();
-  if (needs_sqlite(wanted)) return store.is_sqlite();
-  return wanted == For::any || store.is_mysql();
+bool fits(const Measure& measure, const OurStore& store) {
+  const std::string scheme = store.server() != nullptr ? store.server()->scheme() : store.url().scheme;
+  return measure.schemes.empty() || measure.schemes.find(scheme + ":") != std::string_view::npos;
 }
 
 std::vector<const Measure*> chosen(const BenchOptions& options, const OurStore& store) {
   std::vector<const Measure*> list;
   for (const std::string& name : options.only)
-    if (const For wanted = measure_named(name).store; !fits(wanted, store))
-      throw ConfigError("measure '" + name + "' needs a " + schemes_of(wanted) + " store");
+    if (const Measure& measure = measure_named(name); !fits(measure, store))
+      throw ConfigError("measure '" + name + "' needs a " + std::string(measure.schemes) + " store");
   for (const Measure& measure : kMeasures) {
     const bool named = std::find(options.only.begin(), options.only.end(), measure.info.name) != options.only.end();
-    const bool by_itself =
-        measure.store != For::mysql_by_name && measure.store != For::sqlite_by_name && fits(measure.store, store);
-    if (options.only.empty() ? by_itself : named) list.push_back(&measure);
+    if (options.only.empty() ? !measure.only_when_named && fits(measure, store) : named) list.push_back(&measure);
   }
   return list;
 }
@@ -164,13 +161,8 @@ void describe(Context& context) {
                                                                 context.workspace.sync_milliseconds())});
   }
 #endif
-#ifdef WAYBILL_WITH_MYSQL
-  if (context.store.is_mysql()) {
-    list.push_back({"server", context.store.mysql().version()});
-    list.push_back({"flush", context.store.mysql().flush_setting()});
-    list.push_back({"indexes", mysql_options(context.store.url(), {}).full_indexes ? "full" : "lean"});
-  }
-#endif
+  if (const Server* server = context.store.server())
+    for (Condition& condition : server->conditions()) list.push_back(std::move(condition));
   list.push_back({"payload", std::to_string(kPayloadBytes) + " bytes of JSON, event numbers in time order, " +
                                  std::to_string(kAggregates) + " aggregates evenly"});
   list.push_back({"rounds", std::to_string(context.rounds) + (context.options.quick ? ", quick: smaller counts" : "") +

@@ -4,9 +4,7 @@
 
 #include "interrupt.hpp"
 #include "process.hpp"
-#ifdef WAYBILL_WITH_MYSQL
-#include "baselines/naive_mysql.hpp"
-#endif
+#include "server.hpp"
 #ifdef WAYBILL_WITH_SQLITE
 #include "baselines/naive.hpp"
 #endif
@@ -61,23 +59,20 @@ class Side {
 
 /// Keeps a memory store alive between the connection that prepares and the one that is timed.
 Side::Open our_open(const Context& context, const std::filesystem::path& file) {
-  if (context.store.is_sqlite() || context.store.is_mysql())
+  if (context.store.is_sqlite() || context.store.server() != nullptr)
     return [&context, file] { return std::make_unique<OurLoop>(context.store.open(file)); };
   return [kept = std::make_shared<OurLoop>(context.store.open(file))] { return kept; };
 }
 
-std::optional<Side> naive_side([[maybe_unused]] const Context& context,
-                               [[maybe_unused]] const std::filesystem::path& file) {
+std::optional<Side> naive_side(const Context& context, const std::filesystem::path& file) {
 #ifdef WAYBILL_WITH_SQLITE
   if (context.store.is_sqlite())
     return Side([file, full = context.full_sync] {
       return std::make_unique<NaiveLoop>(file, NaiveOptions{full, false});
     });
 #endif
-#ifdef WAYBILL_WITH_MYSQL
-  if (context.store.is_mysql())
-    return Side([url = context.store.mysql().url_of(file)] { return std::make_unique<NaiveMysqlLoop>(url); });
-#endif
+  if (const Server* server = context.store.server())
+    return Side([server, file] { return server->open_baseline(file); });
   return std::nullopt;
 }
 
@@ -86,12 +81,10 @@ History fresh_files(Context& context) {
 #ifdef WAYBILL_WITH_SQLITE
   if (context.store.is_sqlite()) NaiveLoop::create(files.naive);
 #endif
-#ifdef WAYBILL_WITH_MYSQL
-  if (context.store.is_mysql()) {
-    context.store.mysql().create(files.naive);
-    NaiveMysqlLoop::create(context.store.mysql().url_of(files.naive));
+  if (Server* server = context.store.server()) {
+    server->create(files.naive);
+    server->create_baseline(files.naive);
   }
-#endif
   return files;
 }
 

@@ -4,6 +4,7 @@
 #include <stdexcept>
 
 #include "measures/measures.hpp"
+#include "server.hpp"
 
 namespace waybill::bench {
 
@@ -61,12 +62,8 @@ struct DrainRounds {
 
 void add_drain_round(Context& context, bool write_once, std::uint64_t events, DrainRounds& rounds) {
   const std::filesystem::path file = context.new_store("drain");
-  const auto server_cpu = [&]() -> std::optional<double> {
-#ifdef WAYBILL_WITH_MYSQL
-    if (context.store.is_mysql()) return server_cpu_at_rest(context, file);
-#endif
-    return std::nullopt;
-  };
+  const Server* server = context.store.server();
+  const auto server_cpu = [&] { return server != nullptr ? server->cpu_at_rest(file) : std::nullopt; };
   const auto each = [events](double seconds) { return seconds * 1e6 / static_cast<double>(events); };
   std::uint64_t done = 0;
   for (OurLoop producer(context.store.open(file)); done < events; done += 1000) {
@@ -99,14 +96,14 @@ void measure_drain(Context& context) {
   const auto add_cpu = [&](const char* title, const std::vector<double>& with, const std::vector<double>& without) {
     Measurement& line = context.add({"drain", title, "us/event"});
     if (with.empty() || without.empty()) {
-      line.note = "can't tell: the server's process is not on this machine, or its pid file can't be read";
+      line.note = "can't tell: the server's process is not on this machine, or can't be read";
       return;
     }
     line.ours = median(with);
     line.compare_cost(median(without), "without the flag");
   };
   add_cpu("the relay's CPU for it", once.own_cpu, usual.own_cpu);
-  if (context.store.is_mysql()) add_cpu("the server's CPU for it", once.server_cpu, usual.server_cpu);
+  if (context.store.server() != nullptr) add_cpu("the server's CPU for it", once.server_cpu, usual.server_cpu);
 }
 
 }  // namespace waybill::bench

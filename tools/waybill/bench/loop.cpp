@@ -1,13 +1,10 @@
 #include "loop.hpp"
 
+#include <algorithm>
 #include <stdexcept>
 
-#ifdef WAYBILL_WITH_MYSQL
-#include "baselines/mysql_client.hpp"
-#endif
-#include <algorithm>
-
 #include "interrupt.hpp"
+#include "server.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "workspace.hpp"
 
@@ -75,38 +72,24 @@ void OurLoop::finish() {
   outcomes_.clear();
 }
 
-OurStore::OurStore(Url url) : url_(std::move(url)) {
-#ifdef WAYBILL_WITH_MYSQL
-  if (bench::is_mysql(url_)) mysql_ = std::make_shared<MysqlDatabases>(url_);
-#endif
-}
+OurStore::OurStore(Url url) : url_(std::move(url)), server_(server_of(url_)) {}
 
 std::string OurStore::url_of(const std::filesystem::path& file) const {
-#ifdef WAYBILL_WITH_MYSQL
-  if (is_mysql()) return mysql_->url_of(file).to_string();
-#endif
-  if (!is_sqlite()) return url_.to_string();
+  if (server_) return server_->url_of(file).to_string();
   Url url = url_;
-  url.path = file.string();
+  if (is_sqlite()) url.path = file.string();
   return url.to_string();
 }
 
 void OurStore::create(const std::filesystem::path& file) const {
   OpenContext context;
   context.mode = OpenMode::create;
-#ifdef WAYBILL_WITH_MYSQL
-  if (is_mysql()) mysql_->create(file);
-#endif
-  if (is_sqlite() || is_mysql()) static_cast<void>(make_registry().open(url_of(file), context));
+  if (server_) server_->create(file);
+  if (is_sqlite() || server_) static_cast<void>(make_registry().open(url_of(file), context));
 }
 
 void OurStore::remove(const std::filesystem::path& file) const noexcept {
-#ifdef WAYBILL_WITH_MYSQL
-  if (is_mysql()) {
-    mysql_->drop(file);
-    return;
-  }
-#endif
+  if (server_) return server_->drop(file);
   remove_database(file);
 }
 

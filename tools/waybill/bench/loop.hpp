@@ -16,7 +16,7 @@
 
 namespace waybill::bench {
 
-class MysqlDatabases;
+class Server;
 
 inline constexpr std::size_t kBatch = 100;  ///< The events of one claim, as in a relay with its defaults.
 
@@ -46,13 +46,13 @@ class OurLoop final : public Loop {
   std::vector<Settlement> outcomes_;
 };
 
-/// Creates and opens stores that have the options of one URL, each in its own file or database.
+/// Creates and opens stores that have the options of one URL, each in its own file, database or schema.
 class OurStore {
  public:
   explicit OurStore(Url url);
   [[nodiscard]] bool is_sqlite() const { return url_.scheme == "sqlite"; }
-  /// For MySQL, each `file` stands for a database on the server.
-  [[nodiscard]] bool is_mysql() const { return mysql_ != nullptr; }
+  /// Returns nullptr for a store that has no server.
+  [[nodiscard]] Server* server() const noexcept { return server_.get(); }
   [[nodiscard]] std::string url_of(const std::filesystem::path& file) const;
   void create(const std::filesystem::path& file) const;
   void remove(const std::filesystem::path& file) const noexcept;
@@ -61,12 +61,10 @@ class OurStore {
   /// For `purge` see WriteOnceOptions.
   [[nodiscard]] OurStore for_relay(bool write_once, bool purge = false) const;
   [[nodiscard]] const Url& url() const noexcept { return url_; }
-  /// Call it only if is_mysql().
-  [[nodiscard]] MysqlDatabases& mysql() const noexcept { return *mysql_; }
 
  private:
   Url url_;
-  std::shared_ptr<MysqlDatabases> mysql_;
+  std::shared_ptr<Server> server_;
   std::optional<WriteOnce> write_once_;
 };
 

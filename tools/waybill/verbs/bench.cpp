@@ -17,12 +17,12 @@ namespace {
 /// The measures' own table says what there is.
 std::string footer() {
   std::string text =
-      "Measures on fresh files beside the store's file, never on it; goals are printed, a goal missed is not a "
-      "failure.\n"
+      "Measures on a fresh file, database or schema beside the store, never on it. Goals are printed, and a\n"
+      "missed one is no failure.\n"
       "Measures:\n";
   for (const bench::MeasureInfo& measure : bench::measures()) {
     std::string name{measure.name};
-    name.resize(std::max<std::size_t>(name.size(), 14), ' ');
+    name.resize(std::max<std::size_t>(name.size(), 19), ' ');
     text += "  " + name + "  " + std::string{measure.help} + "\n";
   }
   return text +

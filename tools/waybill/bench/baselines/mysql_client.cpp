@@ -1,16 +1,10 @@
 #include "baselines/mysql_client.hpp"
 
-#include <unistd.h>
-
-#include <algorithm>
-#include <filesystem>
 #include <stdexcept>
 
 #include "waybill/backends/mysql.hpp"
 
 namespace waybill::bench {
-
-bool is_mysql(const Url& url) noexcept { return url.scheme == "mysql" || url.scheme == "mariadb"; }
 
 MysqlClient::MysqlClient(const Url& url) : handle_(mysql_init(nullptr)) {
   Url named = url;
@@ -49,51 +43,5 @@ std::string MysqlClient::quoted(const std::string& text) {
       mysql_real_escape_string(handle_.get(), escaped.data(), text.data(), static_cast<unsigned long>(text.size())));
   return "'" + escaped + "'";
 }
-
-MysqlDatabases::~MysqlDatabases() {
-  const std::vector<std::string> left = made_;
-  for (const std::string& file : left) drop(file);
-}
-
-std::string MysqlDatabases::name_of(const std::string& file) {
-  std::string name = "waybill_bench_" + std::to_string(::getpid()) + "_" + std::filesystem::path(file).stem().string();
-  std::replace(name.begin(), name.end(), '-', '_');
-  return name;
-}
-
-MysqlClient MysqlDatabases::admin() const {
-  Url url = url_;
-  url.path.clear();
-  return MysqlClient(url);
-}
-
-Url MysqlDatabases::url_of(const std::string& file) const {
-  Url url = url_;
-  url.path = "/" + name_of(file);
-  return url;
-}
-
-void MysqlDatabases::create(const std::string& file) {
-  admin().run("CREATE DATABASE " + name_of(file) + " CHARACTER SET utf8mb4");
-  made_.push_back(file);
-}
-
-void MysqlDatabases::drop(const std::string& file) noexcept {
-  std::erase(made_, file);
-  try {
-    admin().run("DROP DATABASE IF EXISTS " + name_of(file));
-  } catch (const std::runtime_error&) {
-    // An unreachable server keeps the database, whose name shows where it came from.
-  }
-}
-
-std::string MysqlDatabases::version() { return admin().query("SELECT VERSION()").front().front(); }
-
-std::string MysqlDatabases::flush_setting() {
-  const auto row = admin().query("SELECT @@innodb_flush_log_at_trx_commit, @@log_bin").front();
-  return "innodb_flush_log_at_trx_commit=" + row[0] + ", log_bin=" + row[1];
-}
-
-bool MysqlDatabases::is_mariadb() { return version().find("MariaDB") != std::string::npos; }
 
 }  // namespace waybill::bench

@@ -15,24 +15,24 @@ void measure_cycle_1000(Context& context);
 void measure_bytes(Context& context);
 void measure_group_commit(Context& context);
 void measure_drain(Context& context);
+void measure_wakeup(Context& context);
 void measure_routes(Context& context);
 void measure_http(Context& context);
 void measure_subscriptions(Context& context);
 void measure_many_subscriptions(Context& context);
 
-// These need a MySQL store:
-void measure_mysql_relays(Context& context);
-void measure_mysql_claim(Context& context);
-void measure_mysql_ordered(Context& context);
-void measure_mysql_partitions(Context& context);
-void measure_mysql_deadlocks(Context& context);
-void measure_mysql_partition_deadlocks(Context& context);
+// These need a database server:
+void measure_server_relays(Context& context);
+void measure_server_claim(Context& context);
+void measure_server_ordered(Context& context);
+void measure_server_partitions(Context& context);
+void measure_server_deadlocks(Context& context);
+void measure_server_partition_deadlocks(Context& context);
 
 // These need a SQLite store:
 void measure_history(Context& context);
 void measure_claim(Context& context);
 void measure_ordered(Context& context);
-void measure_wakeup(Context& context);
 void measure_contention(Context& context);
 void measure_relay(Context& context);
 void measure_retention(Context& context);
@@ -46,9 +46,6 @@ void measure_zmq_latency(Context& context);
 
 // Parts that several measures share:
 
-/// Waits until the MySQL server has done what earlier work has left, and returns all its CPU seconds so far. Returns
-/// nullopt if its process is not on this machine or can't be read.
-[[nodiscard]] std::optional<double> server_cpu_at_rest(Context& context, const std::filesystem::path& file);
 /// Measures the restart of an ordered relay that has passed many blocked events and delivered all the others.
 void measure_restart(Context& context, const std::string& name, const std::filesystem::path& file);
 /// Returns the events per second of `producers` threads that append one event at a time through one Appender.

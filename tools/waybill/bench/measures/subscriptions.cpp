@@ -102,7 +102,7 @@ class OneClaimAtATime {
 }  // namespace
 
 void measure_subscriptions(Context& context) {
-  const std::uint64_t events = context.sizes.drain / (context.store.is_mysql() ? 50 : 10);
+  const std::uint64_t events = context.sizes.drain / (context.store.server() != nullptr ? 50 : 10);
   FanOut one;
   FanOut ten;
   for (unsigned round = 0; round < context.rounds; ++round) {

@@ -5,10 +5,7 @@
 #include "measures/fixture.hpp"
 #endif
 #include "measures/measures.hpp"
-#ifdef WAYBILL_WITH_MYSQL
-#include "baselines/mysql_client.hpp"
-#include "waybill/backends/mysql.hpp"
-#endif
+#include "server.hpp"
 
 namespace waybill::bench {
 namespace {
@@ -36,16 +33,6 @@ void report(Context& context, const Comparison& comparison, std::optional<double
   Measurement& line = context.add(line_of(comparison, rounds));
   if (goal && line.ratio) line.goal = at_least(*goal);
   context.compared[comparison.name] = rounds;
-}
-
-std::optional<double> cycle_goal([[maybe_unused]] const Context& context) {
-#ifdef WAYBILL_WITH_MYSQL
-  if (context.store.is_mysql()) {
-    if (mysql_options(context.store.url(), {}).full_indexes) return 1.2;
-    return context.store.mysql().is_mariadb() ? 2.0 : 1.5;
-  }
-#endif
-  return 1.1;
 }
 
 void add_bytes(Context& context, const std::string& comparison, const std::string& what) {
@@ -89,8 +76,9 @@ void measure_claim_settle(Context& context) {
 }
 
 void measure_cycle_100(Context& context) {
+  const Server* server = context.store.server();
   report(context, batched("cycle-100", "full cycle, batch 100", context.sizes.batch_100, 100, cycle),
-         cycle_goal(context));
+         server != nullptr ? server->cycle_goal() : 1.1);
 }
 
 void measure_cycle_1000(Context& context) {

@@ -1,24 +1,18 @@
-// Measures for a MySQL server: several relays at once, claims beside a long history, and deadlocks.
+// Measures for a database server: several relays at once, claims beside a long history, and deadlocks.
 
-#include <unistd.h>
-
-#include <array>
 #include <atomic>
 #include <chrono>
-#include <cstdlib>
 #include <future>
 #include <thread>
 
-#include "baselines/mysql_client.hpp"
 #include "drain.hpp"
 #include "measures/measures.hpp"
+#include "server.hpp"
 
 namespace waybill::bench {
 namespace {
 
 using std::chrono::steady_clock;
-
-constexpr std::uint64_t kRowsAtOnce = 50'000;
 
 /// A database that is dropped with this object.
 class ScratchDatabase {
@@ -30,7 +24,6 @@ class ScratchDatabase {
 
   [[nodiscard]] std::unique_ptr<IEventRepository> open() const { return context_.store.open(file_); }
   [[nodiscard]] const std::filesystem::path& file() const noexcept { return file_; }
-  [[nodiscard]] MysqlClient client() const { return MysqlClient(context_.store.mysql().url_of(file_)); }
 
   void append(std::uint64_t count) const {
     const auto repository = open();
@@ -40,27 +33,7 @@ class ScratchDatabase {
     }
   }
 
-  /// Inserts rows numbered from `first` on. `aggregate` and `state` (publish_status, retry_count) are SQL in terms of
-  /// n.
-  void fill(std::uint64_t first, std::uint64_t count, const std::string& aggregate, const std::string& state) const {
-    MysqlClient client = this->client();
-    client.run(context_.store.mysql().is_mariadb() ? "SET max_recursive_iterations = 1000000"
-                                                   : "SET cte_max_recursion_depth = 1000000");
-    for (std::uint64_t done = 0; done < count; done += kRowsAtOnce) {
-      check_interrupt();
-      const std::uint64_t from = first + done;
-      const std::uint64_t to = first + std::min(count, done + kRowsAtOnce) - 1;
-      client.run(
-          "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
-          "publish_channel, topic, event_payload, publish_status, retry_count) "
-          "WITH RECURSIVE numbers (n) AS (SELECT " +
-          std::to_string(from) + " UNION ALL SELECT n + 1 FROM numbers WHERE n < " + std::to_string(to) +
-          ") SELECT CONCAT('FILL', LPAD(n, 16, '0')), 'ORDER', " + aggregate +
-          ", 'ORDER_CREATED', 'order-service', 'MQ', 'order.created', JSON_OBJECT('n', n, 'note', REPEAT('x', 230)), " +
-          state + " FROM numbers");
-    }
-    client.run("ANALYZE TABLE biz_outbox_event");
-  }
+  void fill(const FillRows& rows) const { context_.store.server()->fill(file_, rows); }
 
  private:
   Context& context_;
@@ -147,24 +120,6 @@ void compare_partitions(Context& context, Duration each, std::uint64_t backlog, 
   context.add(compare_rates("partitions", title, four, one, "one relay", at_least(goal), "against one relay"));
 }
 
-/// Waits up to a minute for the server to flush the loaded rows, and returns the seconds. A real table grows its
-/// history over weeks, so its claims do not compete with such a flush.
-double let_the_server_rest(MysqlClient client) {
-  const auto dirty_pages = [&] {
-    const auto rows = client.query("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'");
-    return rows.empty() ? 0 : std::stoull(rows.front().at(1));
-  };
-  const auto start = steady_clock::now();
-  for (auto before = dirty_pages(); seconds_since(start) < 60;) {
-    check_interrupt();
-    std::this_thread::sleep_for(std::chrono::seconds{2});
-    const auto after = dirty_pages();
-    if (after + 100 > before) break;
-    before = after;
-  }
-  return seconds_since(start);
-}
-
 /// Returns the milliseconds of each claim. Settling is not timed.
 std::vector<double> time_claims(Context& context, IEventRepository& repository, std::size_t claims) {
   std::vector<double> times;
@@ -177,15 +132,6 @@ std::vector<double> time_claims(Context& context, IEventRepository& repository, 
     static_cast<void>(repository.settle(delivered(claimed.events)));
   }
   return times;
-}
-
-Measurement claim_line(const std::string& title, const std::vector<double>& times, double limit) {
-  return {"mysql-claim", title, "ms", percentile(times, 0.99), below(limit), percentiles_note(times)};
-}
-
-std::uint64_t deadlocks(MysqlClient& client) {
-  const auto rows = client.query("SELECT count FROM information_schema.innodb_metrics WHERE name = 'lock_deadlocks'");
-  return rows.empty() ? 0 : std::stoull(rows.front().front());
 }
 
 /// Repeats `step` on a thread of its own until `end` is set or it fails. The result is the error, or empty.
@@ -202,21 +148,7 @@ std::future<std::string> repeat_until(const std::atomic<bool>& end, std::functio
 
 }  // namespace
 
-std::optional<double> server_cpu_at_rest(Context& context, const std::filesystem::path& file) {
-  MysqlClient client(context.store.mysql().url_of(file));
-  const MysqlClient::Row server = client.query("SELECT @@hostname, @@pid_file").front();
-  std::array<char, 256> host{};
-  if (::gethostname(host.data(), host.size() - 1) != 0 || server[0] != host.data()) return std::nullopt;
-  // The number in the file may be that of another process here, if the server runs in a container.
-  const auto pid = static_cast<pid_t>(std::strtol(first_line(server[1]).c_str(), nullptr, 10));
-  const std::string command = first_line("/proc/" + std::to_string(pid) + "/cmdline");
-  if (command.find("mysqld") == std::string::npos && command.find("mariadbd") == std::string::npos) return std::nullopt;
-  let_the_server_rest(std::move(client));
-  const double seconds = cpu_seconds(pid);
-  return seconds > 0 ? std::optional{seconds} : std::nullopt;
-}
-
-void measure_mysql_relays(Context& context) {
+void measure_server_relays(Context& context) {
   const std::uint64_t backlog = context.options.quick ? 10'000 : 40'000;
   std::vector<double> one;
   std::vector<double> two;
@@ -229,39 +161,44 @@ void measure_mysql_relays(Context& context) {
                             "against one relay; " + std::to_string(backlog) + " events"));
 }
 
-void measure_mysql_claim(Context& context) {
+void measure_server_claim(Context& context) {
   const Sizes& sizes = context.sizes;
   const std::uint64_t pending = context.options.quick ? 10'000 : 100'000;
   const ScratchDatabase database(context, "crowd");
   context.progress("writing " + std::to_string(sizes.finished + pending) + " rows");
-  database.fill(1, sizes.finished, "CONCAT('order-', n % 100000)", "2, 0");
-  database.fill(1 + sizes.finished, pending, "CONCAT('order-', n % 100000)", "0, 0");
+  database.fill({1, sizes.finished, "CONCAT('order-', n % 100000)", "2, 0"});
+  database.fill({1 + sizes.finished, pending, "CONCAT('order-', n % 100000)", "0, 0"});
   const auto repository = database.open();
   // With fewer claims, one or two of them would decide the p99.
   const std::size_t claims = context.options.quick ? 200 : 1000;
   context.progress("waiting for the server to write the rows out");
-  const double rest = let_the_server_rest(database.client());
+  const Server& server = *context.store.server();
+  const auto start = steady_clock::now();
+  server.rest(database.file());
+  const double rest = seconds_since(start);
+  const auto claim_line = [&](const std::string& title, const std::vector<double>& times, double limit) {
+    return Measurement{server.scheme() + "-claim", title,        "ms",
+                       percentile(times, 0.99),    below(limit), percentiles_note(times)};
+  };
   context.progress("claims");
   const std::vector<double> alone = time_claims(context, *repository, claims);
   Measurement& line = context.add(claim_line("claim 100 in a crowd, p99", alone, 10));
   line.note += "; the server rested " + std::to_string(static_cast<int>(rest)) + " s after loading";
-  MysqlClient snapshot = database.client();
-  snapshot.run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-  snapshot.run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
+  const std::shared_ptr<void> snapshot = server.hold_snapshot(database.file());
   context.progress("claims beside an old snapshot");
   const std::vector<double> beside = time_claims(context, *repository, claims);
   context.add(claim_line("the same beside an old snapshot", beside, 2 * percentile(alone, 0.99)));
 }
 
-void measure_mysql_ordered(Context& context) {
+void measure_server_ordered(Context& context) {
   const Sizes& sizes = context.sizes;
   const ScratchDatabase database(context, "ordered");
   const std::uint64_t followers = sizes.blocked * sizes.followers;
   context.progress("writing " + std::to_string(sizes.blocked + followers + sizes.healthy) + " rows");
   const std::string blocked = "CONCAT('blocked-', n % " + std::to_string(sizes.blocked) + ")";
-  database.fill(1, sizes.blocked, blocked, "3, 5");
-  database.fill(1 + sizes.blocked, followers, blocked, "0, 0");
-  database.fill(1 + sizes.blocked + followers, sizes.healthy, "CONCAT('order-', n % 10000)", "0, 0");
+  database.fill({1, sizes.blocked, blocked, "3, 5"});
+  database.fill({1 + sizes.blocked, followers, blocked, "0, 0"});
+  database.fill({1 + sizes.blocked + followers, sizes.healthy, "CONCAT('order-', n % 10000)", "0, 0"});
   ClaimRequest request = owned_by("relay");
   request.ordering = Ordering::aggregate;
   context.progress("ordered drain");
@@ -270,12 +207,13 @@ void measure_mysql_ordered(Context& context) {
   const std::size_t events = settle_all(*repository, request);
   const double seconds = seconds_since(start);
   const double rate = static_cast<double>(events) / seconds;
-  context.add({"mysql-ordered", "ordered drain behind blocked ones", "us/event", 1e6 / rate, below(1e6 / 3000),
+  const std::string name = context.store.server()->scheme() + "-ordered";
+  context.add({name, "ordered drain behind blocked ones", "us/event", 1e6 / rate, below(1e6 / 3000),
                formatted("%zu of %zu events, %.0f events/s, %.1f s in all", events, sizes.healthy, rate, seconds)});
-  measure_restart(context, "mysql-ordered", database.file());
+  measure_restart(context, name, database.file());
 }
 
-void measure_mysql_partitions(Context& context) {
+void measure_server_partitions(Context& context) {
   compare_partitions(context, std::chrono::milliseconds{5}, context.options.quick ? 400 : 1000, 3.2);
   compare_partitions(context, Duration{0}, context.options.quick ? 10'000 : 40'000, 1.0);
 }
@@ -286,8 +224,8 @@ void count_deadlocks(Context& context, bool partitions) {
   const std::size_t relays = partitions ? 4 : 3;
   const auto length = std::chrono::seconds(context.options.quick ? 20 : 600);
   const ScratchDatabase database(context, "deadlocks");
-  MysqlClient watcher = database.client();
-  const std::uint64_t before = deadlocks(watcher);
+  const Server& server = *context.store.server();
+  const std::uint64_t before = server.deadlocks(database.file());
   std::atomic<bool> end{false};
   std::atomic<std::uint64_t> settled{0};
   std::vector<std::unique_ptr<IEventRepository>> stores;
@@ -327,7 +265,7 @@ void count_deadlocks(Context& context, bool partitions) {
   for (auto& worker : workers) failures += worker.get();
   check_interrupt();
   if (!failures.empty()) throw std::runtime_error("deadlocks: " + failures);
-  const auto count = static_cast<double>(deadlocks(watcher) - before);
+  const auto count = static_cast<double>(server.deadlocks(database.file()) - before);
   const std::string note = std::to_string(length.count()) + " s of 4 producers, " + std::to_string(relays) +
                            " relays and an archiver; " + std::to_string(settled.load()) + " events settled";
   context.add(
@@ -336,7 +274,7 @@ void count_deadlocks(Context& context, bool partitions) {
 
 }  // namespace
 
-void measure_mysql_deadlocks(Context& context) { count_deadlocks(context, false); }
-void measure_mysql_partition_deadlocks(Context& context) { count_deadlocks(context, true); }
+void measure_server_deadlocks(Context& context) { count_deadlocks(context, false); }
+void measure_server_partition_deadlocks(Context& context) { count_deadlocks(context, true); }
 
 }  // namespace waybill::bench

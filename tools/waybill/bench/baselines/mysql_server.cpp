@@ -1,0 +1,125 @@
+// A run's databases on a MySQL or MariaDB server.
+
+#include <unistd.h>
+
+#include <array>
+#include <cstdlib>
+
+#include "baselines/naive_mysql.hpp"
+#include "interrupt.hpp"
+#include "process.hpp"
+#include "server.hpp"
+#include "waybill/backends/mysql.hpp"
+
+namespace waybill::bench {
+namespace {
+
+class MysqlServer final : public Server {
+ public:
+  explicit MysqlServer(Url url) : url_(std::move(url)) {}
+  ~MysqlServer() override { drop_all(); }
+  MysqlServer(const MysqlServer&) = delete;
+  MysqlServer& operator=(const MysqlServer&) = delete;
+
+  [[nodiscard]] std::string scheme() const override { return "mysql"; }
+
+  [[nodiscard]] std::vector<Condition> conditions() const override {
+    const auto row = admin().query("SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin").front();
+    return {{"server", row[0]},
+            {"flush", "innodb_flush_log_at_trx_commit=" + row[1] + ", log_bin=" + row[2]},
+            {"indexes", mysql_options(url_, {}).full_indexes ? "full" : "lean"}};
+  }
+
+  [[nodiscard]] double cycle_goal() const override {
+    if (mysql_options(url_, {}).full_indexes) return 1.2;
+    return is_mariadb() ? 2.0 : 1.5;
+  }
+
+  [[nodiscard]] Url url_of(const File& file) const override {
+    Url url = url_;
+    url.path = "/" + name_of(file);
+    return url;
+  }
+
+  void create_baseline(const File& file) const override { NaiveMysqlLoop::create(url_of(file)); }
+  [[nodiscard]] std::unique_ptr<Loop> open_baseline(const File& file) const override {
+    return std::make_unique<NaiveMysqlLoop>(url_of(file));
+  }
+
+  void rest(const File& file) const override {
+    MysqlClient client(url_of(file));
+    const auto dirty_pages = [&] {
+      const auto rows = client.query("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'");
+      return rows.empty() ? 0 : std::stoull(rows.front().at(1));
+    };
+    const auto start = std::chrono::steady_clock::now();
+    for (auto before = dirty_pages(); seconds_since(start) < 60;) {
+      pause_for(std::chrono::seconds{2});
+      const auto after = dirty_pages();
+      if (after + 100 > before) break;
+      before = after;
+    }
+  }
+
+  [[nodiscard]] std::optional<double> cpu_at_rest(const File& file) const override {
+    const MysqlClient::Row server = admin().query("SELECT @@hostname, @@pid_file").front();
+    std::array<char, 256> host{};
+    if (::gethostname(host.data(), host.size() - 1) != 0 || server[0] != host.data()) return std::nullopt;
+    // The number in the file may be that of another process here, if the server runs in a container.
+    const auto pid = static_cast<pid_t>(std::strtol(first_line(server[1]).c_str(), nullptr, 10));
+    const std::string command = first_line("/proc/" + std::to_string(pid) + "/cmdline");
+    if (command.find("mysqld") == std::string::npos && command.find("mariadbd") == std::string::npos)
+      return std::nullopt;
+    rest(file);
+    const double seconds = cpu_seconds(pid);
+    return seconds > 0 ? std::optional{seconds} : std::nullopt;
+  }
+
+  [[nodiscard]] std::shared_ptr<void> hold_snapshot(const File& file) const override {
+    auto client = std::make_shared<MysqlClient>(url_of(file));
+    client->run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    client->run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
+    return client;
+  }
+
+  [[nodiscard]] std::uint64_t deadlocks(const File& /*file*/) const override {
+    const auto rows =
+        admin().query("SELECT count FROM information_schema.innodb_metrics WHERE name = 'lock_deadlocks'");
+    return rows.empty() ? 0 : std::stoull(rows.front().front());
+  }
+
+ private:
+  void create_named(const std::string& name) const override {
+    admin().run("CREATE DATABASE " + name + " CHARACTER SET utf8mb4");
+  }
+  void drop_named(const std::string& name) const override { admin().run("DROP DATABASE IF EXISTS " + name); }
+  [[nodiscard]] std::string json_object() const override { return "JSON_OBJECT"; }
+
+  void load(const File& file, const std::vector<std::string>& inserts) const override {
+    MysqlClient client(url_of(file));
+    client.run(is_mariadb() ? "SET max_recursive_iterations = 1000000" : "SET cte_max_recursion_depth = 1000000");
+    for (const std::string& insert : inserts) {
+      check_interrupt();
+      client.run(insert);
+    }
+    client.run("ANALYZE TABLE biz_outbox_event");
+  }
+
+  [[nodiscard]] MysqlClient admin() const {
+    Url url = url_;
+    url.path.clear();
+    return MysqlClient(url);
+  }
+
+  [[nodiscard]] bool is_mariadb() const {
+    return admin().query("SELECT VERSION()").front().front().find("MariaDB") != std::string::npos;
+  }
+
+  Url url_;
+};
+
+}  // namespace
+
+std::shared_ptr<Server> mysql_server(const Url& url) { return std::make_shared<MysqlServer>(url); }
+
+}  // namespace waybill::bench

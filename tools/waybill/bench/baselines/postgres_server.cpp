@@ -1,0 +1,174 @@
+// A run's schemas on a PostgreSQL server, and the baseline there.
+
+#include <unistd.h>
+
+#include <iterator>
+#include <sstream>
+
+#include "baselines/postgres_client.hpp"
+#include "interrupt.hpp"
+#include "process.hpp"
+#include "server.hpp"
+#include "waybill/backends/open.hpp"
+
+namespace waybill::bench {
+namespace {
+
+constexpr const char* kCreatePlainTable =
+    "CREATE TABLE plain (LIKE biz_outbox_event INCLUDING DEFAULTS INCLUDING IDENTITY, PRIMARY KEY (id), "
+    "UNIQUE (event_no)); CREATE INDEX ON plain (id) WHERE publish_status = 0; "
+    "CREATE INDEX ON plain (aggregate_type, aggregate_id)";
+
+/// A competent hand-written loop with the customary indexes. It inserts, claims with SKIP LOCKED and settles a batch
+/// with one statement each.
+class NaivePostgresLoop final : public Loop {
+ public:
+  explicit NaivePostgresLoop(const Url& url) : client_(url) {}
+
+  void append(std::span<const NewEvent> events) override {
+    std::string sql =
+        "INSERT INTO plain (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel, "
+        "event_payload, topic, routing_key, event_headers, trace_id) VALUES ";
+    for (const NewEvent& event : events) {
+      sql += sql.back() == ' ' ? "(" : ",(";
+      for (const std::string* text : {&event.event_no, &event.aggregate_type, &event.aggregate_id, &event.event_type,
+                                      &event.event_source, &event.publish_channel, &event.event_payload})
+        sql += client_.quoted(*text) + ",";
+      for (const auto* text : {&event.topic, &event.routing_key, &event.event_headers, &event.trace_id})
+        sql += *text ? client_.quoted(**text) + "," : "NULL,";
+      sql.back() = ')';
+    }
+    client_.run(sql);
+  }
+
+  std::size_t relay(std::size_t limit) override {
+    const auto rows = client_.query(
+        "WITH due AS (SELECT id FROM plain WHERE publish_status = 0 ORDER BY id LIMIT " + std::to_string(limit) +
+        " FOR UPDATE SKIP LOCKED) UPDATE plain SET publish_status = 1, locked_by = 'bench', lock_until = now() + "
+        "'30s', "
+        "last_publish_time = now(), version = version + 1, update_time = now() FROM due WHERE plain.id = due.id "
+        "RETURNING plain.*");
+    std::string ids;
+    for (const PostgresClient::Row& row : rows) ids += (ids.empty() ? "" : ",") + row.front();
+    if (rows.empty()) return 0;
+    client_.run(
+        "UPDATE plain SET publish_status = 2, published_time = now(), locked_by = NULL, lock_until = NULL, "
+        "update_time = now() WHERE publish_status = 1 AND locked_by = 'bench' AND id IN (" +
+        ids + ")");
+    return rows.size();
+  }
+
+  void finish() override {}
+
+ private:
+  PostgresClient client_;
+};
+
+/// Returns the fields of /proc/PID/stat from the third on, or none if there is no such process.
+std::vector<std::string> process_fields(const std::string& pid) {
+  const std::string line = first_line("/proc/" + pid + "/stat");
+  std::istringstream words(line.substr(line.rfind(')') + 1));
+  return {std::istream_iterator<std::string>(words), {}};
+}
+
+/// Returns the CPU seconds of a process and of its children, running or ended.
+double family_cpu_seconds(const std::string& parent) {
+  constexpr std::size_t kParent = 1;
+  constexpr std::size_t kFirstTime = 11;  // These are utime, stime, cutime and cstime.
+  double ticks = 0;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc")) {
+    const std::string pid = entry.path().filename();
+    const std::vector<std::string> fields = process_fields(pid);
+    if (fields.size() < kFirstTime + 4 || (pid != parent && fields[kParent] != parent)) continue;
+    for (std::size_t at = kFirstTime; at < kFirstTime + 4; ++at) ticks += std::stod(fields[at]);
+  }
+  return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
+}
+
+class PostgresServer final : public Server {
+ public:
+  explicit PostgresServer(Url url) : url_(std::move(url)) {
+    // A table of the user's could be named with its schema, and must never be measured on.
+    std::erase_if(url_.query, [](const auto& option) { return option.first == "table"; });
+  }
+  ~PostgresServer() override { drop_all(); }
+  PostgresServer(const PostgresServer&) = delete;
+  PostgresServer& operator=(const PostgresServer&) = delete;
+
+  [[nodiscard]] std::string scheme() const override { return "postgres"; }
+
+  [[nodiscard]] std::vector<Condition> conditions() const override {
+    PostgresClient client(url_);
+    const auto setting = [&](const std::string& name) { return client.query("SHOW " + name).front().front(); };
+    return {{"server", "PostgreSQL " + setting("server_version")},
+            {"flush", "fsync=" + setting("fsync") + ", synchronous_commit=" + setting("synchronous_commit")},
+            {"indexes", postgres_options(url_, {}).full_indexes ? "full" : "lean"}};
+  }
+
+  [[nodiscard]] double cycle_goal() const override { return 1.1; }
+  [[nodiscard]] Url url_of(const File& file) const override { return with_option(url_, "schema", name_of(file)); }
+
+  void create_baseline(const File& file) const override {
+    static_cast<void>(init_store(url_of(file).to_string()));
+    PostgresClient(url_of(file)).run(kCreatePlainTable);
+  }
+  [[nodiscard]] std::unique_ptr<Loop> open_baseline(const File& file) const override {
+    return std::make_unique<NaivePostgresLoop>(url_of(file));
+  }
+
+  /// Autovacuum would do this at a moment of its own choosing. VACUUM can't share a transaction with SET LOCAL.
+  void rest(const File& file) const override {
+    Url url = url_;
+    std::erase_if(url.query, [](const auto& option) { return option.first == "schema"; });
+    PostgresClient(url).run("VACUUM " + name_of(file) + ".biz_outbox_event");
+  }
+
+  [[nodiscard]] std::optional<double> cpu_at_rest(const File& file) const override {
+    PostgresClient client(url_);
+    const PostgresClient::Row own = client.query("SELECT pg_backend_pid(), inet_client_port()").front();
+    // The number may be that of another process here. The server's own shows this connection's port in its title.
+    const std::string title = first_line("/proc/" + own[0] + "/cmdline");
+    const std::string peer = own[1].empty() ? "[local]" : "(" + own[1] + ")";
+    const std::vector<std::string> fields = process_fields(own[0]);
+    if (!title.starts_with("postgres") || title.find(peer) == std::string::npos || fields.size() < 2)
+      return std::nullopt;
+    rest(file);
+    return family_cpu_seconds(fields[1]);
+  }
+
+  [[nodiscard]] std::shared_ptr<void> hold_snapshot(const File& file) const override {
+    auto client = std::make_shared<PostgresClient>(url_of(file));
+    client->run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
+    return client;
+  }
+
+  [[nodiscard]] std::uint64_t deadlocks(const File& /*file*/) const override {
+    PostgresClient client(url_);
+    return std::stoull(
+        client.query("SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()").front().front());
+  }
+
+ private:
+  void create_named(const std::string& name) const override { PostgresClient(url_).run("CREATE SCHEMA " + name); }
+  void drop_named(const std::string& name) const override {
+    PostgresClient(url_).run("DROP SCHEMA IF EXISTS " + name + " CASCADE");
+  }
+  [[nodiscard]] std::string json_object() const override { return "json_build_object"; }
+
+  void load(const File& file, const std::vector<std::string>& inserts) const override {
+    PostgresClient client(url_of(file));
+    for (const std::string& insert : inserts) {
+      check_interrupt();
+      client.run(insert);
+    }
+    client.run("ANALYZE biz_outbox_event");
+  }
+
+  Url url_;
+};
+
+}  // namespace
+
+std::shared_ptr<Server> postgres_server(const Url& url) { return std::make_shared<PostgresServer>(url); }
+
+}  // namespace waybill::bench

@@ -1,0 +1,61 @@
+#include "server.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <stdexcept>
+
+namespace waybill::bench {
+
+std::string Server::name_of(const File& file) {
+  static const pid_t kRun = ::getpid();  // A forked child must come to the same name.
+  std::string name = "waybill_bench_" + std::to_string(kRun) + "_" + file.stem().string();
+  std::replace(name.begin(), name.end(), '-', '_');
+  return name;
+}
+
+void Server::create(const File& file) {
+  create_named(name_of(file));
+  made_.push_back(file);
+}
+
+void Server::drop(const File& file) noexcept {
+  try {
+    drop_named(name_of(file));
+  } catch (const std::runtime_error&) {
+    // An unreachable server keeps the tables, under a name that shows where they came from.
+  }
+  std::erase(made_, file);
+}
+
+void Server::drop_all() noexcept {
+  while (!made_.empty()) drop(File(made_.back()));
+}
+
+void Server::fill(const File& file, const FillRows& rows) const {
+  constexpr std::uint64_t kRowsAtOnce = 50'000;
+  std::vector<std::string> inserts;
+  for (std::uint64_t done = 0; done < rows.count; done += kRowsAtOnce) {
+    const std::uint64_t last = rows.first + std::min(rows.count, done + kRowsAtOnce) - 1;
+    inserts.push_back(
+        "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+        "publish_channel, topic, event_payload, publish_status, retry_count) WITH RECURSIVE numbers (n) AS (SELECT " +
+        std::to_string(rows.first + done) + " UNION ALL SELECT n + 1 FROM numbers WHERE n < " + std::to_string(last) +
+        ") SELECT CONCAT('FILL', LPAD(CONCAT(n), 16, '0')), 'ORDER', " + rows.aggregate +
+        ", 'ORDER_CREATED', 'order-service', 'MQ', 'order.created', " + json_object() +
+        "('n', n, 'note', REPEAT('x', 230)), " + rows.state + " FROM numbers");
+  }
+  load(file, inserts);
+}
+
+std::shared_ptr<Server> server_of([[maybe_unused]] const Url& url) {
+#ifdef WAYBILL_WITH_MYSQL
+  if (url.scheme == "mysql" || url.scheme == "mariadb") return mysql_server(url);
+#endif
+#ifdef WAYBILL_WITH_POSTGRES
+  if (url.scheme == "postgres" || url.scheme == "postgresql") return postgres_server(url);
+#endif
+  return nullptr;
+}
+
+}  // namespace waybill::bench
