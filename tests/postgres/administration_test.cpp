@@ -33,7 +33,12 @@ TEST_CASE("a PostgreSQL URL becomes libpq's parameters", "[url]") {
 
 TEST_CASE_METHOD(PostgresSchema, "the printed schema leaves init nothing to do, until a part is lost", "[init]") {
   CHECK_THAT(postgres_init_plan(options()), Catch::VectorContains(std::string("create table biz_outbox_event")));
-  run(postgres_schema_sql(options()));
+  // A migration tool sends what stands before each empty line by itself.
+  const std::string script = postgres_schema_sql(options());
+  for (std::size_t at = 0, end = 0; at < script.size(); at = end + 2) {
+    end = std::min(script.find("\n\n", at), script.size());
+    run(script.substr(at, end - at));
+  }
   CHECK(postgres_init_plan(options()).empty());
   const auto store = open_postgres(options());
   CHECK(finding_named(*store, "indexes").level == Finding::Level::ok);

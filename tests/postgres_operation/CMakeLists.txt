@@ -12,7 +12,10 @@ endfunction()
 # Connections that break are where a sanitizer has most to find.
 set(subjects silence failover)
 if(NOT WAYBILL_SANITIZE)
-  list(APPEND subjects books maintenance order pooler roles)
+  list(APPEND subjects books maintenance order pooler roles round_trip)
+  if(WAYBILL_WITH_BENCH)
+    list(APPEND subjects bench)
+  endif()
   waybill_operation_test(trial ${CMAKE_CURRENT_SOURCE_DIR}/trial.py failover --events 1000 --kills 2 --lease 2
     --no-fsync --seed 1)
   if(WAYBILL_WITH_KAFKA)

@@ -31,6 +31,13 @@ std::optional<Duration> server_offset(Statements& statements, const std::string&
   return seconds ? std::optional<Duration>(std::chrono::seconds{*seconds}) : std::nullopt;
 }
 
+StoreTimes::Offsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now) {
+  const std::optional<Duration> server = server_offset(statements);
+  if (const auto zone = configured_zone(statements.driver(), model)) return {zone->offset_at(now), server, true};
+  const bool is_told = !model.time_zone.empty();
+  return {(is_told ? server_offset(statements, model.time_zone) : server).value_or(Duration{0}), server, is_told};
+}
+
 bool has_own_times(const Dialect& dialect, const TableModel& model, const TableFacts& facts) {
   const TableFacts::Column* created = facts.column("create_time");
   return is_message_table(model) &&

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/dialect.hpp"
+#include "common/store_times.hpp"
 #include "common/time_zone.hpp"
 #include "waybill/finding.hpp"
 
@@ -16,6 +17,8 @@ namespace waybill::backends {
 [[nodiscard]] std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model);
 /// Asks a server for the current offset of `zone` (empty: its own). Returns nullopt if it does not know that zone.
 [[nodiscard]] std::optional<Duration> server_offset(Statements& statements, const std::string& zone = {});
+/// Returns the offsets for a table of the user's on a server.
+[[nodiscard]] StoreTimes::Offsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now);
 /// Returns whether this is a biz_message_event that keeps its times as biz_outbox_event does. Where columns hold values
 /// of any type, one that the user created may have times of any format.
 [[nodiscard]] bool has_own_times(const Dialect& dialect, const TableModel& model, const TableFacts& facts);

@@ -26,6 +26,13 @@ void require_sensible(const PublishedRequest& request) {
   if (request.limit == 0) throw StorageError(ErrorCode::invalid, "replay: the limit must be at least 1");
 }
 
+void require_inbox_key(std::string_view consumer, std::string_view event_no) {
+  constexpr std::size_t kWidth = 64;  // of both columns
+  for (const auto& [name, text] : {std::pair{"consumer", consumer}, std::pair{"event_no", event_no}})
+    if (utf8_length(text).value_or(kWidth + 1) > kWidth)
+      throw InvalidEvent(name, std::string("consume_once: ") + name + " must be UTF-8 of at most 64 characters");
+}
+
 AppendResult repetition_of(const Event& stored, const NewEvent& event) {
   std::string difference = content_difference(stored, event);
   const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;

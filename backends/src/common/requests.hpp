@@ -18,6 +18,9 @@ void require_sensible(const ClaimRequest& request);
 void require_sensible(std::span<const Settlement> settlements);
 /// Throws StorageError `invalid` for a limit of 0.
 void require_sensible(const PublishedRequest& request);
+/// Throws InvalidEvent unless both fit the inbox. A server may cut them silently, and then take another event for this
+/// one.
+void require_inbox_key(std::string_view consumer, std::string_view event_no);
 /// What becomes of an appended event whose number is that of `stored`.
 [[nodiscard]] AppendResult repetition_of(const Event& stored, const NewEvent& event);
 /// No condition is set.

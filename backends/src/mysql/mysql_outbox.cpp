@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <limits>
 
+#include "common/requests.hpp"
 #include "common/schema.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "mysql/mysql_zone.hpp"
-#include "remote/remote_writer.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill {
@@ -125,7 +125,7 @@ bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_
   // Asked afresh: after a failure (a deadlock in a statement of the caller's) the library does not know.
   impl_->statements.driver().execute("DO 0", "consume_once");
   require_transaction(impl_->connection, "consume_once");
-  remote::require_inbox_key(consumer, event_no);
+  backends::require_inbox_key(consumer, event_no);
   try {
     return impl_->statements.get(texts::inbox_add).add(consumer).add(event_no).run() == 1;
   } catch (const mysql::ServerError& error) {

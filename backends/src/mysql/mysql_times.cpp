@@ -103,13 +103,9 @@ class ServerTimes final : public backends::StoreTimes {
   }
 
   Offsets offsets() override {
-    const std::optional<Duration> server = server_offset(base());
-    const Zone zone = is_ours_ ? driver().own_zone : configured_zone(driver(), *store_.options().table);
-    if (zone) return {zone->offset_at(store_.now_in_transaction()), server, true};
-    if (is_ours_) return {Duration{0}, server, false};
-    const std::string& known_there = store_.options().table->time_zone;
-    return {(known_there.empty() ? server : server_offset(base(), known_there)).value_or(Duration{0}), server,
-            !known_there.empty()};
+    if (!is_ours_) return offsets_on_server(base(), *store_.options().table, store_.now_in_transaction());
+    const Zone& zone = driver().own_zone;
+    return {zone ? zone->offset_at(store_.now_in_transaction()) : Duration{0}, server_offset(base()), zone != nullptr};
   }
 
   std::vector<Finding> findings() override {

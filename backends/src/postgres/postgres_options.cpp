@@ -26,34 +26,13 @@ constexpr std::array<OptionSpec, 9> kOwnOptions{{
 }};
 
 /// These are passed on to libpq, which checks their values.
-constexpr std::array<std::string_view, 28> kLibpqOptions{"host",
-                                                         "hostaddr",
-                                                         "port",
-                                                         "user",
-                                                         "dbname",
-                                                         "passfile",
-                                                         "service",
-                                                         "options",
-                                                         "application_name",
-                                                         "connect_timeout",
-                                                         "target_session_attrs",
-                                                         "load_balance_hosts",
-                                                         "sslmode",
-                                                         "sslrootcert",
-                                                         "sslcert",
-                                                         "sslkey",
-                                                         "sslcrl",
-                                                         "sslsni",
-                                                         "sslnegotiation",
-                                                         "channel_binding",
-                                                         "require_auth",
-                                                         "gssencmode",
-                                                         "krbsrvname",
-                                                         "keepalives",
-                                                         "keepalives_idle",
-                                                         "keepalives_interval",
-                                                         "keepalives_count",
-                                                         "tcp_user_timeout"};
+// clang-format off
+constexpr std::array<std::string_view, 28> kLibpqOptions{
+    "host", "hostaddr", "port", "user", "dbname", "passfile", "service", "options", "application_name",
+    "connect_timeout", "target_session_attrs", "load_balance_hosts", "sslmode", "sslrootcert", "sslcert", "sslkey",
+    "sslcrl", "sslsni", "sslnegotiation", "channel_binding", "require_auth", "gssencmode", "krbsrvname", "keepalives",
+    "keepalives_idle", "keepalives_interval", "keepalives_count", "tcp_user_timeout"};
+// clang-format on
 
 constexpr auto kPostgresOptions = [] {
   std::array<OptionSpec, kOwnOptions.size() + kLibpqOptions.size()> all{};

@@ -2,6 +2,7 @@
 
 #include "waybill/backends/postgres_outbox.hpp"
 
+#include "common/requests.hpp"
 #include "common/schema.hpp"
 #include "postgres/postgres_connection.hpp"
 #include "remote/remote_writer.hpp"
@@ -104,7 +105,7 @@ PostgresInbox::PostgresInbox(pg_conn* connection, const std::string& schema)
 PostgresInbox::~PostgresInbox() = default;
 
 bool PostgresInbox::consume_once(std::string_view consumer, std::string_view event_no) {
-  remote::require_inbox_key(consumer, event_no);
+  backends::require_inbox_key(consumer, event_no);
   return impl_->in_transaction("consume_once", [&] {
     return impl_->statements().get(sql::postgres::inbox_add).add(consumer, event_no).run() == 1;
   });

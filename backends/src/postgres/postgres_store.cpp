@@ -32,13 +32,8 @@ class Times final : public backends::StoreTimes {
   // Waybill's tables have timestamptz, which leaves no doubt about a zone.
   [[nodiscard]] bool counts_only() const override { return is_ours_; }
   Offsets offsets() override {
-    const std::optional<TableModel>& table = store_.options().table;
     if (counts_only()) return {Duration{0}, std::nullopt, true};
-    Statements& statements = store_.connection().statements();
-    const std::optional<Duration> server = server_offset(statements);
-    if (const auto zone = configured_zone(statements.driver(), *table))
-      return {zone->offset_at(store_.now_in_transaction()), server, true};
-    return {server_offset(statements, table->time_zone).value_or(Duration{0}), server, !table->time_zone.empty()};
+    return offsets_on_server(store_.connection().statements(), *store_.options().table, store_.now_in_transaction());
   }
 
  private:

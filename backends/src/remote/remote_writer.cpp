@@ -28,14 +28,6 @@ void add_row(Statement& rows, const NewEvent& event) {
 
 }  // namespace
 
-void require_inbox_key(std::string_view consumer, std::string_view event_no) {
-  constexpr std::size_t kWidth = 64;  // of both columns
-  for (const auto& [name, text] : {std::pair{"consumer", consumer}, std::pair{"event_no", event_no}})
-    if (utf8_length(text).value_or(kWidth + 1) > kWidth)
-      throw StorageError(ErrorCode::invalid,
-                         std::string("consume_once: ") + name + " must be UTF-8 of at most 64 characters");
-}
-
 std::size_t BatchWriter::bytes_of(const NewEvent& event) {
   return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0) + kRowOverhead;
 }

@@ -13,10 +13,6 @@
 
 namespace waybill::remote {
 
-/// Throws StorageError `invalid` unless both fit the inbox. A server may cut them silently, and then take another event
-/// for this one.
-void require_inbox_key(std::string_view consumer, std::string_view event_no);
-
 /// Appends one batch within a transaction.
 ///
 /// The server gives the ids, in the order of the batch: so they follow the order in which transactions that touch one

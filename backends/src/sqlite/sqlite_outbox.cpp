@@ -2,6 +2,7 @@
 
 #include <sqlite3.h>
 
+#include "common/requests.hpp"
 #include "common/schema.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
@@ -87,6 +88,7 @@ SqliteInbox::~SqliteInbox() = default;
 
 bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event_no) {
   require_transaction(impl_->connection, "consume_once");
+  backends::require_inbox_key(consumer, event_no);
   return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, event_no, impl_->clock->now()).run() == 1;
 }
 

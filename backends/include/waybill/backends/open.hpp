@@ -1,5 +1,5 @@
 #pragma once
-// Opens a store from its URL in one call: `sqlite:PATH`, `mysql://USER@HOST/DATABASE` or `memory:`. With `memory:`,
+// Opens a store from its URL in one call: `sqlite:PATH`, `mysql://…`, `postgres://…` or `memory:`. With `memory:`,
 // each call creates a new database, whatever its name, and all connections of the returned Store share it.
 
 #include <string_view>

@@ -1,0 +1,40 @@
+"""A relay settles one batch and claims the next in one round trip."""
+
+import unittest
+
+from case import Case
+from proxy import Proxy
+from servers import changed, sql
+from traffic import PADDING, waybill
+
+
+class RoundTrip(Case):
+    def setUp(self):
+        super().setUp()
+        self.direct = self.new_store()
+        self.proxy = Proxy(self.stack, self.direct)
+        self.url = changed(self.direct, hosts=[self.proxy.host], sslmode="disable")
+
+    def drain(self, *flags):
+        return waybill("relay", self.url, "--to", "stdout:", "--drain", *flags).stdout.splitlines()
+
+    def test_one_answer_has_the_settlement_and_the_next_events(self):
+        for turn, flags in enumerate(((), ("--order", "aggregate"))):
+            sql(self.direct, self.events.insert(range(70 * turn, 70 * turn + 70)))
+            self.proxy.answers.clear()
+            self.assertEqual(len(self.drain("--batch", "7", *flags)), 70)
+            with_events = [answer for answer in self.proxy.answers if PADDING.encode() in answer]
+            self.assertEqual([b"UPDATE 7\0" in answer for answer in with_events], [False] + [True] * 9, flags)
+
+    def test_events_whose_answer_is_lost_need_not_wait_for_their_lease(self):
+        # So short an answer leaves the server in one piece, after the commit.
+        sql(self.direct, self.events.insert(range(3)))
+        self.proxy.last_words, self.proxy.hangs_up = PADDING.encode(), True
+        self.assertEqual(len(self.drain("--lease", "10m")), 3)
+        self.assertIsNone(self.proxy.last_words)
+        self.assertEqual(sql(self.direct, "SELECT publish_status, version, retry_count FROM biz_outbox_event"),
+                         [(2, 1, 0)] * 3)
+
+
+if __name__ == "__main__":
+    unittest.main()
