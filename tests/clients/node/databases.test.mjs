@@ -94,7 +94,7 @@ async function mysqlSettings({ open, outbox }) {
 
 async function mysqlWithoutStatus({ open, outbox }) {
   const db = await open();
-  const older = { execute: (options) => db.handle.execute(options), query: (sql) => db.handle.query(sql) };
+  const older = { execute: (...words) => db.handle.execute(...words), query: (sql) => db.handle.query(sql) };
   await assert.rejects(outbox.append(older, paid()), { code: "no_transaction" });
   await db.begin();
   assert.equal((await outbox.append(older, paid())).status, "inserted");

@@ -9,7 +9,7 @@ export default [
   js.configs.recommended,
   ...typescript.configs.recommended,
   ...typescript.configs.recommendedTypeChecked.map((config) => ({ ...config, files: ["**/*.{ts,mts}"] })),
-  { files: ["**/*.{ts,mts}"], languageOptions: { parserOptions: { project: "lint/tsconfig.json" } } },
+  { files: ["**/*.{ts,mts}"], languageOptions: { parserOptions: { project: "tsconfig.json" } } },
   { files: ["**/*.mjs"], languageOptions: { globals: readonly("process", "console", "performance", "URL") } },
   { rules: { "max-len": ["error", 120], "max-lines": ["error", 500], "max-lines-per-function": ["error", 60] } },
 ];

@@ -2,6 +2,8 @@
 import { explained, WaybillError } from "./errors";
 import { IN_TRANSACTION, type Statement, type Steps } from "./steps";
 
+type Values = (string | null)[];
+
 interface SqliteStatement {
   run(...values: unknown[]): { changes: number };
   all(...values: unknown[]): unknown[];
@@ -16,14 +18,15 @@ export interface SqliteDatabase {
 
 /** A connection of `mysql2/promise`. A pool is refused, because it is no transaction. */
 export interface MysqlConnection {
-  execute(options: { sql: string; values: unknown; rowsAsArray: boolean; nestTables: boolean }): Promise<unknown[]>;
+  execute(sql: string, values: Values): Promise<unknown[]>;
+  execute(options: { sql: string; values: Values; rowsAsArray: boolean; nestTables: boolean }): Promise<unknown[]>;
   query(sql: string): Promise<unknown[]>;
   getConnection?: never;
 }
 
 /** A client of `pg`. A pool is refused, because it is no transaction. */
 export interface PostgresClient {
-  query(config: { text: string; values: (string | null)[]; name?: string }): Promise<unknown>;
+  query(config: { text: string; values: Values; name?: string }): Promise<unknown>;
   getTransactionStatus?(): string | null;
   idleCount?: never;
 }
@@ -33,7 +36,7 @@ export interface PostgresClient {
  * order. It returns the result of the driver, Knex or Kysely as it is. Otherwise it returns the rows of a SELECT as an
  * array of objects, and the number of rows that an INSERT changed.
  */
-export type Query = (sql: string, values: (string | null)[]) => unknown;
+export type Query = (sql: string, values: Values) => unknown;
 
 /** What one call of the package needs of an asynchronous driver. */
 export interface Session {
@@ -126,10 +129,13 @@ export function mysqlSession(connection: MysqlConnection): Session {
     throw wrongConnection("a connection of mysql2/promise");
   }
   type Status = { serverStatus?: number } | undefined;
+  const { config } = connection as { config?: { rowsAsArray?: unknown; nestTables?: unknown } };
   let hasRun = false;
   return {
     run({ sql, values }) {
       hasRun = true;
+      // The form with options is slower, so it serves only connections that would shape the rows differently.
+      if (!config?.rowsAsArray && !config?.nestTables) return connection.execute(sql, values);
       return connection.execute({ sql, values, rowsAsArray: false, nestTables: false });
     },
     async inTransaction() {
