@@ -90,7 +90,7 @@ function refusedJson(error: unknown, row: Row): InvalidEventError | undefined {
     field = headersAreDeeper ? "event_headers" : "event_payload";
   }
   if (!field) return undefined;
-  const why = "it may be too deep (MariaDB takes 32 levels), or hold half a surrogate pair or a huge number";
+  const why = "it may be too deep (MariaDB takes 31 levels), or hold half a surrogate pair or a huge number";
   const what = `${field} is not valid JSON for this server: ${why}`;
   return new InvalidEventError(field, aboutEvent(row.event_no) + what, { cause: error });
 }

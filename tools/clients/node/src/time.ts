@@ -7,6 +7,8 @@ export interface Clock {
 }
 
 const FIRST = Date.UTC(1000, 0);
+/** A time in the year 9999 stands for "never", and is the same in every zone. */
+const NEVER = Date.UTC(9999, 0);
 const END = Date.UTC(10000, 0);
 
 export function checkTime(milliseconds: number): void {
@@ -31,7 +33,7 @@ const formats = new Map<string, Intl.DateTimeFormat>();
 
 /** Returns by how many milliseconds a zone (`UTC`, `+08:00` or a name) is ahead of UTC at an instant. */
 function offsetAt(instant: number, zone: string | null): number {
-  if (!zone || zone === "UTC") return 0;
+  if (!zone || zone === "UTC" || instant >= NEVER) return 0;
   let offset = zone;
   if (!/^[+-]/.test(zone)) {
     const format = formats.get(zone) ?? new Intl.DateTimeFormat("en", { timeZone: zone, timeZoneName: "longOffset" });
