@@ -29,7 +29,10 @@ if(WAYBILL_WITH_SERVE AND WAYBILL_WITH_BENCH)
   add_subdirectory(serve)
   if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_SQLITE)
     add_subdirectory(brokers)
-    if(NOT WAYBILL_SANITIZE)  # they are about the browser and the manual, and slow
+    if(NOT WAYBILL_SANITIZE)  # they are about other languages, the browser and the manual, and slow
+      set(client_languages java python node go)
+      set(client_work "${PROJECT_SOURCE_DIR}/build/clients")  # All presets and tools/lint share it.
+      add_subdirectory(clients)
       add_subdirectory(dashboard)
       add_subdirectory(readme)
     endif()

@@ -14,6 +14,8 @@ from pathlib import Path
 RELEASED = "45c62c0"
 WORK = Path("build/lint")
 DASHBOARD = "tools/waybill/dashboard/"
+# These check their own files, with their frameworks' types at hand. Only ruff and shellcheck need none.
+CLIENTS = tuple(f"{top}/clients/{name}/" for top in ("tools", "tests") for name in ("java", "python", "node", "go"))
 
 
 def git(*words: str) -> list[str]:
@@ -75,13 +77,16 @@ def tsc(files: list[str]) -> list[str]:
 
 def commands(files: list[str]) -> Iterator[list[str]]:
     yield from clang_tidy([name for name in files if language(name) == ".cpp"])
-    sources = [name for name in files if not name.startswith(("tests/", "fuzz/")) or name == "tests/lint/lint.py"]
+    for script in sorted(Path("tests/clients").glob("*/run")):
+        yield [str(script), "lint", os.path.abspath(f"build/clients/{script.parent.name}")]
+    others = [name for name in files if not name.startswith(CLIENTS)]
+    sources = [name for name in others if not name.startswith(("tests/", "fuzz/")) or name == "tests/lint/lint.py"]
     yield tsc([name for name in sources if language(name) == ".js"])
     for suffix, among, command in [
         (".sh", files, "shellcheck"),
         (".py", files, "ruff check --no-cache --line-length 120 --target-version py311 --select E,F,B,PLE"),
         (".py", sources, f"mypy --strict --scripts-are-modules --follow-imports silent --cache-dir {WORK}/mypy"),
-        (".js", files, f"eslint --config {WORK}/eslint.config.mjs"),
+        (".js", others, f"eslint --config {WORK}/eslint.config.mjs"),
     ]:
         if chosen := [name for name in among if language(name) == suffix]:
             yield command.split() + chosen

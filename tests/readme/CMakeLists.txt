@@ -10,9 +10,14 @@ function(readme_program name)
 endfunction()
 
 function(readme_page name page)
-  add_test(NAME readme.${name}
-    COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run_blocks.py ${page} $<TARGET_FILE_DIR:waybill_command>)
-  set_tests_properties(readme.${name} PROPERTIES ENVIRONMENT "npm_config_offline=true;npm_config_cache=${npm_cache}")
+  set(run python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/run_blocks.py ${page} $<TARGET_FILE_DIR:waybill_command>)
+  if(NOT name IN_LIST client_languages)
+    add_test(NAME readme.${name} COMMAND ${run})
+    set_tests_properties(readme.${name} PROPERTIES ENVIRONMENT "npm_config_offline=true;npm_config_cache=${npm_cache}")
+  elseif(TARGET ${name}_client_packages)
+    add_test(NAME readme.${name} COMMAND ${PROJECT_SOURCE_DIR}/tests/clients/${name}/run offline ${client_work}/${name} ${run})
+    set_tests_properties(readme.${name} PROPERTIES COST 50)
+  endif()
 endfunction()
 
 file(GLOB pages CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/README.md" "${PROJECT_SOURCE_DIR}/docs/*.md")

@@ -110,6 +110,10 @@ class Producer:
         delays = [self.chance.choice([0, self.chance.uniform(0.2, 1.5)]) for _ in range(2)]
         self.commit([self.new_event(delay=delay if self.trial.may_delay else 0) for delay in delays])
 
+    def write_by_package(self):
+        """Store.insert() calls the Python package in these cases."""
+        self.chance.choice([self.write_delayed, self.write_rolled_back])()
+
     def victim(self):
         """Writes events. Half the time it returns one to be deleted, at any stage of its delivery."""
         event = self.commit(self.new_events())[0]
@@ -190,7 +194,7 @@ class Producer:
 # These are the values of the factor "writes".
 STYLES = {"plain": Producer.write_plain, "long": Producer.write_long, "rolled-back": Producer.write_rolled_back,
           "delayed": Producer.write_delayed, "put-back": Producer.write_put_back,
-          "key-reused": Producer.write_key_reused, "put": Producer.write_put}
+          "key-reused": Producer.write_key_reused, "put": Producer.write_put, "package": Producer.write_by_package}
 
 
 def mark(events, **fields):

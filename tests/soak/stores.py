@@ -3,16 +3,21 @@
 import json
 import os
 import sqlite3
+import sys
 import time
 import uuid
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime, timedelta, timezone
+from pathlib import Path
 from urllib.parse import unquote, urlsplit
 from zoneinfo import ZoneInfo
 
 import psycopg2
 import pymysql
 from tables import ATTEMPTS, EXISTING
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/clients/python/src"))
+import waybill  # noqa: E402
 
 # InternalError is what a session that is killed during its handshake raises.
 ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError,
@@ -191,7 +196,16 @@ class Store:
         return row | {"aggregate_type": "ORDER", "aggregate_id": event.aggregate, "publish_channel": "MQ",
                       "topic": "orders"}
 
+    def append_by_package(self, connection, event):
+        due = self.now(event.due - time.monotonic()) if event.due else None
+        result = waybill.Outbox(source="shop").append(connection, waybill.Event(
+            event.number, ("ORDER", event.aggregate), event.type, event.payload(), topic="orders", not_before=due,
+            max_attempts=ATTEMPTS))
+        assert result.status == "inserted", result
+
     def insert(self, cursor, event):
+        if "package" in self.case:
+            return self.append_by_package(cursor.connection, event)
         row = self.row_of(event)
         if event.id is not None:
             row["id"] = event.id

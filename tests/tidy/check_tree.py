@@ -9,7 +9,8 @@ from pathlib import Path
 import rules
 
 # The whole tree but what is built, downloaded or hidden.
-SKIPPED = ("build", "__pycache__")
+SKIPPED = ("build", "__pycache__", "node_modules", "dist", "target")
+GENERATED = "tools/clients/go/sql"
 
 
 def read_tree(root):
@@ -17,7 +18,8 @@ def read_tree(root):
     for folder in sorted(path for path in root.iterdir() if path.is_dir() and path.name in rules.FOLDERS):
         for path in sorted(folder.rglob("*")):
             relative = path.relative_to(root)
-            if path.is_file() and path.suffix in rules.CODE and not set(relative.parts) & set(SKIPPED):
+            is_made = set(relative.parts) & set(SKIPPED) or relative.is_relative_to(GENERATED)
+            if path.is_file() and path.suffix in rules.CODE and not is_made:
                 sources.append(rules.Source(relative.as_posix(), path.read_text(encoding="utf-8")))
     return sources
 

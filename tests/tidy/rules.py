@@ -8,7 +8,7 @@ MODULES = ("core", "backends", "transports")
 FOLDERS = MODULES + ("sql", "tests", "fuzz", "tools")
 CPP = (".hpp", ".cpp")
 SCRIPTS = (".js", ".mjs")
-CODE = CPP + SCRIPTS + (".py", ".cmake", ".sh", ".sql", ".css", ".html")
+CODE = CPP + SCRIPTS + (".py", ".cmake", ".sh", ".sql", ".css", ".html", ".java", ".go", ".ts")
 
 MAX_FILE = 500
 MAX_PUBLIC_HEADER = 250

@@ -85,7 +85,7 @@ constexpr Row kRows[] = {
     {3140, ErrorCode::invalid, "the server does not take it for JSON"},
     {3157, ErrorCode::invalid, "the JSON nests too deep for the server"},
     {4025, ErrorCode::invalid,
-     "a CHECK of the table is broken; MariaDB takes JSON of at most 32 levels, and no half of a surrogate pair"},
+     "a CHECK of the table is broken; MariaDB takes JSON of at most 31 levels, and no half of a surrogate pair"},
     {3819, ErrorCode::invalid, "a CHECK of the table is broken"},
     {1264, ErrorCode::invalid, "out of the column's range"},
 };

@@ -121,7 +121,7 @@ class Tracing(InMemory):
         with self.span("1" * 32):
             by_header, by_id = self.stored(event(headers={"traceparent": PARENT})), self.stored(event(trace_id=TRACE))
         self.assertEqual((by_header.headers, by_header.trace_id), ({"traceparent": PARENT}, None))
-        self.assertEqual((by_id.headers, by_id.trace_id), ({}, TRACE))
+        self.assertEqual((by_id.headers["traceparent"][3:35], by_id.trace_id), ("1" * 32, TRACE))
 
     def test_a_repetition_under_another_trace_is_a_duplicate(self):
         new = event()

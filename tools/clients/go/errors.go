@@ -116,7 +116,7 @@ func explainInsert(err error, r *row) error {
 		inPayload = depthOf(r[colPayload]) >= depthOf(r[colHeaders])
 		inHeaders = !inPayload
 	case mariaCheckFailed:
-		server = "MariaDB, which limits the depth to 32 levels"
+		server = "MariaDB, which limits the depth to 31 levels"
 		fallthrough
 	case mysqlInvalidJSON:
 		inPayload = strings.Contains(err.Error(), "event_payload")

@@ -128,8 +128,9 @@ def to_row(event: Event, source: str, channel: str, max_payload: int) -> Row:
     except InvalidEventError as error:
         raise of_event(event.no, error) from None
     # No span can be current unless the application has imported OpenTelemetry.
-    if event.trace_id is None and "opentelemetry.trace" in sys.modules:
-        row[HEADERS], row[TRACE_ID] = _with_current_trace(row[HEADERS])
+    if "opentelemetry.trace" in sys.modules:
+        row[HEADERS], trace_id = _with_current_trace(row[HEADERS])
+        row[TRACE_ID] = trace_id if event.trace_id is None else row[TRACE_ID]
     return row
 
 

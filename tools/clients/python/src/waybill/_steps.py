@@ -43,7 +43,7 @@ def raise_if_no_tables(error: Exception) -> None:
 
 
 def _raise_if_json_refused(error: Exception, row: Row) -> None:
-    """MySQL and MariaDB refuse some valid JSON, such as more than 32 levels on MariaDB."""
+    """MySQL and MariaDB refuse some valid JSON, such as more than 31 levels on MariaDB."""
     code, message = _native(error)
     named = re.search("event_payload|event_headers", message)
     if code in (_INVALID_JSON, _CHECK_FAILED) and named:
@@ -53,7 +53,7 @@ def _raise_if_json_refused(error: Exception, row: Row) -> None:
     else:
         return
     kind = "valid JSON" if column == "event_payload" else "a valid JSON object"
-    fault = f"is not {kind} for this server (error {code}); MariaDB takes 32 levels, and MySQL 100"
+    fault = f"is not {kind} for this server (error {code}); MariaDB takes 31 levels, and MySQL 100"
     raise of_event(row[0], refusal(column, fault)) from error
 
 

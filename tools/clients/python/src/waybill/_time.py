@@ -11,8 +11,9 @@ _MICROSECOND = timedelta(microseconds=1)
 _OUTSIDE = "is outside the years 1000 to 9999"
 
 
-def _zone(name: str | None) -> tzinfo:
-    if not name or name == "UTC":
+def _zone(name: str | None, time: datetime) -> tzinfo:
+    # The last year stands for "never" in every zone, and an offset could push it out of range.
+    if not name or name == "UTC" or time.year == 9999:
         return UTC
     if offset := re.fullmatch(r"([+-])(\d\d):(\d\d)", name):
         return timezone(timedelta(hours=int(offset[1] + offset[2]), minutes=int(offset[1] + offset[3])))
@@ -36,7 +37,7 @@ def to_store(due: timedelta | datetime, now: str, zone: str | None) -> str:
     """Returns the value of next_retry_time, given the answer of the statement `clock`."""
     try:
         instant = (_EPOCH + int(now) * _MICROSECOND + due if isinstance(due, timedelta) else due).astimezone(UTC)
-        local = instant.astimezone(_zone(zone)).replace(tzinfo=UTC)
+        local = instant.astimezone(_zone(zone, instant)).replace(tzinfo=UTC)
     except OverflowError:
         raise refusal("next_retry_time", _OUTSIDE) from None
     if min(instant, local).year < 1000:
@@ -47,4 +48,5 @@ def to_store(due: timedelta | datetime, now: str, zone: str | None) -> str:
 def from_store(due: str | None, zone: str | None) -> datetime | None:
     if due is None:
         return None
-    return (_EPOCH + int(due) * _MICROSECOND).replace(tzinfo=_zone(zone)).astimezone(UTC)
+    local = _EPOCH + int(due) * _MICROSECOND
+    return local.replace(tzinfo=_zone(zone, local)).astimezone(UTC)

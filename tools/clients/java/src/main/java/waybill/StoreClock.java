@@ -9,6 +9,9 @@ import java.time.temporal.ChronoUnit;
 
 /** The database's time, and the zone of Waybill's tables. Times travel as numbers, which no driver shifts. */
 record StoreClock(Instant now, ZoneId zone) {
+    /** The last year stands for "never" in every zone, and an offset could push it out of range. */
+    private static final Instant NEVER = Instant.parse("9999-01-01T00:00:00Z");
+
     static StoreClock read(Session session) throws SQLException {
         String[] row = session.query("clock").get(0);
         return new StoreClock(instantOf(row[0]), row[1] == null ? ZoneOffset.UTC : ZoneId.of(row[1]));
@@ -16,12 +19,17 @@ record StoreClock(Instant now, ZoneId zone) {
 
     /** Returns the microseconds since 1970 that a clock in the tables' zone shows at that instant. */
     String toStored(Instant time) {
-        long seconds = time.getEpochSecond() + zone.getRules().getOffset(time).getTotalSeconds();
+        long seconds = time.getEpochSecond() + zoneAt(time).getRules().getOffset(time).getTotalSeconds();
         return Long.toString(seconds * 1_000_000 + time.getNano() / 1000);
     }
 
     Instant fromStored(String micros) {
-        return LocalDateTime.ofInstant(instantOf(micros), ZoneOffset.UTC).atZone(zone).toInstant();
+        Instant local = instantOf(micros);
+        return LocalDateTime.ofInstant(local, ZoneOffset.UTC).atZone(zoneAt(local)).toInstant();
+    }
+
+    private ZoneId zoneAt(Instant time) {
+        return time.isBefore(NEVER) ? zone : ZoneOffset.UTC;
     }
 
     private static Instant instantOf(String micros) {

@@ -1,0 +1,30 @@
+# The client packages, and the C++ outboxes with the same vectors.
+if(NOT (TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES))
+  return()
+endif()
+
+function(client_test name)
+  add_test(NAME clients.${name} COMMAND ${ARGN})
+  set_tests_properties(clients.${name} PROPERTIES
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900 COST 50)
+endfunction()
+set(vectors Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/vectors_test.py)
+
+find_package(SQLiteCpp REQUIRED)
+add_executable(waybill_client_agent agent.cpp ../support/plain_client.cpp ../support/postgres_server.cpp)
+waybill_target(waybill_client_agent)
+waybill_quick_to_build(waybill_client_agent)
+target_include_directories(waybill_client_agent PRIVATE ..)
+target_link_libraries(waybill_client_agent PRIVATE waybill::backends SQLiteCpp nlohmann_json::nlohmann_json)
+client_test(cpp.vectors ${vectors} cpp $<TARGET_FILE:waybill_client_agent>)
+client_test(sql Python3::Interpreter -B ${PROJECT_SOURCE_DIR}/tools/clients/generate $<TARGET_FILE:waybill_command> --check)
+
+foreach(language IN LISTS client_languages)
+  set(run ${CMAKE_CURRENT_SOURCE_DIR}/${language}/run)
+  add_custom_target(${language}_client_packages COMMAND ${run} fetch ${client_work}/${language})
+  add_dependencies(test_packages ${language}_client_packages)
+  client_test(${language} ${run} test ${client_work}/${language})
+  client_test(${language}.vectors ${vectors} ${language} ${client_work}/${language})
+endforeach()
+client_test(between_languages
+  Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/between_languages_test.py $<TARGET_FILE:waybill_client_agent> ${client_work})
