@@ -1,4 +1,4 @@
-"""Measures a package's `append` beside a bare INSERT in the same driver. Give it an idle machine and durable servers."""
+"""Measures a package's `append` beside a bare INSERT in the same driver. It needs an idle machine."""
 
 import argparse
 import re
