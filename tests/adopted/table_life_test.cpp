@@ -101,6 +101,26 @@ TEST_CASE_METHOD(Parcels, "a row that a trigger lets nobody change is dead, and 
   CHECK(deliver_all(*store).empty());
 }
 
+TEST_CASE_METHOD(Parcels, "a row that is put back just after its success was written is not taken for refused") {
+  if (!shop->is_sqlite() && !shop->is_postgres()) return;  // On MySQL a trigger can't write to its own table.
+  adopt();
+  write("1", "Ada");
+  write("2", "Bo");
+  std::vector<Settlement> successes;
+  for (const Event& event : claim_soon(*store)) successes.push_back(settlement_of(event, Command::succeed));
+  shop->run("CREATE TABLE aside AS SELECT * FROM parcel WHERE id = 2");
+  shop->run("DELETE FROM parcel WHERE id = 2");
+  // The trigger stands for a writer who commits between two statements of the settlement.
+  const std::string trigger = "CREATE TRIGGER put_back AFTER UPDATE ON parcel FOR EACH ROW WHEN (NEW.id = 1) ";
+  const std::string insert = "BEGIN INSERT INTO parcel SELECT * FROM aside; ";
+  shop->run(shop->is_sqlite() ? trigger + insert + "END"
+                              : "CREATE FUNCTION put_back() RETURNS trigger LANGUAGE plpgsql AS $$ " + insert +
+                                    "RETURN NULL; END $$; " + trigger + "EXECUTE FUNCTION put_back()");
+  CHECK(store->settle(successes) == std::vector(2, SettleStatus::applied));
+  CHECK(states() == Rows{"SENT", "SENT"});
+  CHECK(store->stats({}).dead == 0);
+}
+
 TEST_CASE_METHOD(Parcels, "a store goes on when the index that it used is replaced") {
   adopt();
   write("1", "Ada");

@@ -45,9 +45,16 @@ std::vector<std::int64_t> AdoptedStore::show_or_give_up(std::span<const std::int
   std::erase_if(refusals_, [&](const auto& one) { return std::count(ids.begin(), ids.end(), one.first.first) != 0; });
   if (!are_settled) return refused;
   // A conflict clause or a trigger may silently ignore the change. Such a row would be delivered again and again.
+  const auto unshown = [&](std::span<const std::int64_t> part) {
+    return integers(rows_.get_list(text("adopted_unshown"), part.size()).add_list(part));
+  };
   in_parts(ids, [&](auto part) {
-    for (const std::int64_t id : integers(rows_.get_list(text("adopted_unshown"), part.size()).add_list(part)))
-      give_up_refused(id, "the UPDATE had no effect; see the table's triggers and conflict clauses");
+    for (const std::int64_t id : unshown(part)) {
+      // The row may have been deleted before the UPDATE and inserted again since, so it gets a second one.
+      const std::optional<std::string> why = refusal_of(id);
+      if (why || !unshown({&id, 1}).empty())
+        give_up_refused(id, why.value_or("the UPDATE had no effect; see the table's triggers and conflict clauses"));
+    }
   });
   may_have_missed_ = true;  // A row that took no change may have been replaced while its event was under way.
   return refused;
