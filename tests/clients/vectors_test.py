@@ -128,11 +128,12 @@ class Round:
         for index, case in enumerate(VECTORS["cases"]):
             if self.kind in case.get("on", [self.kind]) and (not only_times or is_about_times(case)):
                 self.play(case, f"{self.prefix}-{index}")
-        self.check_stored()
-        delivered = self.check_delivered()
-        if not only_times:
-            self.check_archived(delivered)
-            self.check_outside_a_transaction()
+        if not self.faults:  # Otherwise these checks would only stumble over the events that are missing.
+            self.check_stored()
+            delivered = self.check_delivered()
+            if not only_times:
+                self.check_archived(delivered)
+                self.check_outside_a_transaction()
         run_sql(self.url, "DELETE FROM biz_outbox_event")
         return self.faults
 

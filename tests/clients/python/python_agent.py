@@ -38,11 +38,9 @@ def event_of(members):
 
 
 def instant(milliseconds):
-    try:
-        return (EPOCH + milliseconds * MILLISECOND).astimezone()
-    except (OverflowError, ValueError):
-        # A datetime ends with the year 9999, so a later instant can be written only in a zone west of UTC.
-        return datetime.fromisoformat("9999-12-31T23:59:59-23:00")
+    """Returns it in the local zone, as an application would have it, unless that would end the calendar."""
+    moment = EPOCH + milliseconds * MILLISECOND
+    return moment if moment.year == 9999 else moment.astimezone()
 
 
 async def measure(client, what, prefix, count, per_transaction):
