@@ -170,7 +170,8 @@ TEST_CASE_METHOD(Running, "a destination that hangs does not hold back the other
   std::thread running([&] { (void)runner.run(); });
   REQUIRE(eventually([&] { return sink.somebody_waits(); }));
   for (Sink& other : others) REQUIRE(eventually([&] { return other.size() == 100; }));
-  REQUIRE(stats().of(Status::in_progress) <= 20);  // the hung one's first batch, and what is not settled yet
+  // The others settle their last batches in their own time. What stays is the hung one's first batch.
+  CHECK(eventually([&] { return stats().of(Status::in_progress) == 10; }));
   sink.open();
   REQUIRE(eventually([&] { return sink.size() == 100; }));
   runner.stop();
