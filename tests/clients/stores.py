@@ -37,7 +37,8 @@ def run_sql(url, sql):
         command = ["mariadb", "--no-defaults", f"--host={parts.hostname}", f"--port={parts.port or 3306}",
                    f"--user={parts.username}", f"--password={parts.password}", "--default-character-set=utf8mb4",
                    "--batch", "--skip-column-names", f"--execute={sql}", parts.path[1:]]
-    return subprocess.check_output(command, text=True, timeout=120).strip()
+    # A list of sessions shows other tests' statements, which may be cut within a character.
+    return subprocess.check_output(command, encoding="utf-8", errors="replace", timeout=120).strip()
 
 
 def servers():

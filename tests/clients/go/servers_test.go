@@ -70,17 +70,34 @@ func race(t *testing.T, s *store.Store, level sql.IsolationLevel, wanted waybill
 
 // awaitInsert polls until another connection is within an INSERT. On MySQL, it has then found the number free.
 func awaitInsert(t *testing.T, s *store.Store) {
-	query := "SELECT count(*) FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT%'"
-	if s.Dialect == waybill.Postgres {
-		query = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
-	}
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		var waiting int
-		if check(t, s.DB.QueryRow(query).Scan(&waiting)); waiting > 0 {
+		if isInserting(t, s) {
 			return
 		}
 	}
 	t.Error("the second transaction does not wait for the first")
+}
+
+func isInserting(t *testing.T, s *store.Store) (found bool) {
+	if s.Dialect == waybill.Postgres {
+		check(t, s.DB.QueryRow("SELECT count(*) > 0 FROM pg_stat_activity "+
+			"WHERE datname = current_database() AND wait_event_type = 'Lock'").Scan(&found))
+		return found
+	}
+	// MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
+	rows := must(s.DB.Query("SHOW PROCESSLIST"))
+	defer rows.Close()
+	var database, info sql.NullString
+	columns := make([]any, len(must(rows.Columns())))
+	for i := range columns {
+		columns[i] = new(any)
+	}
+	columns[3], columns[7] = &database, &info
+	for !found && rows.Next() {
+		check(t, rows.Scan(columns...))
+		found = strings.HasSuffix(s.URL, "/"+database.String) && strings.HasPrefix(info.String, "INSERT")
+	}
+	return found
 }
 
 func characterSet(t *testing.T, s *store.Store) {

@@ -25,11 +25,18 @@ async function queryBuilder(driver, { open, outbox }) {
   assert.deepEqual((await listed()).map(({ data }) => data), [event.data]);
 }
 
+async function isInserting(observer, dialect) {
+  if (dialect === "postgres") {
+    const sql = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+    return (await observer.run(sql)).length > 0;
+  }
+  // MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
+  const [{ name }] = await observer.run("SELECT DATABASE() AS name");
+  return (await observer.run("SHOW PROCESSLIST")).some(({ db, Info }) => db === name && Info?.startsWith("INSERT"));
+}
+
 async function untilInserting(observer, dialect) {
-  const sql = dialect === "postgres"
-    ? "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
-    : "SELECT 1 FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT%'";
-  for (const deadline = Date.now() + 60_000; (await observer.run(sql)).length === 0; await setTimeout(5)) {
+  for (const deadline = Date.now() + 60_000; !(await isInserting(observer, dialect)); await setTimeout(5)) {
     assert.ok(Date.now() < deadline, "the second writer does not wait for the first");
   }
 }

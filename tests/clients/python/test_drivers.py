@@ -3,6 +3,7 @@
 import asyncio
 import dataclasses
 import json
+import re
 import sqlite3
 import time
 import unittest
@@ -116,14 +117,16 @@ class Settings(unittest.TestCase):
 
 
 class Races(unittest.TestCase):
-    def wait_until_blocked(self, url, connection, pending):
+    def is_blocked(self, url, connection):
         if url.startswith("postgres"):
-            sql = f"SELECT count(*) FROM pg_locks WHERE NOT granted AND pid = {connection.info.backend_pid}"
-        else:
-            sql = (f"SELECT count(*) FROM information_schema.processlist WHERE id = {connection.thread_id()} "
-                   "AND info LIKE 'INSERT%'")
+            pid = connection.info.backend_pid
+            return stores.run_sql(url, f"SELECT 1 FROM pg_locks WHERE NOT granted AND pid = {pid}")
+        # MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
+        return re.search(rf"^{connection.thread_id()}\t.*\tINSERT", stores.run_sql(url, "SHOW PROCESSLIST"), re.M)
+
+    def wait_until_blocked(self, url, connection, pending):
         deadline = time.monotonic() + 120
-        while not pending.done() and stores.run_sql(url, sql) == "0":
+        while not pending.done() and not self.is_blocked(url, connection):
             self.assertLess(time.monotonic(), deadline)
 
     def race(self, kind, isolation, end, **change):

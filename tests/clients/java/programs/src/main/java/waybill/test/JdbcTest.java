@@ -10,6 +10,7 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -71,19 +72,32 @@ class JdbcTest {
         assertEquals("4", database.sql("SELECT count(*) FROM biz_outbox_event"));
     }
 
+    private static boolean isInserting(Database database, Connection watcher) throws SQLException {
+        if (database.isPostgres()) {
+            return Database.sql(watcher, "SELECT 1 FROM pg_stat_activity WHERE datname = current_database()"
+                    + " AND wait_event_type = 'Lock'") != null;
+        }
+        // MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
+        String name = watcher.getCatalog();
+        try (Statement show = watcher.createStatement(); ResultSet sessions = show.executeQuery("SHOW PROCESSLIST")) {
+            while (sessions.next()) {
+                String statement = String.valueOf(sessions.getString("Info"));
+                if (name.equals(sessions.getString("db")) && statement.startsWith("INSERT")) return true;
+            }
+        }
+        return false;
+    }
+
     /** Ends the first transaction when the second is inside its INSERT, and returns the second's result. */
     private AppendResult race(Database database, Event one, Event other, int isolation, boolean commits)
             throws Exception {
-        String waiting = database.isPostgres()
-                ? "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
-                : "SELECT 1 FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT%'";
         try (Connection second = database.begin(); Connection first = database.begin();
                 Connection watcher = database.connect()) {
             second.setTransactionIsolation(isolation);
             outbox.append(first, one);
             FutureTask<AppendResult> loser = new FutureTask<>(() -> outbox.append(second, other));
             new Thread(loser).start();
-            while (!loser.isDone() && Database.sql(watcher, waiting) == null) Thread.sleep(5);
+            while (!loser.isDone() && !isInserting(database, watcher)) Thread.sleep(5);
             if (commits) {
                 first.commit();
             } else {
