@@ -64,6 +64,13 @@ TEST_CASE_METHOD(Consumer, "inbox: without a transaction the work would be apart
   CHECK(remembered() == 0);
 }
 
+TEST_CASE_METHOD(Consumer, "inbox: an event number need not be UTF-8") {
+  database->exec("BEGIN IMMEDIATE");
+  CHECK(inbox->consume_once("stock", "caf\xE9"));
+  CHECK_FALSE(inbox->consume_once("stock", "caf\xE9"));
+  database->exec("COMMIT");
+}
+
 TEST_CASE_METHOD(Consumer, "inbox: names that are empty or too long are refused") {
   database->exec("BEGIN IMMEDIATE");
   CHECK(code_of([&] { (void)inbox->consume_once("", "E1"); }) == ErrorCode::invalid);

@@ -88,8 +88,13 @@ SqliteInbox::~SqliteInbox() = default;
 
 bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event_no) {
   require_transaction(impl_->connection, "consume_once");
-  backends::require_inbox_key(consumer, event_no);
-  return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, event_no, impl_->clock->now()).run() == 1;
+  try {
+    return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, event_no, impl_->clock->now()).run() == 1;
+  } catch (const StorageError& error) {
+    // The table decides, because it also takes keys that are not UTF-8. This only names the field that it refused.
+    if (error.code() == ErrorCode::invalid) backends::require_inbox_key(consumer, event_no);
+    throw;
+  }
 }
 
 std::size_t SqliteInbox::forget(Timestamp before, std::size_t limit) {
