@@ -13,7 +13,7 @@ add_subdirectory(cluster)
 add_subdirectory(postgres_operation)
 add_subdirectory(sql)
 add_subdirectory(transports)
-if(NOT WAYBILL_SANITIZE MATCHES "^address")  # Its processes are killed, and what they add is their threads.
+if(NOT WAYBILL_SANITIZE MATCHES "^address")  # The thread sanitizer finds more in these long tests.
   add_subdirectory(crash)
 endif()
 if(NOT WAYBILL_SANITIZE)  # They are about SQL and states, and the contract suite reaches the same code.

@@ -14,7 +14,7 @@ from pathlib import Path
 RELEASED = "45c62c0"
 WORK = Path("build/lint")
 DASHBOARD = "tools/waybill/dashboard/"
-# These check their own files, with their frameworks' types at hand. Only ruff and shellcheck need none.
+# A package's `run lint` checks its files, since it has the frameworks' types. Ruff and shellcheck still run here.
 CLIENTS = tuple(f"{top}/clients/{name}/" for top in ("tools", "tests") for name in ("java", "python", "node", "go"))
 
 
