@@ -80,7 +80,7 @@ TEST_CASE_METHOD(Awake, "workers that rest find a row with a smaller key, though
   for (int count = 1; count <= 4; ++count) {
     insert(table, 100 - count);
     // Much longer, and the relay's own notes would wake it.
-    REQUIRE(eventually([&] { return has_printed(count); }, 10s));
+    REQUIRE(eventually([&] { return has_printed(count); }, scaled(10s)));
   }
 }
 

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "adopted/tables.hpp"
+#include "support/patience.hpp"
 #include "support/process.hpp"
 
 namespace waybill::test {
@@ -179,12 +180,15 @@ TEST_CASE_METHOD(OnAllServers, "adopted: a claim does not wait for the user's op
   slow->run("BEGIN");
   slow->run("INSERT INTO outbox (business_id, message_type, payload) VALUES ('A', 'CREATED', '{}')");
   slow->run("INSERT INTO domain_event_outbox VALUES ('open', 'Order', 'A', 'Created', '{}', 0)");
-  (void)place_order(*shop, "B");
-  record_event(*shop, "E1");
-  const auto begun = std::chrono::steady_clock::now();
-  CHECK(deliver_all(*orders) == Numbers{"outbox:2"});
-  CHECK(deliver_all(*store) == Numbers{"E1"});
-  CHECK(std::chrono::steady_clock::now() - begun < 10s);  // a lock would be waited for 50 s
+  int id = 1;
+  const auto passes_by = [&] {
+    const std::string number = std::to_string(++id);
+    (void)place_order(*shop, "B" + number);
+    record_event(*shop, "E" + number);
+    CHECK(deliver_all(*orders) == Numbers{"outbox:" + number});
+    CHECK(deliver_all(*store) == Numbers{"E" + number});
+  };
+  CHECK(can_end_within(5s, passes_by));  // A store waits so long for a lock.
   slow->run("COMMIT");
   CHECK(deliver_all(*orders) == Numbers{"outbox:1"});
   CHECK(deliver_all(*store) == Numbers{"open"});

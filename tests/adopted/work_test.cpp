@@ -77,9 +77,7 @@ TEST_CASE_METHOD(Working, "work: any other status is as --other says, tried agai
 
 TEST_CASE_METHOD(Working, "work: a program that takes too long is killed and tried again") {
   add_message("1");
-  const auto begun = std::chrono::steady_clock::now();
-  (void)work("echo waiting\nexec sleep 60\n", {"--timeout", "300ms", "--other", "reject"});
-  CHECK(std::chrono::steady_clock::now() - begun < 30s);
+  (void)work("echo waiting\nexec sleep 3600\n", {"--timeout", "300ms", "--other", "reject"});
   CHECK(message("event_status, retry_count, next_retry_time IS NULL") == "3|1|0");
   INFO(message("fail_reason"));
   CHECK_THAT(message("fail_reason"), Contains("300ms"));

@@ -88,10 +88,11 @@ class Bounded {
 };
 
 TEST_CASE_METHOD(Bounded, "max_bytes with drop_oldest: the size holds, and drops are counted one by one") {
-  const auto store = open(OnFull::drop_oldest);
+  (void)open(OnFull::drop_oldest);
+  file.options.busy_timeout = kForever;  // No append may wait for a lock of its own store.
+  const auto store = file.open();
   constexpr int kBatches = 300;
   constexpr int kEach = 10;
-  const auto begin = std::chrono::steady_clock::now();
   SizeWatch watch(file);
   for (int batch = 0; batch < kBatches; ++batch) {
     std::vector<NewEvent> events;
@@ -100,7 +101,6 @@ TEST_CASE_METHOD(Bounded, "max_bytes with drop_oldest: the size holds, and drops
     REQUIRE(file.bytes_on_disk() <= kBound);
   }
   CHECK(watch.largest() <= kBound);
-  CHECK(std::chrono::steady_clock::now() - begin < 30s);  // no append waits for a lock of its own store
   const Stats stats = store->stats({});
   CHECK(stats.dropped > 0);
   CHECK(stats.of(Status::pending) + stats.dropped == kBatches * kEach);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <iostream>
+#include <limits>
 #include <string>
 #include <thread>
 #include <vector>
@@ -89,7 +90,7 @@ void ask(const Words& words) {
 void insert(const Words& words) {
   sqlite3* db = nullptr;
   sqlite3_open(words.at(0).c_str(), &db);
-  sqlite3_busy_timeout(db, 10'000);
+  sqlite3_busy_timeout(db, std::numeric_limits<int>::max());  // The test that started this process has the deadline.
   for (int i = std::stoi(words.at(1)); i <= std::stoi(words.at(2)); ++i) {
     const std::string sql =
         "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "

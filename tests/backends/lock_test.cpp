@@ -8,7 +8,6 @@ namespace waybill::test {
 namespace {
 
 using Catch::Matchers::Contains;
-using Clock = std::chrono::steady_clock;
 
 /// A store while another program holds the write lock.
 class Locked {
@@ -31,13 +30,13 @@ class Locked {
 TEST_CASE_METHOD(Locked, "a held lock is busy after the timeout, nothing is written, and the call can be repeated") {
   const Duration timeout = GENERATE(0ms, 30ms);
   lock(timeout);
-  const auto begin = Clock::now();
-  const StorageError error = storage_error_of([&] { append(*store, make_event("E2")); });
-  const auto waited = Clock::now() - begin;
-  CHECK(error.code() == ErrorCode::busy);
-  CHECK_THAT(error.what(), Contains("store.db") && Contains("append"));
-  CHECK(waited >= timeout);
-  CHECK(waited < 5s);
+  const auto refused = [&] {
+    const StorageError error = storage_error_of([&] { append(*store, make_event("E2")); });
+    CHECK(error.code() == ErrorCode::busy);
+    CHECK_THAT(error.what(), Contains("store.db") && Contains("append"));
+  };
+  CHECK(time_of(refused) >= timeout);
+  CHECK(can_end_within(SqliteOptions{}.busy_timeout, refused));
   const Token token{1, 0, "relay-a"};
   CHECK(code_of([&] { (void)store->claim(claim_request()); }) == ErrorCode::busy);
   CHECK(code_of([&] { (void)store->claim(ordered_request()); }) == ErrorCode::busy);
@@ -66,7 +65,7 @@ TEST_CASE("the change to WAL mode waits for a writer, up to the timeout") {
   };
   CHECK(code_of([&] { change(20ms); }) == ErrorCode::busy);
 
-  auto changed = std::async(std::launch::async, change, 60s);
+  auto changed = std::async(std::launch::async, change, patience());
   CHECK(changed.wait_for(200ms) == std::future_status::timeout);
   rival.exec("ROLLBACK");
   changed.get();
@@ -177,10 +176,9 @@ TEST_CASE_METHOD(Moved, "a store that came back wakes its waiter as before") {
   CHECK(code_of([&] { (void)store->claim(claim_request()); }) == ErrorCode::unavailable);
   CHECK(store->claim(claim_request()).events.empty());
   come_to_rest();
-  auto waiter = std::async(std::launch::async, [&] { return store->wait_for_work(20s); });
+  auto waiter = std::async(std::launch::async, [&] { return store->wait_for_work(kForever); });
   REQUIRE(waiter.wait_for(30ms) == std::future_status::timeout);
   append(*fresh, make_event("new"));
-  CHECK(waiter.wait_for(10s) == std::future_status::ready);
   CHECK(waiter.get());
 }
 

@@ -10,7 +10,6 @@ namespace waybill::test {
 namespace {
 
 using Catch::Matchers::Contains;
-using Clock = std::chrono::steady_clock;
 
 /// An order service with its own table beside ours.
 class OrderService {
@@ -250,23 +249,22 @@ TEST_CASE_METHOD(OrderService, "configure: a lock is waited for in short naps, u
   rival.exec("BEGIN IMMEDIATE");
   SECTION("as long as it was told") {
     SqliteOutbox::configure(database->getHandle(), 50ms);
-    const auto begin = Clock::now();
-    CHECK(database->tryExec("BEGIN IMMEDIATE") == SQLITE_BUSY);
-    CHECK(Clock::now() - begin >= 50ms);
-    CHECK(Clock::now() - begin < 5s);
+    const auto refused = [&] { CHECK(database->tryExec("BEGIN IMMEDIATE") == SQLITE_BUSY); };
+    CHECK(time_of(refused) >= 50ms);
+    CHECK(can_end_within(SqliteOptions{}.busy_timeout, refused));
   }
   SECTION("not at all") {
     SqliteOutbox::configure(database->getHandle(), 0ms);
     CHECK(database->tryExec("BEGIN IMMEDIATE") == SQLITE_BUSY);
   }
   SECTION("and it gets the lock once that is free") {
-    SqliteOutbox::configure(database->getHandle(), 60s);
+    SqliteOutbox::configure(database->getHandle(), kForever);
     std::thread later([&] { rival.exec("ROLLBACK"); });
     CHECK(database->tryExec("BEGIN IMMEDIATE") == SQLITE_OK);
     later.join();
   }
   SECTION("configured twice, the later one holds") {
-    SqliteOutbox::configure(database->getHandle(), 60s);
+    SqliteOutbox::configure(database->getHandle(), kForever);
     SqliteOutbox::configure(database->getHandle(), 0ms);
     CHECK(database->tryExec("BEGIN IMMEDIATE") == SQLITE_BUSY);
   }

@@ -163,7 +163,8 @@ TEST_CASE("a program that writes on and on does not get at the room that deliver
     }
   });
   for (int round = 0; round < 20; ++round) {
-    for (const int seen = refused; refused == seen;) std::this_thread::sleep_for(1ms);
+    const int seen = refused;
+    REQUIRE(eventually([&] { return refused != seen; }));
     try {
       for (const Event& event : store->claim(claim_request(3)).events) succeed(*store, event);
     } catch (const StorageError& error) {

@@ -90,8 +90,7 @@ TEST_CASE("a program that has not committed anything is noticed") {
   program.exec("BEGIN IMMEDIATE");
   CHECK_FALSE(sqlite::is_open_elsewhere(path, 2));
   const Process waiting(helper({"insert", path, "1", "1"}));
-  for (const auto end = std::chrono::steady_clock::now() + 1min; !sqlite::is_open_elsewhere(path, 2); sqlite3_sleep(1))
-    REQUIRE(std::chrono::steady_clock::now() < end);
+  REQUIRE(eventually([&] { return sqlite::is_open_elsewhere(path, 2); }));
 }
 
 /// Makes each transaction of a store long: it is asked within them.

@@ -49,7 +49,7 @@ std::unique_ptr<IEventRepository> StoreFile::open(OpenMode mode) const {
 }
 
 SQLite::Database StoreFile::other_program() const {
-  return SQLite::Database(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE, 10'000);
+  return SQLite::Database(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE, patience_in_ms());
 }
 
 std::uintmax_t StoreFile::wal_bytes() const { return size_or_zero(wal()); }

@@ -58,7 +58,7 @@ class StoreFile {
   /// Opens with `options`, which the test may have changed.
   [[nodiscard]] std::unique_ptr<IEventRepository> open(OpenMode mode = OpenMode::read_write) const;
   [[nodiscard]] std::unique_ptr<IEventRepository> create() const { return open(OpenMode::create); }
-  /// Another program on the file: a plain connection that knows nothing of waybill, with a busy timeout of 10 s.
+  /// Another program on the file: a plain connection that knows nothing of waybill, and waits for locks.
   [[nodiscard]] SQLite::Database other_program() const;
 
   [[nodiscard]] fs::path folder() const { return directory_.path(); }

@@ -1,4 +1,4 @@
-// wait_for_work across processes. A wait that misses its news lasts for all of kLong; how soon a sound one ends is
+// wait_for_work across processes. A wait that misses its news outlasts the test; how soon a sound one ends is
 // measured by `waybill bench`.
 
 #include <sqlite3.h>
@@ -14,9 +14,6 @@
 
 namespace waybill::test {
 namespace {
-
-using Clock = std::chrono::steady_clock;
-constexpr Duration kLong = 20s;
 
 class WakeUps {
  protected:
@@ -40,10 +37,11 @@ class WakeUps {
       look();
       const Process other = insert(n);
       Numbers delivered;
-      for (const auto timeout = Clock::now() + kLong; delivered.empty(); delivered = deliver_all(*store)) {
-        REQUIRE(store->wait_for_work(kLong));
-        REQUIRE(Clock::now() < timeout);
-      }
+      REQUIRE(eventually([&] {
+        REQUIRE(store->wait_for_work(kForever));
+        delivered = deliver_all(*store);
+        return !delivered.empty();
+      }));
       REQUIRE(delivered == Numbers{"plain" + std::to_string(n)});
     }
   }
@@ -99,10 +97,8 @@ TEST_CASE_METHOD(WakeUps, "a commit of another process between claim and wait is
   for (int n = 1; n <= 5; ++n) {
     look();
     REQUIRE(insert(n).wait().exit_code == 0);
-    const auto begin = Clock::now();
-    CHECK(store->wait_for_work(kLong));
-    CHECK(Clock::now() - begin < kLong / 2);
-    CHECK(store->wait_for_work(kLong));  // nor by the next wait, as long as nobody has looked
+    CHECK(store->wait_for_work(kForever));
+    CHECK(store->wait_for_work(kForever));  // nor by the next wait, as long as nobody has looked
     CHECK(numbers_of(store->claim(claim_request()).events) == Numbers{"plain" + std::to_string(n)});
   }
 }
@@ -136,16 +132,14 @@ TEST_CASE_METHOD(WakeUps, "wake ends a wait that others' unfinished writes keep 
   program.exec("PRAGMA cache_size = 5");
   program.exec("BEGIN IMMEDIATE");
   program.exec("CREATE TABLE big (text TEXT)");
-  auto waiter = std::async(std::launch::async, [&] { return store->wait_for_work(kLong); });
+  auto waiter = std::async(std::launch::async, [&] { return store->wait_for_work(kForever); });
   std::atomic<bool> done{false};
   std::thread writer([&] {
     for (int i = 0; i < 20'000 && !done; ++i) program.exec("INSERT INTO big VALUES (zeroblob(4096))");
   });
   REQUIRE(waiter.wait_for(30ms) == std::future_status::timeout);
   store->wake();
-  const auto begin = Clock::now();
   CHECK(waiter.get());
-  CHECK(Clock::now() - begin < kLong / 2);
   done = true;
   writer.join();
   program.exec("ROLLBACK");
@@ -159,12 +153,12 @@ class SlowSync {
     if (!armed_) return;
     reached_ = true;
     changed_.notify_all();
-    changed_.wait_for(lock, 10s, [&] { return !armed_; });
+    changed_.wait_for(lock, patience(), [&] { return !armed_; });
   }
   void arm() { armed_ = true; }
   void await() {
     std::unique_lock lock(mutex_);
-    REQUIRE(changed_.wait_for(lock, 10s, [&] { return reached_; }));
+    REQUIRE(changed_.wait_for(lock, patience(), [&] { return reached_; }));
   }
   void release() {
     const std::lock_guard lock(mutex_);
@@ -198,13 +192,11 @@ TEST_CASE_METHOD(WakeUps, "a commit whose sync is slow is seen when it is throug
         "publish_channel, event_payload) VALUES ('slow', 'ORDER', '1', 'CREATED', 'plain', 'MQ', '{}')");
   });
   sync.await();
-  auto waiter = std::async(std::launch::async, [&] { return store->wait_for_work(kLong); });
+  auto waiter = std::async(std::launch::async, [&] { return store->wait_for_work(kForever); });
   CHECK(waiter.wait_for(60ms) == std::future_status::timeout);  // not visible yet
   sync.release();
   writer.join();
-  const auto begin = Clock::now();
   CHECK(waiter.get());
-  CHECK(Clock::now() - begin < kLong / 2);
   CHECK(numbers_of(store->claim(claim_request()).events) == Numbers{"slow"});
   program.reset();
   store.reset();

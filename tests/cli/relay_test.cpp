@@ -170,15 +170,22 @@ TEST_CASE("a relay whose reader stands still ends within the shutdown deadline a
   REQUIRE(::pipe2(fds, O_CLOEXEC) == 0);
   ProcessOptions options;
   options.program = WAYBILL_COMMAND;
-  options.arguments = {
-      "relay", "--store", "sqlite:" + cli.path("a.db").string(), "--to", "stdout:", "--shutdown-deadline", "200ms"};
+  options.arguments = {"relay",
+                       "--store",
+                       "sqlite:" + cli.path("a.db").string(),
+                       "--to",
+                       "stdout:",
+                       "--lease",
+                       "3h",
+                       "--shutdown-deadline",
+                       "200ms"};
   options.output_fd = fds[1];
   options.errors = cli.path("err");
   Process relay{options};
   char byte = 0;
   REQUIRE(::read(fds[0], &byte, 1) == 1);  // it is writing now, and fills the pipe
   relay.signal(SIGTERM);
-  const ProcessEnd end = relay.wait(std::chrono::seconds{15});
+  const ProcessEnd end = relay.wait();
   CHECK_FALSE(end.timed_out);
   CHECK(end.exit_code == 0);
   CHECK_THAT(read_file(cli.path("err")), Contains("shutdown deadline"));
@@ -230,8 +237,7 @@ TEST_CASE("a relay needs no more memory for a long backlog than for a short one"
     }
     cli.put(backlog);
     const auto relay = cli.start({"relay", "--to", "stdout:"});
-    REQUIRE(
-        eventually([&] { return cli.stats().at("by_status").at("succeeded") == events; }, std::chrono::seconds{120}));
+    REQUIRE(eventually([&] { return cli.stats().at("by_status").at("succeeded") == events; }));
     return peak_memory(relay->pid());
   };
   free_memory_at_once();

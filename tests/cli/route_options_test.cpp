@@ -89,12 +89,11 @@ TEST_CASE_METHOD(TwoRoutes, "workers: so many of a route's batches are under way
   write_file(cli.path("pair"), R"(
 topic=${WAYBILL_EVENT_NO%?}
 touch "run.$WAYBILL_EVENT_NO"
-for try in $(seq 50); do
+while true; do
   test -e "run.${topic}1" -a -e "run.${topic}2" && exit 0
   test $topic = plain && exit 1
   sleep 0.1
-done
-exit 1)");
+done)");
   REQUIRE(drain("exec:sh ./pair", "workers = 2\n", "batch = 1\n") == 0);
   CHECK(show("special1").at("publish_status") == 2);
   CHECK(show("special2").at("publish_status") == 2);

@@ -52,15 +52,13 @@ class Site {
     return column(parse_lines(text.substr(0, text.rfind('\n') + 1)), "id");
   }
   [[nodiscard]] bool has(const std::string& name, std::size_t count) const {
-    return eventually(
-        [&] {
-          const std::string text = read_file(cli.path(name));
-          return static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n')) >= count;
-        },
-        180s);
+    return eventually([&] {
+      const std::string text = read_file(cli.path(name));
+      return static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n')) >= count;
+    });
   }
   [[nodiscard]] bool delivered(int count) const {
-    return eventually([&] { return cli.stats().at("by_status").at("succeeded") == count; }, 180s);
+    return eventually([&] { return cli.stats().at("by_status").at("succeeded") == count; });
   }
 
   Cli cli;

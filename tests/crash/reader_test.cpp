@@ -21,8 +21,7 @@ TEST_CASE("a relay whose reader dies says so and ends, and the next one delivers
   Process relay{options};
   pipe.close_writer();
   std::string received;
-  while (std::count(received.begin(), received.end(), '\n') < 60)
-    REQUIRE(pipe.read_some(received, std::chrono::seconds{30}));
+  while (std::count(received.begin(), received.end(), '\n') < 60) REQUIRE(pipe.read_some(received, patience()));
   pipe.close_reader();
 
   const ProcessEnd end = relay.wait();

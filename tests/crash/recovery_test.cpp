@@ -1,5 +1,8 @@
 // What becomes of the events a relay holds when it is killed, or stands still for longer than its lease.
 
+#include <SQLiteCpp/Database.h>
+#include <sys/wait.h>
+
 #include <algorithm>
 #include <csignal>
 
@@ -7,37 +10,45 @@
 #include "crash/pipe.hpp"
 #include "crash/site.hpp"
 #include "support/catch.hpp"
+#include "waybill/time.hpp"
 
 namespace waybill::test {
 namespace {
 
 using Json = nlohmann::json;
 using std::chrono::milliseconds;
-using std::chrono::steady_clock;
 
 constexpr std::size_t kHeld = 10;
-constexpr milliseconds kLease{3000};
-constexpr milliseconds kRecovery{200};
-// What a busy machine may add: wake-up, claim, delivery and the test's own looks.
-constexpr milliseconds kSlack{2500};
 
 // A batch of these does not fit into a pipe: a relay whose reader stands still is caught in the middle of a delivery.
 constexpr std::size_t kBigPayload = 20000;
 
 Words timing(Words more) {
-  Words words{"--lease", "3s", "--recovery", "200ms", "--batch", std::to_string(kHeld), "--order", "aggregate"};
+  const std::string lease = std::to_string(brief_patience().count()) + "s";
+  Words words{"--lease", lease, "--recovery", "200ms", "--batch", std::to_string(kHeld), "--order", "aggregate"};
   words.insert(words.end(), more.begin(), more.end());
   return words;
 }
 
-/// Starts a relay that claims all there is and is caught in the delivery; ends well before it would give up (two
-/// thirds of the lease).
+/// Stops a relay at a moment when it can't have the store's write lock, which would stop all the others too.
+void stop_outside_transaction(const Site& site, const Process& relay) {
+  SQLite::Database database(site.database().string(), SQLite::OPEN_READWRITE, patience_in_ms());
+  database.exec("BEGIN IMMEDIATE");
+  relay.signal(SIGSTOP);
+  siginfo_t stopped{};
+  REQUIRE(::waitid(P_PID, static_cast<id_t>(relay.pid()), &stopped, WSTOPPED | WEXITED | WNOWAIT) == 0);
+}
+
+/// Starts a relay that claims all there is, and stops it in the middle of a line. No program is run in between, since
+/// the relay gives the delivery up after two thirds of the lease.
 std::unique_ptr<Process> start_caught(const Site& site, const std::string& name, Pipe& pipe) {
   ProcessOptions options = site.relay(name, timing({}));
   options.output_fd = pipe.writer();
   auto relay = std::make_unique<Process>(options);
   pipe.close_writer();
-  wait_for_books(site, "a batch in progress", [](const Books& books) { return books.in_progress == kHeld; });
+  REQUIRE(eventually([&] { return pipe.waiting() > pipe.capacity() - 4096; }));
+  stop_outside_transaction(site, *relay);
+  REQUIRE(site.books().in_progress == kHeld);
   return relay;
 }
 
@@ -49,25 +60,24 @@ std::size_t count_in(const std::string& text, const std::string& part) {
 
 TEST_CASE("a killed relay's events move again within one lease and one recovery interval") {
   const Site site;
-  // An idle relay, whose poll interval is far longer than what is measured. The first event says that it is up.
-  Process heir{site.relay("heir", timing({"--poll", "60s"}))};
+  // An idle relay, whose poll interval is far longer than the test waits. The first event says that it is up.
+  Process heir{site.relay("heir", timing({"--poll", "1h"}))};
   site.run({"put"}, to_lines({input_event("hello", "a0")}));
   wait_for_books(site, "the heir is up", [](const Books& books) { return books.succeeded == 1; });
-  heir.signal(SIGSTOP);
+  stop_outside_transaction(site, heir);
 
   site.run({"put"}, to_lines(input_events(kHeld, 4, kBigPayload)));
   Pipe pipe;
   const auto victim = start_caught(site, "victim", pipe);
-  REQUIRE(eventually([&] { return pipe.waiting() > pipe.capacity() - 4096; }));  // it stands in the middle of a line
   victim->signal(SIGKILL);
   REQUIRE(victim->wait().signal == SIGKILL);
-  const auto killed = steady_clock::now();
+  const Timestamp killed = SystemClock{}.now();
+  const Timestamp lease_end = parse_time(site.list().back().at("lock_until").get<std::string>()).value();
+  CHECK(lease_end <= killed + brief_patience());
   heir.signal(SIGCONT);
-  REQUIRE(site.books().in_progress == kHeld);
 
   REQUIRE(eventually([&] { return count_in(read_file(site.output_of("heir")), "\n") == 1 + kHeld; }));
-  const auto took = std::chrono::duration_cast<milliseconds>(steady_clock::now() - killed);
-  CHECK(took <= kLease + kRecovery + kSlack);
+  CHECK(SystemClock{}.now() >= lease_end);
   wait_for_books(site, "all settled", [](const Books& books) { return books.succeeded == 1 + kHeld; });
   heir.signal(SIGTERM);
   CHECK(heir.wait().exit_code == 0);
@@ -110,12 +120,11 @@ TEST_CASE("a relay that stood still for longer than its lease records nothing") 
   site.run({"put"}, to_lines(input_events(kHeld, 4, kBigPayload)));
   Pipe stale_pipe;
   const auto stale = start_caught(site, "stale", stale_pipe);
-  stale->signal(SIGSTOP);
 
   // The heir stands in its own delivery while the stale one wakes up.
   Pipe heir_pipe;
   ProcessOptions options =
-      site.relay("heir", {"--lease", "10m", "--recovery", "200ms", "--poll", "50ms", "--order", "aggregate"});
+      site.relay("heir", {"--lease", "3h", "--recovery", "200ms", "--poll", "50ms", "--order", "aggregate"});
   options.output_fd = heir_pipe.writer();
   Process heir{options};
   heir_pipe.close_writer();

@@ -85,9 +85,8 @@ class Site {
 
 /// Asks `stats` until it holds, or fails the test.
 template <class Condition>
-void wait_for_books(const Site& site, const char* what, Condition&& condition,
-                    std::chrono::seconds deadline = std::chrono::seconds{60}) {
-  if (!eventually([&] { return condition(site.books()); }, deadline))
+void wait_for_books(const Site& site, const char* what, Condition&& condition) {
+  if (!eventually([&] { return condition(site.books()); }))
     throw std::runtime_error(std::string{"waited in vain: "} + what);
 }
 

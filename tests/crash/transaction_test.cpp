@@ -43,7 +43,7 @@ Numbers run_and_kill(const Site& site, Chance& chance) {
   pipe.close_writer();
   std::string said;
   const auto wanted = chance.between(1, 25);
-  while (std::count(said.begin(), said.end(), '\n') < wanted) REQUIRE(pipe.read_some(said, std::chrono::seconds{30}));
+  while (std::count(said.begin(), said.end(), '\n') < wanted) REQUIRE(pipe.read_some(said, patience()));
   std::this_thread::sleep_for(std::chrono::microseconds{chance.between(0, 3000)});  // a random moment
   program.signal(SIGKILL);
   REQUIRE(program.wait().signal == SIGKILL);

@@ -280,12 +280,12 @@ void Turmoil::settle_down() {
       if (!relay.process || never_began(relay)) start(relay);
     return site_.books().unfinished() == 0;
   };
-  if (!eventually(nothing_is_left, std::chrono::seconds{60}))
+  if (!eventually(nothing_is_left))
     FAIL("the relays leave something undone\n"
          << site_.run({"list", "--limit", "20", "--status", "in_progress"}) << describe_relays());
   for (Relay& relay : relays_) {
     relay.process->signal(SIGTERM);
-    const ProcessEnd end = relay.process->wait(std::chrono::seconds{20});
+    const ProcessEnd end = relay.process->wait();
     const std::string said = read_file(site_.errors_of(lives_[relay.life].owner));
     INFO("exit code " << end.exit_code << ", signal " << end.signal << ": " << said);
     const bool too_young_to_listen = end.signal == SIGTERM && said.empty();

@@ -34,6 +34,7 @@ TEST_CASE_METHOD(OnSharedServers, "a step of the client's clock ends no lease, a
   again.next_retry_time = store->now() + 1h;
   REQUIRE(settle(*store, again) == SettleStatus::applied);
   const Event held = claimed(*store, "held");
+  const auto begun = std::chrono::steady_clock::now();
   const Timestamp before = store->now();
   const Timestamp client = SystemClock{}.now();
 
@@ -48,7 +49,8 @@ TEST_CASE_METHOD(OnSharedServers, "a step of the client's clock ends no lease, a
   steps = 0;
 
   CHECK(stepped);
-  for (const Duration& one : passed) CHECK(std::chrono::abs(one) < 10s);
+  const auto elapsed = std::chrono::steady_clock::now() - begun;
+  for (const Duration& one : passed) CHECK(std::chrono::abs(one) < elapsed + 10s);
   CHECK(none_expired);
   CHECK(brought == Numbers{});
   CHECK(extended == SettleStatus::applied);

@@ -86,9 +86,7 @@ TEST_CASE_METHOD(Collisions, "claim passes what somebody else has locked", "[col
 
 TEST_CASE_METHOD(Collisions, "a lock that is held too long: busy, nothing changed, and no attempt burned",
                  "[collision]") {
-  MysqlOptions options = database.options();
-  options.timeout = 2s;
-  const auto store = open_mysql(options);
+  const auto store = open();
   const Event event = claimed(*store, "e1");
   const Settlement done = settlement_of(event, Command::succeed);
   other.run("SELECT * FROM biz_outbox_event WHERE event_no = 'e1' FOR UPDATE");

@@ -54,7 +54,7 @@ class ScriptedBroker {
 
   static void await(int socket) {
     pollfd wanted{socket, POLLIN, 0};
-    REQUIRE(::poll(&wanted, 1, 10'000) == 1);
+    REQUIRE(::poll(&wanted, 1, patience_in_ms()) == 1);
   }
   [[nodiscard]] std::string read(std::size_t count) const {
     await(client_);
@@ -83,8 +83,7 @@ class Consuming : protected OnSharedServers {
     ScriptedBroker broker;
     ProcessOptions options;
     options.program = WAYBILL_COMMAND;
-    options.arguments = {"consume", broker.url(), "--count",
-                         "1",       "--store",    url_of(options_by(proxy.port()), "timeout=2s")};
+    options.arguments = {"consume", broker.url(), "--count", "1", "--store", url_of(options_by(proxy.port()))};
     if (drain) options.arguments.emplace_back("--drain");
     options.errors = folder.path() / "errors";
     Process process(options);
@@ -95,7 +94,7 @@ class Consuming : protected OnSharedServers {
       CHECK(eventually([&] { return read_file(options.errors).find("append on") != std::string::npos; }));
       relief();
     }
-    return {process.wait(20s), "", read_file(options.errors)};
+    return {process.wait(), "", read_file(options.errors)};
   }
 
   Proxy proxy{database.options().port};

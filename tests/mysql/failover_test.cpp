@@ -16,7 +16,7 @@ TEST_CASE_METHOD(OnPrivateServers, "who waits for work is told that the server h
   const auto wait_for_subscriptions = [&] { of_subscriptions->subscription_tables()->wait(10ms); };
   const auto is_told = [](const auto& wait) {
     std::optional<StorageError> error;
-    return eventually([&] { return (error = error_of(wait)).has_value(); }, 5s) &&
+    return eventually([&] { return (error = error_of(wait)).has_value(); }) &&
            is(error, ErrorCode::unavailable, {"read-only"});
   };
   {
@@ -41,12 +41,10 @@ TEST_CASE_METHOD(OnPrivateServers, "a connection that only reads moves to where 
   PlainClient administrator(options);
   const std::string others = "FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()";
   const std::string old = administrator.value("SELECT MAX(id) " + others);
-  CHECK(eventually(
-      [&] {
-        (void)store->note("paused");
-        return administrator.value("SELECT COUNT(*) " + others + " AND id = " + old) == "0";
-      },
-      5s));
+  CHECK(eventually([&] {
+    (void)store->note("paused");
+    return administrator.value("SELECT COUNT(*) " + others + " AND id = " + old) == "0";
+  }));
   CHECK_THAT(log, Contains("is read-only") && Contains("takes writes again"));
 }
 

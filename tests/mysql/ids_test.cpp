@@ -87,7 +87,7 @@ TEST_CASE("a Galera node loses no event while an arbitrator comes and goes", "[i
            "wsrep_ready";
   }));
   const auto await_distance = [](LongSessions& sessions, const std::string& distance) {
-    REQUIRE(eventually([&] { return sessions.program.value("SELECT @@auto_increment_increment") == distance; }, 120s));
+    REQUIRE(eventually([&] { return sessions.program.value("SELECT @@auto_increment_increment") == distance; }));
   };
   LongSessions opened_alone(node.new_database());
   const TempDir folder;

@@ -6,6 +6,7 @@
 #include "contract/shop_table.hpp"
 #include "mysql/mysql_fixture.hpp"
 #include "mysql/proxy.hpp"
+#include "mysql/statement_trace.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/relay_runner.hpp"
 
@@ -14,12 +15,11 @@ namespace {
 
 using Statuses = std::vector<SettleStatus>;
 
-/// Runs on waybill's table and on one of the user's. Who waits for a lock gives up after a second.
+/// Runs on waybill's table and on one of the user's.
 class LockedRow : protected OnSharedServers {
  protected:
   LockedRow() : options(database.options()), application(options) {
     prepare_for_locks();
-    options.timeout = 2s;
     options.clock = clock;
     if (!adopted) return;
     database.run(kMysqlShopTable);
@@ -71,9 +71,11 @@ TEST_CASE_METHOD(LockedRow, "a locked row keeps neither its batch from being set
   const std::vector<Settlement> done = successes(claim_three(*store));
   REQUIRE(append(*store, make_event("next")) == AppendStatus::inserted);
   lock("e2", GENERATE("FOR UPDATE", "LOCK IN SHARE MODE"));
-  const auto begun = std::chrono::steady_clock::now();
+  (void)take_sent_statements();
   const ExchangeResult result = store->exchange(done, claim_request());
-  CHECK(std::chrono::steady_clock::now() - begun < 1s);
+  // A wait for the lock would have timed out, and the batch would have been settled again event by event.
+  for (const std::string& sent : take_sent_statements())
+    CHECK_THAT(sent, !Catch::Contains("ROLLBACK") && !Catch::Contains("innodb_lock_wait_timeout"));
   CHECK(result.settled == Statuses{SettleStatus::applied, SettleStatus::locked, SettleStatus::applied});
   CHECK(numbers_of(result.claimed.events) == Numbers{"next"});
   CHECK(settle(*store, done[1]) == SettleStatus::locked);
@@ -154,8 +156,7 @@ TEST_CASE_METHOD(LockedRow, "leases start again beside a locked row when the clo
 // At REPEATABLE READ a search that finds nothing locks the gap in the index where the settled event would go.
 TEST_CASE_METHOD(OnSharedServers, "a lock on a range of an index holds up only the settlements within it", "[locked]") {
   prepare_for_locks();
-  MysqlOptions options = database.options();
-  options.timeout = 2s;
+  const MysqlOptions& options = database.options();
   const auto store = open_mysql(options);
   REQUIRE(store->append(std::vector{make_event("e1", "a"), make_event("e2", "b"), make_event("e3", "c")}).size() == 3);
   std::vector<Settlement> done;
@@ -199,8 +200,8 @@ TEST_CASE_METHOD(LockedRow, "relays go on while a row stays locked beyond its le
   };
   RunnerOptions running;
   running.relay.claim.owner = "relay";
-  running.relay.claim.lease = 1s;
-  running.relay.delivery_budget = 900ms;
+  running.relay.claim.lease = brief_patience();
+  running.relay.delivery_budget = brief_patience() - 100ms;
   running.relay.recovery_interval = running.poll = 20ms;
   running.workers = {2};
   NoTelemetry telemetry;
@@ -209,10 +210,10 @@ TEST_CASE_METHOD(LockedRow, "relays go on while a row stays locked beyond its le
   REQUIRE(store->append(make_events("e", 3)).size() == 3);
   std::thread relay([&] { (void)runner.run(); });
   const auto have_succeeded = [&](std::uint64_t count) {
-    return eventually([&] { return store->stats({}).of(Status::succeeded) == count; }, 10s);
+    return eventually([&] { return store->stats({}).of(Status::succeeded) == count; });
   };
   CHECK(have_succeeded(2));
-  const Timestamp over = store->now() + 1200ms;
+  const Timestamp over = store->now() + brief_patience() + 200ms;
   CHECK(eventually([&] { return store->now() > over; }));
   CHECK(store->append(make_events("later", 2)).size() == 2);
   CHECK(have_succeeded(4));

@@ -11,6 +11,7 @@
 #include "mysql/private_server.hpp"
 #include "support/catch.hpp"
 #include "support/mysql_server.hpp"
+#include "support/patience.hpp"
 #include "support/plain_client.hpp"
 #include "support/store_calls.hpp"
 #include "waybill/backends/mysql.hpp"

@@ -6,25 +6,32 @@
 namespace waybill::test {
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
-/// Whole seconds that both time-outs have here, and what a busy machine may add.
-constexpr std::chrono::seconds kTimeout{1};
+/// What a call may take beyond its time-outs: less than any further one.
 constexpr std::chrono::milliseconds kSlack{900};
 
 class Outages : protected OnSharedServers {
  protected:
   Outages() : proxy(database.options().port) {}
   /// With both time-outs from the URL.
-  [[nodiscard]] MysqlOptions options(const std::string& timeout = "1s") const {
-    return by_url(options_by(proxy.port()), "connect_timeout=1s&timeout=" + timeout);
+  [[nodiscard]] MysqlOptions options(std::chrono::seconds timeout = brief_patience()) const {
+    return by_url(options_by(proxy.port()), "connect_timeout=" + std::to_string(brief_patience().count()) +
+                                                "s&timeout=" + std::to_string(timeout.count()) + "s");
   }
-  /// What the call throws; it must end in time.
-  template <class Call>
-  std::optional<StorageError> in_time(Clock::duration most, Call call) {
-    const auto begun = Clock::now();
-    auto error = error_of(call);
-    CHECK(Clock::now() - begun < most + kSlack);
+  /// Connects the store, and makes the server fall silent at this statement.
+  void fall_silent_at(IEventRepository& store, const std::string& statement) {
+    proxy.let_through();
+    REQUIRE(eventually([&] { return !error_of([&] { (void)store.backlog(); }); }));
+    proxy.prepare(Proxy::Fault::go_silent, statement);
+  }
+  /// Returns what the call throws after `prepare`. One time-out too many would show in every try, so one try that ends
+  /// in time is enough.
+  template <class Prepare, class Call>
+  std::optional<StorageError> in_time(int timeouts, Prepare prepare, Call call) {
+    std::optional<StorageError> error;
+    CHECK(eventually([&] {
+      prepare();
+      return time_of([&] { error = error_of(call); }) < timeouts * brief_patience() + kSlack;
+    }));
     return error;
   }
 
@@ -48,18 +55,19 @@ TEST_CASE("where no server listens, the text says where that is and what to do",
 }
 
 TEST_CASE_METHOD(Outages, "a server that accepts and says nothing is given up after connect_timeout", "[outage]") {
-  proxy.go_silent();
-  const auto error = in_time(kTimeout, [&] { (void)open_mysql(options("30s")); });
+  const auto silence = [&] { proxy.go_silent(); };
+  const auto error = in_time(1, silence, [&] { (void)open_mysql(options(kForever)); });
   CHECK(is(error, ErrorCode::unavailable, {"127.0.0.1:" + std::to_string(proxy.port())}));
 }
 
 TEST_CASE_METHOD(Outages, "a server that falls silent is given up after the time-out, and found again", "[outage]") {
   const auto store = open_mysql(options());
   const NewEvent event = make_event("e1");
-  proxy.prepare(Proxy::Fault::go_silent, "BEGIN");
-  const auto error = in_time(kTimeout, [&] { (void)store->append({&event, 1}); });
+  const auto silence_at_begin = [&] { fall_silent_at(*store, "BEGIN"); };
+  const auto error = in_time(1, silence_at_begin, [&] { (void)store->append({&event, 1}); });
   CHECK(is(error, ErrorCode::unavailable));
-  CHECK(is(in_time(kTimeout, [&] { (void)store->claim(claim_request()); }), ErrorCode::unavailable,
+  const auto silence = [&] { proxy.go_silent(); };
+  CHECK(is(in_time(1, silence, [&] { (void)store->claim(claim_request()); }), ErrorCode::unavailable,
            {"127.0.0.1:" + std::to_string(proxy.port())}));
   proxy.let_through();
   deliver_one(*store, "e1");
@@ -68,8 +76,8 @@ TEST_CASE_METHOD(Outages, "a server that falls silent is given up after the time
 TEST_CASE_METHOD(Outages, "a server that falls silent at COMMIT leaves the outcome unknown", "[outage]") {
   const auto store = open_mysql(options());
   const NewEvent event = make_event("e1");
-  proxy.prepare(Proxy::Fault::go_silent, "COMMIT");
-  const auto error = in_time(2 * kTimeout, [&] { (void)store->append({&event, 1}); });
+  const auto silence_at_commit = [&] { fall_silent_at(*store, "COMMIT"); };
+  const auto error = in_time(2, silence_at_commit, [&] { (void)store->append({&event, 1}); });
   CHECK(is(error, ErrorCode::outcome_unknown));
   proxy.let_through();
   REQUIRE_FALSE(store->find("e1").has_value());

@@ -73,7 +73,7 @@ TEST_CASE_METHOD(Quiet, "a late commit ends a wait and is claimed, whatever else
   for (const auto& [id, due] : {std::pair{2, "NULL"}, std::pair{1, kPast}}) {
     come_to_rest();
     insert(id, 1, Status::pending, due);
-    CHECK(store->wait_for_work(20s));
+    CHECK(store->wait_for_work(kForever));
     const ClaimResult claimed = store->claim(request);
     CHECK(numbers_of(claimed.events) == Numbers{"e" + std::to_string(id)});
     CHECK(claimed.next_due.has_value());

@@ -15,6 +15,7 @@ constexpr const char* kOrder = "OUTBOX_ORDER_CREATED_100000000000000001";
 // 常用写入
 
 TEST_CASE_METHOD(SeedTable, "MySQL seed: an order and its event in one transaction", "[seed]") {
+  const Timestamp before = store->now();
   write("DROP TABLE IF EXISTS biz_order");
   place_order();
   CHECK(ask("SELECT order_no FROM biz_order").rows.size() == 1);
@@ -33,7 +34,7 @@ TEST_CASE_METHOD(SeedTable, "MySQL seed: an order and its event in one transacti
   CHECK(event.event_headers.value_or("").find("tenantId") != std::string::npos);
   CHECK(event.publish_status == Status::pending);
   CHECK(event.max_retry_count == 5);
-  CHECK(store->now() - event.create_time < 10s);
+  CHECK(event.create_time > before - 10s);
   CHECK(store->backlog().pending == 1);
   CHECK(deliver_all() == Numbers{kOrder});
   CHECK(order_event().publish_status == Status::succeeded);
@@ -91,6 +92,7 @@ TEST_CASE_METHOD(SeedTable, "MySQL seed: an event that is written once, and then
 }
 
 TEST_CASE_METHOD(SeedTable, "MySQL seed: a publisher of one's own claims and succeeds", "[seed]") {
+  const Timestamp before = store->now();
   place_order();
   CHECK(write(seed::kSucceed) == 0);
   REQUIRE(write(seed::kClaim) == 1);
@@ -100,7 +102,7 @@ TEST_CASE_METHOD(SeedTable, "MySQL seed: a publisher of one's own claims and suc
   CHECK(held.publish_status == Status::in_progress);
   CHECK(held.locked_by == "publisher-01");
   CHECK(held.version == 1);
-  CHECK(held.lock_until.value() - store->now() > 110s);
+  CHECK(held.lock_until.value() - before > 110s);
   CHECK(held.lock_until.value() - store->now() < 121s);
   CHECK(write(seed::kCancel) == 0);
   CHECK(write(seed::kSucceed) == 1);
@@ -127,6 +129,7 @@ TEST_CASE_METHOD(SeedTable, "MySQL seed: a publisher of one's own does not take 
 }
 
 TEST_CASE_METHOD(SeedTable, "MySQL seed: a publisher of one's own fails, and waybill tries again", "[seed]") {
+  const Timestamp before = store->now();
   place_order();
   REQUIRE(write(seed::kClaim) == 1);
   CHECK(write(seed::kFail) == 1);
@@ -135,7 +138,7 @@ TEST_CASE_METHOD(SeedTable, "MySQL seed: a publisher of one's own fails, and way
   CHECK(failed.publish_status == Status::failed);
   CHECK(failed.retry_count == 1);
   CHECK(failed.fail_reason == "发送MQ消息超时");
-  CHECK(failed.next_retry_time.value() - store->now() > 290s);
+  CHECK(failed.next_retry_time.value() - before > 290s);
   CHECK(failed.next_retry_time.value() - store->now() < 301s);
   CHECK(store->stats({}).of(Status::failed) == 1);
   CHECK(store->stats({}).dead == 0);

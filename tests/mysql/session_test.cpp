@@ -27,9 +27,11 @@ TEST_CASE_METHOD(OnPrivateServers, "sessions are READ COMMITTED, in UTC and stri
 TEST_CASE_METHOD(OnPrivateServers, "leases and due times follow the server's clock, not this machine's", "[session]") {
   const MysqlOptions user = user_with("SELECT, INSERT, UPDATE, DELETE");
   const GlobalSetting past(server, "init_connect", "SET timestamp = 1700000000");  // 2023-11-14 22:13:20 UTC
+  const auto begun = std::chrono::steady_clock::now();
   const auto store = open_mysql(user);
   const Timestamp now = parse_time("2023-11-14T22:13:20Z").value();
-  CHECK(store->now() - now < 5s);
+  const Duration ahead = store->now() - now;
+  CHECK(ahead < std::chrono::steady_clock::now() - begun + 5s);
   CHECK(store->now() >= now);
   NewEvent later = make_event("later");
   later.next_retry_time = now + 1h;

@@ -117,7 +117,7 @@ TEST_CASE_METHOD(OnSharedServers, "two relays keep the order of each aggregate, 
     bool first = true;
     const ClaimRequest request = request_of(owner, Ordering::aggregate, 7);
     std::vector<Settlement> outcomes;
-    for (const auto until = std::chrono::steady_clock::now() + 240s; std::chrono::steady_clock::now() < until;) {
+    for (const auto until = std::chrono::steady_clock::now() + patience(); std::chrono::steady_clock::now() < until;) {
       const ExchangeResult exchange = store->exchange(outcomes, request);
       outcomes.clear();
       if (std::exchange(first, false)) both_have_claimed.arrive_and_wait();

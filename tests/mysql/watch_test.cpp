@@ -17,7 +17,7 @@ class Watched : protected OnPrivateServers {
   std::uint16_t start(const std::string& verb, const std::vector<std::string>& words) {
     ProcessOptions process;
     process.program = WAYBILL_COMMAND;
-    process.arguments = {verb, "--listen", "0", "--store", url_of(user, "connect_timeout=1s&timeout=1s")};
+    process.arguments = {verb, "--listen", "0", "--store", url_of(user)};
     process.arguments.insert(process.arguments.end(), words.begin(), words.end());
     process.errors = folder.path() / verb;
     running.push_back(std::make_unique<Process>(process));

@@ -77,7 +77,8 @@ TEST_CASE_METHOD(Echo, "a body that is too long is refused, announced or not, an
 }
 
 TEST_CASE_METHOD(Echo, "a client that says nothing is cut off, and so is one that goes on for too long") {
-  options.idle = 1s;
+  options.head = kForever;
+  options.idle = brief_patience();
   options.longest = 300ms;
   const auto server = start();
   const HttpClient silent(server->port());
@@ -89,7 +90,8 @@ TEST_CASE_METHOD(Echo, "a client that says nothing is cut off, and so is one tha
 }
 
 TEST_CASE_METHOD(Echo, "a client that sends its headers byte by byte is cut off") {
-  options.head = 1s;
+  options.head = brief_patience();
+  options.idle = options.longest = kForever;
   const auto server = start();
   const HttpClient client(server->port());
   REQUIRE(eventually([&] { return !client.send("x"); }));

@@ -79,7 +79,7 @@ TEST_CASE("the next server answers with the last figures before it has counted, 
   std::latch may_count{1};
   const auto open_slow = [&] { return std::make_unique<SlowRepository>(make_memory_repository(database), may_count); };
   const StoreFigures next{open_slow, {}, {}, StoreFigures::Memory::store};
-  const auto remembered = next.latest(std::chrono::seconds{10});
+  const auto remembered = next.latest(patience());
   may_count.count_down();
   REQUIRE(remembered != nullptr);
   REQUIRE(remembered->stats.of(Status::pending) == 2);
@@ -94,7 +94,7 @@ TEST_CASE("a note that no server has written is passed over") {
   const auto database = make_memory_database();
   make_memory_repository(database)->set_note("figures", GENERATE("", "[1]", "{}", R"({"time":"now"})"));
   const StoreFigures figures{[&] { return make_memory_repository(database); }, {}, {}, StoreFigures::Memory::store};
-  REQUIRE(figures.latest(std::chrono::seconds{10}) != nullptr);
+  REQUIRE(figures.latest(patience()) != nullptr);
 }
 
 TEST_CASE("an SQLite file's size, its log's and its bounds are told, the bounds only where there are some") {

@@ -5,14 +5,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
 #include <stdexcept>
 #include <system_error>
-#include <thread>
 
 extern char** environ;
 
@@ -159,11 +157,6 @@ void write_file(const std::filesystem::path& path, const std::string& text) {
   std::ofstream file{path, std::ios::binary | std::ios::trunc};
   file << text;
   if (!file.flush()) throw std::runtime_error("can't write " + path.string());
-}
-
-void short_rest(std::chrono::nanoseconds look) {
-  using std::chrono::milliseconds;
-  std::this_thread::sleep_for(std::clamp<std::chrono::nanoseconds>(3 * look, milliseconds{1}, milliseconds{300}));
 }
 
 }  // namespace waybill::test

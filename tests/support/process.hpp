@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "support/patience.hpp"
+
 namespace waybill::test {
 
 /// How a program ended.
@@ -42,7 +44,7 @@ class Process {
   /// nullopt while it runs.
   [[nodiscard]] std::optional<ProcessEnd> poll();
   /// Waits; kills it when the deadline has passed.
-  ProcessEnd wait(std::chrono::seconds deadline = std::chrono::seconds{60});
+  ProcessEnd wait(std::chrono::seconds deadline = patience());
 
  private:
   pid_t pid_{-1};
@@ -68,26 +70,9 @@ struct ProcessResult : ProcessEnd {
 /// Runs it to its end with `input` on standard input. The streams go through files in `scratch`.
 [[nodiscard]] ProcessResult run_process(ProcessOptions options, const std::string& input,
                                         const std::filesystem::path& scratch,
-                                        std::chrono::seconds deadline = std::chrono::seconds{60});
+                                        std::chrono::seconds deadline = patience());
 
 [[nodiscard]] std::string read_file(const std::filesystem::path& path);
 void write_file(const std::filesystem::path& path, const std::string& text);
-
-/// The rest between two looks of eventually() and Process::wait(). It grows with what a look takes: one that starts a
-/// program or reads a big file would else take the processor from what it waits for.
-void short_rest(std::chrono::nanoseconds look = {});
-
-/// Looks until it holds, or the deadline has passed; says whether it held.
-template <class Condition>
-[[nodiscard]] bool eventually(Condition&& condition, std::chrono::seconds deadline = std::chrono::seconds{30}) {
-  const auto end = std::chrono::steady_clock::now() + deadline;
-  for (;;) {
-    const auto before = std::chrono::steady_clock::now();
-    if (condition()) return true;
-    const auto after = std::chrono::steady_clock::now();
-    if (after >= end) return false;
-    short_rest(after - before);
-  }
-}
 
 }  // namespace waybill::test

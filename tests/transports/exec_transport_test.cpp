@@ -2,7 +2,6 @@
 
 #include <csignal>
 #include <fstream>
-#include <thread>
 
 #include "support/catch.hpp"
 #include "support/temp_dir.hpp"
@@ -23,7 +22,7 @@ ExecOptions shell(const std::string& script) {
   return options;
 }
 
-Outcome run(const ExecOptions& options, const Event& event = sample_event("E1", "1"), Duration budget = 20s) {
+Outcome run(const ExecOptions& options, const Event& event = sample_event("E1", "1"), Duration budget = kBudget) {
   const std::vector<Outcome> outcomes = make_exec_transport(options)->deliver({&event, 1}, budget);
   REQUIRE(outcomes.size() == 1);
   return outcomes.front();
@@ -93,33 +92,35 @@ TEST_CASE("exec: a program need not read its input, and large input does not sto
 TEST_CASE("exec: a run beyond its time is killed, and its children with it") {
   const TempDir folder;
   const std::string file = (folder.path() / "pid").string();
-  ExecOptions options = shell("sleep 1000 & echo $! > '" + file + "'; echo working; wait");
+  ExecOptions options = shell("sleep 3600 & echo $! > '" + file + "'; echo working; wait");
   options.time_limit = 300ms;
-  const auto start = std::chrono::steady_clock::now();
-  const Outcome outcome = run(options);
-  CHECK(std::chrono::steady_clock::now() - start < 10s);
-  CHECK(outcome.kind == Kind::retry);
-  CHECK(outcome.reason == "sh took longer than 300ms and was killed: working");
+  // On a busy machine a run may be killed before it has started its child.
+  REQUIRE(eventually([&] {
+    const Outcome outcome = run(options, sample_event("E1", "1"), kForever);
+    REQUIRE(outcome.kind == Kind::retry);
+    return outcome.reason == "sh took longer than 300ms and was killed: working";
+  }));
   const pid_t child = std::stoi(text_of(file));
-  bool gone = false;
-  for (int i = 0; i < 1000 && !gone; ++i) {
+  CHECK(eventually([&] {
     // A zombie counts as gone: whoever is init here may be slow to reap it.
     const std::string stat = text_of("/proc/" + std::to_string(child) + "/stat");
-    gone = stat.empty() || stat.find(") Z") != std::string::npos;
-    if (!gone) std::this_thread::sleep_for(10ms);
-  }
-  CHECK(gone);
+    return stat.empty() || stat.find(") Z") != std::string::npos;
+  }));
 }
 
 TEST_CASE("exec: a child that lives on with the output open does not hold the relay up") {
-  const auto start = std::chrono::steady_clock::now();
-  CHECK(run(shell("sleep 5 & exit 0")).kind == Kind::delivered);
-  CHECK(std::chrono::steady_clock::now() - start < 4s);
+  const TempDir folder;  // The child lives as long as this folder.
+  ExecOptions options = shell("while test -d '" + folder.path().string() + "'; do sleep 1; done & exit 0");
+  options.time_limit = kForever;
+  CHECK(run(options, sample_event("E1", "1"), kForever).kind == Kind::delivered);
 }
 
 TEST_CASE("exec: events the batch has no time for are not attempted") {
   const std::vector<Event> events{sample_event("E1", "1"), sample_event("E2", "2"), sample_event("E3", "3")};
-  const auto outcomes = make_exec_transport(shell("sleep 1.7"))->deliver(events, 2s);
+  // The first run leaves less than half of the budget, which is too little for another.
+  ExecOptions options = shell("sleep " + std::to_string(brief_patience().count()));
+  options.time_limit = kForever;
+  const auto outcomes = make_exec_transport(options)->deliver(events, 2 * brief_patience());
   REQUIRE(outcomes.size() == 3);
   CHECK(outcomes[0].kind == Kind::delivered);
   CHECK(outcomes[1].kind == Kind::not_attempted);
@@ -127,10 +128,10 @@ TEST_CASE("exec: events the batch has no time for are not attempted") {
 }
 
 TEST_CASE("exec: a run that others left too little time for costs no attempt") {
-  const ExecOptions options = shell("test $WAYBILL_EVENT_NO = E1 || sleep 30");
+  const ExecOptions options = shell("test $WAYBILL_EVENT_NO = E1 || sleep 3600");
   const std::vector<Event> events{sample_event("E1", "1"), sample_event("E2", "2"), sample_event("E3", "3")};
   const auto transport = make_exec_transport(options);
-  const auto outcomes = transport->deliver(events, 1s);
+  const auto outcomes = transport->deliver(events, brief_patience());
   CHECK(outcomes[0].kind == Kind::delivered);
   CHECK(outcomes[1].kind == Kind::not_attempted);
   CHECK(outcomes[2].kind == Kind::not_attempted);
@@ -157,11 +158,13 @@ TEST_CASE("exec: the URL says program, arguments and options") {
   TransportRegistry registry("transport");
   register_builtin_transports(registry);
   const Event event = sample_event("E1", "1");
-  const auto outcome_of = [&](const std::string& url) { return registry.open(url)->deliver({&event, 1}, 20s).front(); };
+  const auto outcome_of = [&](const std::string& url) {
+    return registry.open(url)->deliver({&event, 1}, kBudget).front();
+  };
   CHECK(outcome_of("exec:true").kind == Kind::delivered);
   CHECK(outcome_of("exec:test  -n  text").kind == Kind::delivered);
   CHECK(outcome_of("exec:false?other=reject").kind == Kind::rejected);
-  CHECK(outcome_of("exec:sleep 30?timeout=200ms").kind == Kind::retry);
+  CHECK(outcome_of("exec:sleep 3600?timeout=200ms").kind == Kind::retry);
   CHECK_THROWS_AS(registry.open("exec:"), ConfigError);
   CHECK_THROWS_AS(registry.open("exec://host/program"), ConfigError);
   CHECK_THROWS_WITH(registry.open("exec:true?timeot=1s"), Contains("timeout"));

@@ -7,6 +7,7 @@
 
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
+#include "support/patience.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/open.hpp"
@@ -62,7 +63,7 @@ TEST_CASE("the thread of a handler relay outlives it, and settles before it ends
     const std::jthread thread =
         HandlerRelay(store, {.workers = 3}).on("*", [&](const Event&) { called.set_value(); }).start();
     append_order_event(store, "a", "1");
-    REQUIRE(called.get_future().wait_for(std::chrono::minutes{1}) == std::future_status::ready);
+    REQUIRE(called.get_future().wait_for(patience()) == std::future_status::ready);
   }
   CHECK(store.connect()->stats({}).of(Status::succeeded) == 1);
 }

@@ -261,7 +261,8 @@ TEST_CASE("http: silence of a destination that answers nobody is an outage") {
        "no whole answer"}};
   for (const auto& [reply, reason] : cases) {
     INFO(reply.bytes);
-    const Outcome outcome = meet(reply, "timeout=1s");
+    const bool is_silence = std::string_view{reason}.starts_with("no whole answer");
+    const Outcome outcome = meet(reply, is_silence ? "timeout=1s" : "timeout=1h");
     CHECK(outcome.kind == Kind::unavailable);
     CHECK_THAT(outcome.reason, Contains(reason));
   }
@@ -271,7 +272,8 @@ TEST_CASE("http: silence on one event of a destination that answers others is th
   HttpServer server([](const HttpRequest& request) {
     return request.headers.at("ce-id") == "E1" ? HttpReply{"", HttpReply::Then::hang} : http_reply(204);
   });
-  const auto outcomes = open_http(server.url("/?timeout=2s"))->deliver(sample_events(3), kBudget);
+  const std::string timeout = std::to_string(brief_patience().count()) + "s";
+  const auto outcomes = open_http(server.url("/?timeout=" + timeout))->deliver(sample_events(3), kBudget);
   CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::retry, Kind::delivered});
 }
 
@@ -310,9 +312,9 @@ TEST_CASE("http: an answer's body is read up to a limit, and its head is in the 
 TEST_CASE("http: what can't be started within the batch's time is not attempted") {
   HttpServer server([](const HttpRequest&) { return HttpReply{"", HttpReply::Then::hang}; });
   const auto transport = open_http(server.url("/?concurrency=1&timeout=400ms"));
-  const auto begun = std::chrono::steady_clock::now();
   const auto outcomes = transport->deliver(sample_events(10), 1s);
-  CHECK(std::chrono::steady_clock::now() - begun < 5s);
+  const auto was_tried = [](const Outcome& one) { return one.kind != Kind::not_attempted; };
+  CHECK(std::count_if(outcomes.begin(), outcomes.end(), was_tried) <= 2);  // A third time-out would end too late.
   CHECK(outcomes.front().kind == Kind::unavailable);
   CHECK(outcomes.back().kind == Kind::not_attempted);
 }

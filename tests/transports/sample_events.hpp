@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "support/patience.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill::test {
@@ -14,7 +15,7 @@ inline constexpr auto kDelivered = Outcome::Kind::delivered;
 inline constexpr auto kNotAttempted = Outcome::Kind::not_attempted;
 
 /// How long a delivery may take: more than any test needs.
-constexpr Duration kBudget = std::chrono::seconds{20};
+inline const Duration kBudget = patience();
 
 inline Event sample_event(const std::string& event_no, const std::string& aggregate_id,
                           const std::string& payload = R"({"amount":12})") {

@@ -78,7 +78,7 @@ class AckBed {
   }
   [[nodiscard]] std::string url() const { return "zmq+ack+ipc://" + (dir_.path() / "ack").string(); }
   /// Delivers until it is not for want of a subscriber: they need a moment to connect.
-  std::vector<Outcome> deliver(const std::vector<Event>& events, Duration budget = std::chrono::seconds{10}) {
+  std::vector<Outcome> deliver(const std::vector<Event>& events, Duration budget = kBudget) {
     std::vector<Outcome> outcomes;
     const bool there = eventually([&] {
       outcomes = transport->deliver(events, budget);

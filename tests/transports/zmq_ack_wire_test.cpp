@@ -70,20 +70,23 @@ class BareMember : public BareSocket {
     if (!name_.empty()) say({nlohmann::json{{"type", "hello"}, {"name", name_}}.dump()});
   }
   void listen(const std::function<bool()>& done) {
-    const auto give_up = std::chrono::steady_clock::now() + 20s;
-    while (!done() && std::chrono::steady_clock::now() < give_up) {
-      const WireTexts texts = next();
-      if (texts.empty()) {
-        hello();
-      } else if (texts[0] == "event") {
-        const auto attributes = nlohmann::json::parse(texts.at(2));
-        epoch = attributes.at("epoch");
-        sequences.push_back(attributes.at("sequence"));
-      } else {
-        ++(texts[0] == "error" ? errors_ : welcomes);
+    REQUIRE(eventually([&] {
+      while (!done()) {
+        const WireTexts texts = next();
+        if (texts.empty()) {
+          hello();
+          return false;
+        }
+        if (texts[0] == "event") {
+          const auto attributes = nlohmann::json::parse(texts.at(2));
+          epoch = attributes.at("epoch");
+          sequences.push_back(attributes.at("sequence"));
+        } else {
+          ++(texts[0] == "error" ? errors_ : welcomes);
+        }
       }
-    }
-    REQUIRE(done());
+      return true;
+    }));
   }
 
   std::string name_;
@@ -100,7 +103,7 @@ ZmqAckOptions never_resent() {
 std::future<std::string> offer_batch(AckBed& bed, std::size_t count) {
   return std::async(std::launch::async, [&bed, count] {
     std::string signs;
-    for (const Outcome& outcome : bed.transport->deliver(sample_events(count), 60s))
+    for (const Outcome& outcome : bed.transport->deliver(sample_events(count), kBudget))
       signs += outcome.kind == Outcome::Kind::delivered ? '+' : '-';
     return signs;
   });

@@ -1,5 +1,6 @@
 #include "transports/zmq_fixture.hpp"
 
+#include "support/patience.hpp"
 #include "support/store_calls.hpp"
 
 namespace waybill::test {
@@ -76,7 +77,7 @@ void PublisherBed::deliver() {
     clock->advance(1ms);
     const ClaimResult claimed = store_->claim(claim_request(100, "publisher"));
     if (claimed.events.empty()) return;
-    const auto outcomes = transport_->deliver(claimed.events, 10s);
+    const auto outcomes = transport_->deliver(claimed.events, patience());
     for (std::size_t index = 0; index < outcomes.size(); ++index) {
       REQUIRE(outcomes[index].kind == Outcome::Kind::delivered);
       REQUIRE(succeed(*store_, claimed.events[index]) == SettleStatus::applied);
@@ -93,7 +94,7 @@ std::vector<Event> PublisherBed::publish_only(const std::string& prefix, int fir
   append(prefix, first, last);
   clock->advance(1ms);
   ClaimResult claimed = store_->claim(claim_request(100, "publisher"));
-  for (const Outcome& outcome : transport_->deliver(claimed.events, 10s))
+  for (const Outcome& outcome : transport_->deliver(claimed.events, patience()))
     REQUIRE(outcome.kind == Outcome::Kind::delivered);
   return std::move(claimed.events);
 }
@@ -127,7 +128,8 @@ Reader::Reader(const std::string& url, SubscriberOptions wanted) {
 }
 
 bool Reader::get(std::size_t count) {
-  const auto deadline = std::chrono::steady_clock::now() + 30s;
+  // No eventually() here: poll() does the waiting, and a rest between two would slow the reader down.
+  const auto deadline = std::chrono::steady_clock::now() + patience();
   while (events.size() < count && std::chrono::steady_clock::now() < deadline) subscriber_->poll(50ms);
   return events.size() >= count;
 }
@@ -138,9 +140,10 @@ void Reader::settle() {
 }
 
 void Reader::join() {
-  const auto deadline = std::chrono::steady_clock::now() + 30s;
-  while (!subscriber_->is_live() && std::chrono::steady_clock::now() < deadline) subscriber_->poll(20ms);
-  REQUIRE(subscriber_->is_live());
+  REQUIRE(eventually([this] {
+    if (!subscriber_->is_live()) subscriber_->poll(20ms);
+    return subscriber_->is_live();
+  }));
 }
 
 std::vector<std::string> Reader::numbers() const {

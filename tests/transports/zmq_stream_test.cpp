@@ -45,7 +45,7 @@ class PlayedPublisher {
   }
   /// Until the reader has subscribed to so many topics, the heartbeats' among them.
   void await_subscriptions(int count) {
-    socket_.set(zmq::sockopt::rcvtimeo, 10'000);
+    socket_.set(zmq::sockopt::rcvtimeo, patience_in_ms());
     for (zmq::message_t frame; count > 0; --count) REQUIRE(socket_.recv(frame));
   }
 
