@@ -37,10 +37,8 @@ TEST_CASE_METHOD(OnSharedServers, "an event that is archived while it is put aga
     results = store->append(events);
   });
   // Its INSERT has begun, and can't end before the other's COMMIT.
-  const std::string inserting =
-      "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO "
-      "biz_outbox_event (%'";
-  CHECK(eventually([&] { return database.value(inserting) != "0"; }));
+  const auto inserts = [](const MysqlSession& one) { return one.runs("INSERT INTO biz_outbox_event ("); };
+  CHECK(eventually([&] { return !database.client().other_sessions(inserts).empty(); }));
   archive.commit();
   putter.join();
   REQUIRE(results.size() == 3);

@@ -19,11 +19,7 @@ class Collisions : protected OnSharedServers {
     return database.value("SELECT `count` FROM information_schema.innodb_metrics WHERE name = 'lock_deadlocks'");
   }
   void wait_until_stuck() {
-    const std::string stuck =
-        "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND command = 'Execute' AND (info "
-        "LIKE "
-        "'%UPDATE biz_outbox_event%' OR info LIKE '%INTO biz_outbox_event%')";
-    REQUIRE(eventually([&] { return database.value(stuck) == "1"; }));
+    REQUIRE(eventually([&] { return database.client().other_sessions(writes_events).size() == 1; }));
   }
   /// `call` waits for what the other program holds; then that one runs `wanted`, and is done a little later.
   template <class Call>

@@ -45,6 +45,12 @@ std::optional<StorageError> error_of(Work work) {
 /// The server, user and database of these options by way of a URL with this query: what it does not say is the default.
 [[nodiscard]] MysqlOptions by_url(const MysqlOptions& options, const std::string& query);
 
+/// Returns whether the session is at a prepared statement that writes events, as those of a store are.
+[[nodiscard]] inline bool writes_events(const MysqlSession& session) {
+  return session.command == "Execute" &&
+         (session.runs("UPDATE biz_outbox_event") || session.runs("INTO biz_outbox_event"));
+}
+
 /// All connections that a server has left; to a user who is no administrator, for whom it keeps one.
 [[nodiscard]] std::deque<PlainClient> take_connections(const MysqlOptions& user);
 

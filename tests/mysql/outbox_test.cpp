@@ -42,8 +42,9 @@ class OutboxCalls : protected OnSharedServers {
 
  private:
   bool is_stuck() {
-    return database.value("SELECT COUNT(*) FROM information_schema.processlist WHERE id = " +
-                          std::to_string(mysql_thread_id(program.handle())) + " AND command <> 'Sleep'") == "1";
+    const std::string id = std::to_string(mysql_thread_id(program.handle()));
+    const auto is_at_work = [&](const MysqlSession& one) { return one.id == id && one.command != "Sleep"; };
+    return !database.client().other_sessions(is_at_work).empty();
   }
 };
 

@@ -42,34 +42,38 @@ void use_in_every_way(IEventRepository& store, const std::function<void()>& cut)
 
 TEST_CASE_METHOD(OnSharedServers, "a connection that was killed is opened again, whatever the call", "[reconnect]") {
   const auto store = open();
-  const std::string newest = "SELECT MAX(id) FROM information_schema.processlist WHERE db = DATABASE()";
+  const auto newest = [&] {
+    const std::vector<std::string> ids = database.client().other_sessions(&MysqlSession::in_same_database);
+    return ids.empty() ? std::string{} : ids.back();
+  };
   use_in_every_way(*store, [&] {
-    const std::string id = database.value(newest);
+    const std::string id = newest();
     database.run("KILL " + id);
-    REQUIRE(eventually([&] { return database.value(newest) != id; }));
+    REQUIRE(eventually([&] { return newest() != id; }));
   });
 }
 
 TEST_CASE_METHOD(OnPrivateServers, "connections that the server closes for idleness are opened again", "[reconnect]") {
-  const std::string others =
-      "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()";
+  const auto others = [&] { return PlainClient(options).other_sessions(&MysqlSession::in_same_database).size(); };
   const GlobalSetting wait_timeout(server, "wait_timeout", "1");
   const auto store = open();
   deliver_one(*store, "e1");
-  REQUIRE(value(others) == "1");
-  REQUIRE(eventually([&] { return value(others) == "0"; }));
+  REQUIRE(eventually([&] {
+    (void)store->backlog();
+    return others() == 1;
+  }));
+  REQUIRE(eventually([&] { return others() == 0; }));
   deliver_one(*store, "e2");
 }
 
 /// Kills the connection whose statement is stuck. (By the process list: InnoDB's tables stand still while one polls.)
 void kill_stuck(const MysqlOptions& options) {
-  const std::string stuck =
-      "SELECT MAX(id) FROM information_schema.processlist WHERE db = '" + options.database +
-      "' AND command = 'Execute' AND (info LIKE '%UPDATE biz_outbox_event%' OR info LIKE '%INTO biz_outbox_event%')";
-  std::string id;
-  REQUIRE(eventually([&] { return !(id = value_of(options, stuck)).empty(); }));
-  value_of(options, "KILL " + id);
-  REQUIRE(eventually([&] { return value_of(options, stuck) != id; }));
+  PlainClient administrator(options);
+  std::vector<std::string> stuck;
+  REQUIRE(eventually([&] { return !(stuck = administrator.other_sessions(writes_events)).empty(); }));
+  administrator.run("KILL " + stuck.back());
+  const auto is_still_stuck = [&](const MysqlSession& one) { return one.id == stuck.back() && writes_events(one); };
+  REQUIRE(eventually([&] { return administrator.other_sessions(is_still_stuck).empty(); }));
 }
 
 TEST_CASE_METHOD(OnSharedServers, "a connection killed in the middle of a statement: the call is done once",

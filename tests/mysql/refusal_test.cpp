@@ -76,7 +76,7 @@ TEST_CASE_METHOD(OnPrivateServers, "a server without a connection left: unavaila
   const auto store = open_mysql(user);
   PlainClient administrator(options);
   const std::string id =
-      administrator.value("SELECT id FROM information_schema.processlist WHERE user = '" + user.user + "'");
+      administrator.other_sessions([&](const MysqlSession& one) { return one.user == user.user; }).at(0);
   const GlobalSetting few(server, "max_connections", "10");
   std::deque<PlainClient> clients = take_connections(user);
   REQUIRE(clients.size() < 10);
@@ -84,8 +84,8 @@ TEST_CASE_METHOD(OnPrivateServers, "a server without a connection left: unavaila
            {"127.0.0.1:" + std::to_string(user.port), "raise max_connections"}));
   deliver_one(*store, "e1");
   administrator.run("KILL " + id);
-  const std::string there = "SELECT COUNT(*) FROM information_schema.processlist WHERE id = " + id;
-  REQUIRE(eventually([&] { return administrator.value(there) == "0"; }));
+  const auto is_killed_one = [&](const MysqlSession& one) { return one.id == id; };
+  REQUIRE(eventually([&] { return administrator.other_sessions(is_killed_one).empty(); }));
   // The server stops listing a connection before it frees its place, so the place is asked for until it is had.
   std::deque<PlainClient> last;
   REQUIRE(eventually([&] { return !(last = take_connections(user)).empty(); }));

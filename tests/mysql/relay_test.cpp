@@ -73,8 +73,9 @@ class RelayInTrouble : protected OnPrivateServers {
     for (const auto& [number, times] : story.delivered) CHECK(times == 1);
   }
   void kill_connections() {
-    const std::string newest = "SELECT MAX(id) FROM information_schema.processlist WHERE user = '" + user.user + "'";
-    for (std::string id; !(id = administrator.value(newest)).empty();) (void)administrator.attempt("KILL " + id);
+    const auto is_of_relay = [&](const MysqlSession& one) { return one.user == user.user; };
+    for (std::vector<std::string> ids; !(ids = administrator.other_sessions(is_of_relay)).empty();)
+      (void)administrator.attempt("KILL " + ids.back());
   }
 
   const MysqlOptions user;

@@ -130,10 +130,8 @@ TEST_CASE_METHOD(DailyCounts, "a rollup waits for a purge that is at work", "[ro
   client.run("BEGIN");
   client.run("SELECT value FROM waybill_counter WHERE name = 'rollup_cursor' FOR UPDATE");
   auto rolling = std::async(std::launch::async, [&] { return store->rollup(10); });
-  const std::string waiting =
-      "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO "
-      "waybill_counter%'";
-  CHECK(eventually([&] { return database.value(waiting) != "0"; }));
+  const auto waits = [](const MysqlSession& one) { return one.runs("INSERT INTO waybill_counter"); };
+  CHECK(eventually([&] { return !database.client().other_sessions(waits).empty(); }));
   client.run("COMMIT");
   CHECK(rolling.get() == RollupResult{});
 }

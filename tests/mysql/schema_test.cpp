@@ -116,9 +116,8 @@ TEST_CASE_METHOD(OnPrivateServers, "init waits for another that is at work on th
   PlainClient another(options);
   REQUIRE(another.value("SELECT GET_LOCK(CONCAT('waybill init ', DATABASE()), 0)") == "1");
   auto opening = std::async(std::launch::async, [&] { return open_mysql(creating(options)); });
-  const std::string waiting =
-      "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND state = 'User lock'";
-  CHECK(eventually([&] { return another.value(waiting) == "1"; }));
+  const auto waits = [](const MysqlSession& one) { return one.in_same_database && one.state == "User lock"; };
+  CHECK(eventually([&] { return another.other_sessions(waits).size() == 1; }));
   CHECK(another.value("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE()") == "0");
   another.run("DO RELEASE_LOCK(CONCAT('waybill init ', DATABASE()))");
   deliver_one(*opening.get(), "e1");

@@ -114,4 +114,6 @@ void MysqlDatabase::run(const std::string& sql) { impl_->client.value(sql); }
 
 std::string MysqlDatabase::value(const std::string& sql) { return impl_->client.value(sql); }
 
+PlainClient& MysqlDatabase::client() { return impl_->client; }
+
 }  // namespace waybill::test

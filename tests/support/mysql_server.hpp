@@ -10,6 +10,8 @@
 
 namespace waybill::test {
 
+class PlainClient;
+
 struct MysqlServer {
   std::string name;         ///< `mariadb` or `mysql`, as the server says
   Url url;                  ///< of a user who may create databases and kill connections
@@ -41,6 +43,8 @@ class MysqlDatabase {
   void run(const std::string& sql);
   /// The first column of the first row, or "".
   [[nodiscard]] std::string value(const std::string& sql);
+  /// The administrator's connection, which run() and value() use.
+  [[nodiscard]] PlainClient& client();
 
  private:
   struct Impl;

@@ -1,5 +1,7 @@
 #include "support/plain_client.hpp"
 
+#include <algorithm>
+#include <memory>
 #include <stdexcept>
 
 namespace waybill::test {
@@ -34,6 +36,26 @@ unsigned PlainClient::attempt(const std::string& sql) {
   if (mysql_real_query(handle_, sql.data(), static_cast<unsigned long>(sql.size())) == 0)
     mysql_free_result(mysql_store_result(handle_));
   return mysql_errno(handle_);
+}
+
+// MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
+std::vector<std::string> PlainClient::other_sessions(const std::function<bool(const MysqlSession&)>& wanted) {
+  enum Column { kId, kUser, kHost, kDatabase, kCommand, kTime, kState, kInfo };
+  const std::string own_id = std::to_string(mysql_thread_id(handle_));
+  const std::string database = value("SELECT DATABASE()");
+  const std::string sql = "SHOW FULL PROCESSLIST";
+  if (mysql_real_query(handle_, sql.data(), static_cast<unsigned long>(sql.size())) != 0) fail(sql);
+  const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> list(mysql_store_result(handle_), mysql_free_result);
+  if (list == nullptr) fail(sql);
+  std::vector<std::string> ids;
+  while (const MYSQL_ROW row = mysql_fetch_row(list.get())) {
+    const auto text = [&](Column column) { return std::string(row[column] == nullptr ? "" : row[column]); };
+    const MysqlSession session{text(kId),      text(kUser),  text(kDatabase) == database,
+                               text(kCommand), text(kState), text(kInfo)};
+    if (session.id != own_id && wanted(session)) ids.push_back(session.id);
+  }
+  std::sort(ids.begin(), ids.end(), [](const auto& a, const auto& b) { return std::stoull(a) < std::stoull(b); });
+  return ids;
 }
 
 void PlainClient::fail(const std::string& doing) const {
