@@ -1,9 +1,9 @@
 // How claims meet PostgreSQL: transactions, plans, locks and notifications.
 
 #include <future>
-#include <thread>
 
 #include "support/catch.hpp"
+#include "support/patience.hpp"
 #include "support/postgres_server.hpp"
 #include "support/store_calls.hpp"
 
@@ -50,17 +50,19 @@ TEST_CASE_METHOD(PostgresSchema, "plans made for an empty table read few rows of
     for (int round = 0; round < kRounds; ++round) {
       if (round == kRounds / 2) run(inserting(100, 20'000));
       if (round < kRounds / 2) run(inserting(round, round));
+      // A store sweeps from the front once a second, so how often it does would else depend on the machine's load.
+      if (round % 2 == 1) ++request.full_scan;
       const std::vector<Event> events = store->claim(request).events;
       REQUIRE((round < kRounds / 2 || events.size() == request.limit));
-      (void)store->exchange(successes_of(events), claim_request(1));
+      ClaimRequest next = claim_request(1);
+      next.full_scan = request.full_scan;
+      (void)store->exchange(successes_of(events), next);
       run("UPDATE biz_outbox_event SET publish_status = 2 WHERE publish_status + 0 = 1 AND deleted + 0 = 0");
     }
   }
   // A session reports its counts when it ends, at the latest.
   const std::string scans = "SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelid = 'idx_outbox_new'::regclass";
-  const auto until = std::chrono::steady_clock::now() + 30s;
-  while (std::stoi(value(scans)) < 2 * kRounds && std::chrono::steady_clock::now() < until)
-    std::this_thread::sleep_for(20ms);
+  REQUIRE(eventually([&] { return std::stoi(value(scans)) >= 2 * kRounds; }));
   CHECK(std::stoi(value(
             "SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = 'biz_outbox_event'::regclass")) < 20'000);
 }

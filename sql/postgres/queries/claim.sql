@@ -78,12 +78,13 @@ SELECT {columns} FROM biz_outbox_event WHERE {is_leased} AND locked_by = ? AND l
 -- name: floor_facts
 -- $1 from this id, $2 whether it is a sweep. The first id that is new or leased, the first that waits ($1 stands for
 -- any unless it is a sweep), the lowest (only in a sweep) and highest id, and the transactions that write to the table.
-SELECT LEAST((SELECT MIN(id + 0) FROM biz_outbox_event WHERE {is_new} AND id + 0 >= $1),
-             (SELECT MIN(id + 0) FROM biz_outbox_event WHERE {is_leased} AND id + 0 >= $1)),
+-- MIN and MAX would not do for the ends of an index: in a plan made for an empty table they read all of it.
+SELECT LEAST((SELECT id FROM biz_outbox_event WHERE {is_new} AND id + 0 >= $1 ORDER BY id + 0 LIMIT 1),
+             (SELECT id FROM biz_outbox_event WHERE {is_leased} AND id + 0 >= $1 ORDER BY id + 0 LIMIT 1)),
        CASE WHEN $2 = 1 THEN (SELECT MIN(id + 0) FROM biz_outbox_event WHERE {is_waiting})
             ELSE (SELECT $1 FROM biz_outbox_event WHERE {is_waiting} LIMIT 1) END,
-       CASE WHEN $2 = 1 THEN (SELECT MIN(id) FROM biz_outbox_event) END,
-       (SELECT MAX(id) FROM biz_outbox_event WHERE id >= $1),
+       CASE WHEN $2 = 1 THEN (SELECT id FROM biz_outbox_event ORDER BY id LIMIT 1) END,
+       (SELECT id FROM biz_outbox_event WHERE id >= $1 ORDER BY id DESC LIMIT 1),
        (SELECT string_agg(DISTINCT virtualtransaction, ' ') FROM pg_locks
         WHERE mode = 'RowExclusiveLock' AND relation IN (
             'biz_outbox_event'::regclass, (SELECT pg_get_serial_sequence('biz_outbox_event', 'id')::regclass)))
