@@ -313,6 +313,7 @@ void Relay::settle_and_claim(const ClaimRequest& request, StepResult& result) {
 
 // Empties `answered`. What was locked is kept for another try, but for an expiry: the next look finds that again.
 void Relay::account(Outcomes& answered, std::span<const SettleStatus> statuses, StepResult& result) {
+  const bool is_first_try = &answered == &state_->unsettled;
   const Outcomes outcomes = std::exchange(answered, {});
   for (std::size_t at = 0; at < statuses.size(); ++at) {
     const Settlement& settlement = outcomes.settlements[at];
@@ -320,6 +321,8 @@ void Relay::account(Outcomes& answered, std::span<const SettleStatus> statuses, 
     const bool is_expiry = settlement.command == Command::expire;
     if (statuses[at] == SettleStatus::locked) {
       if (!is_expiry) state_->locked.add(settlement, origin.route, origin.event_type);
+      if (is_first_try && options_.debug)
+        options_.debug("event " + std::to_string(settlement.token.id) + ": its row is locked; the outcome is put off");
       continue;
     }
     // An expiry may name an event that this relay still holds, and whose lease the heartbeat has just extended.

@@ -31,9 +31,16 @@ std::uintmax_t size_of(const std::filesystem::path& path) {
   return ignored ? 0 : size;
 }
 
-bool is_of_last_claim(const Delivery& lost, const std::vector<Delivery>& deliveries) {
-  return std::none_of(deliveries.begin(), deliveries.end(),
-                      [&](const Delivery& one) { return one.owner == lost.owner && one.claimed_at > lost.claimed_at; });
+/// Returns whether the delivery can be of its worker's last batch. On a server the events of one claim differ in their
+/// time, so only the number of those that the worker delivered later tells.
+bool is_of_last_batch(const Delivery& lost, const std::vector<Delivery>& deliveries, bool on_server) {
+  std::size_t later = 0;
+  for (auto one = deliveries.rbegin(); one->id != lost.id || one->version != lost.version; ++one) {
+    if (one->owner != lost.owner) continue;
+    if (!on_server && one->claimed_at > lost.claimed_at) return false;
+    ++later;
+  }
+  return later < kRelayBatch;
 }
 
 }  // namespace
@@ -90,9 +97,9 @@ void Turmoil::start(Relay& relay) {
   life.owner = "relay-" + std::to_string(lives_.size());
   life.servers_killed = counts_.servers_killed;
   life.workers = chance_.percent(30) ? 2 : 1;
-  ProcessOptions options =
-      site_.relay(life.owner, {"--order", plan_.order, "--batch", std::to_string(kRelayBatch), "--lease", "1s",
-                               "--recovery", "200ms", "--poll", "50ms", "--workers", std::to_string(life.workers)});
+  ProcessOptions options = site_.relay(
+      life.owner, {"--order", plan_.order, "--batch", std::to_string(kRelayBatch), "--lease", "1s", "--recovery",
+                   "200ms", "--poll", "50ms", "--workers", std::to_string(life.workers), "--log-level", "debug"});
   if (plan_.shared_output) options.output_fd = shared_fd_;
   relay.process = std::make_unique<Process>(options);
   relay.frozen_until.reset();
@@ -366,22 +373,22 @@ const Turmoil::Life& Turmoil::life_of(const std::string& owner) const {
   return *life;
 }
 
-/// An event is delivered again only when its relay was killed between delivery and settling, which takes the last batch
-/// of each worker, or when it had lost the lease (frozen, short of CPU, or kept from the store) and says so. On a
-/// server the kill also takes earlier outcomes that were put off because another claim had their rows locked.
-/// That can befall a whole batch, and the next ones before the relay tries again.
+/// Checks "What a crash repeats" of docs/delivery.md. An event is delivered again only when its relay had lost the
+/// lease (frozen, short of CPU, or kept from the store) and says so, or was killed. The kill takes the last batch of
+/// each worker, and on a server the outcomes that were put off. A relay names those before it delivers another batch.
 void Turmoil::audit_repeats(const std::vector<Delivery>& deliveries) {
-  const std::size_t most_lost = (plan_.on_server ? 5 : 1) * kRelayBatch;
-  std::map<std::string, std::size_t> lost_by_kill;
   for (const Delivery& delivery : unrecorded(deliveries)) {
     ++counts_.repeats;
     const Life& life = life_of(delivery.owner);
     const std::string log = read_file(site_.errors_of(life.owner));
-    if (log.find("event " + std::to_string(delivery.id) + ": the lease was lost") != std::string::npos) continue;
+    const auto says = [&](const char* what) {
+      return log.find("event " + std::to_string(delivery.id) + ": " + what) != std::string::npos;
+    };
+    if (says("the lease was lost")) continue;
     CAPTURE(delivery.event_no, delivery.owner, delivery.claimed_at, log);
     CHECK(life.killed);
-    CHECK((plan_.on_server || is_of_last_claim(delivery, deliveries)));
-    CHECK(++lost_by_kill[delivery.owner] <= most_lost);
+    if (plan_.on_server && says("its row is locked; the outcome is put off")) continue;
+    CHECK(is_of_last_batch(delivery, deliveries, plan_.on_server));
   }
 }
 

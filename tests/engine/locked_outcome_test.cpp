@@ -101,6 +101,22 @@ TEST_CASE_METHOD(BesideLock, "a relay that ends settles all the rest before it w
   CHECK(relay.settled());
 }
 
+TEST_CASE_METHOD(BesideLock, "an outcome that is put off is named once, before the next batch is delivered") {
+  std::vector<std::string> lines;
+  options.relay.debug = [&](std::string_view line) {
+    lines.emplace_back(line);
+    CHECK(sink.size() == 1);
+  };
+  options.relay.claim.limit = 1;
+  const auto store = open();
+  std::vector<Route> routes;
+  routes.push_back({RoutePattern{}, "sink", std::make_unique<SinkTransport>(sink)});
+  Relay relay(
+      *store, std::move(routes), options.relay, [] { return 0.5; }, telemetry);
+  REQUIRE(eventually([&] { return relay.step().locked == 1 && lock.settlements > 2 && sink.size() == 3; }));
+  CHECK(lines == std::vector<std::string>{"event 1: its row is locked; the outcome is put off"});
+}
+
 TEST_CASE_METHOD(BesideLock, "recovery goes on at once while there is more, and counts only what it took back") {
   ClaimRequest crashed = options.relay.claim;
   crashed.lease = 1us;

@@ -50,6 +50,9 @@ struct RelayOptions {
   std::function<void(const Half& deliver, const Half& exchange)> side_by_side{};
   /// Time since any moment, for deliveries that can't ask the store. Must be thread-safe.
   std::function<Duration()> stopwatch{};
+  /// Gets a line for each outcome that is put off because its row is locked, before the next batch is delivered. Must
+  /// be thread-safe.
+  std::function<void(std::string_view)> debug{};
 };
 
 /// Tokens between claim and settle, for the heartbeat. Thread-safe.

@@ -122,6 +122,7 @@ RunnerOptions StorePlan::runner_options(bool writes_once) const {
   relay.delivery_budget = options.lease * 2 / 3;
   relay.cancel_dead = options.cancel_dead;
   relay.critical = options.critical;
+  relay.debug = transport_context().debug;
   return runner;
 }
 
