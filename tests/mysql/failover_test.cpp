@@ -39,11 +39,11 @@ TEST_CASE_METHOD(OnPrivateServers, "a connection that only reads moves to where 
     return open();
   }();
   PlainClient administrator(options);
-  const std::string others = "FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()";
-  const std::string old = administrator.value("SELECT MAX(id) " + others);
+  const std::vector<std::string> before = administrator.other_sessions(&MysqlSession::in_same_database);
+  REQUIRE_FALSE(before.empty());
   CHECK(eventually([&] {
     (void)store->note("paused");
-    return administrator.value("SELECT COUNT(*) " + others + " AND id = " + old) == "0";
+    return administrator.other_sessions([&](const MysqlSession& one) { return one.id == before.back(); }).empty();
   }));
   CHECK_THAT(log, Contains("is read-only") && Contains("takes writes again"));
 }
