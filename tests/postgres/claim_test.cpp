@@ -70,7 +70,7 @@ TEST_CASE_METHOD(PostgresSchema, "plans made for an empty table read few rows of
 TEST_CASE_METHOD(PostgresSchema, "writers notify only while a relay sleeps, and that wakes it", "[claim]") {
   (void)init();
   PostgresOptions rarely = options();
-  rarely.look_every = 10min;
+  rarely.look_every = kForever;
   const auto store = open_postgres(rarely);
   run("LISTEN waybill_" + value("SELECT 'biz_outbox_event'::regclass::oid"));
   const auto notifies = [&](int number) {
@@ -82,8 +82,10 @@ TEST_CASE_METHOD(PostgresSchema, "writers notify only while a relay sleeps, and 
   CHECK_FALSE(notifies(1));
   REQUIRE(store->claim(claim_request()).events.size() == 1);
   while (store->wait_for_work(1ms)) continue;
-  auto woken = std::async(std::launch::async, [&] { return store->wait_for_work(60s); });
-  std::this_thread::sleep_for(50ms);
+  auto woken = std::async(std::launch::async, [&] { return store->wait_for_work(kForever); });
+  const std::string sleepers =
+      "SELECT COUNT(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 'biz_outbox_event'::regclass";
+  CHECK(eventually([&] { return value(sleepers) != "0"; }));
   CHECK(notifies(2));
   CHECK(woken.get());
   REQUIRE(store->claim(claim_request()).events.size() == 1);
