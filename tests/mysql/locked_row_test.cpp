@@ -74,8 +74,8 @@ TEST_CASE_METHOD(LockedRow, "a locked row keeps neither its batch from being set
   (void)take_sent_statements();
   const ExchangeResult result = store->exchange(done, claim_request());
   // A wait for the lock would have timed out, and the batch would have been settled again event by event.
-  for (const std::string& sent : take_sent_statements())
-    CHECK_THAT(sent, !Catch::Contains("ROLLBACK") && !Catch::Contains("innodb_lock_wait_timeout"));
+  for (const std::string& statement : take_sent_statements())
+    CHECK_THAT(statement, !Catch::Contains("ROLLBACK") && !Catch::Contains("innodb_lock_wait_timeout"));
   CHECK(result.settled == Statuses{SettleStatus::applied, SettleStatus::locked, SettleStatus::applied});
   CHECK(numbers_of(result.claimed.events) == Numbers{"next"});
   CHECK(settle(*store, done[1]) == SettleStatus::locked);
