@@ -10,12 +10,22 @@ from load import aggregate_of
 
 @dataclass(frozen=True)
 class Strike:
-    """From when a server was hit until the cluster was whole again, in seconds since 1970."""
+    """From when a server was hit until the cluster was whole again, in seconds since 1970.
+
+    `leased` has the numbers of the events that were in progress at the end.
+    """
 
     kind: str
     node: str
     begin: float
     end: float
+    leased: frozenset = frozenset()
+
+    def explains(self, number, moment, expiries, lease):
+        """A lease that outlived the strike is taken back when a relay gets to it, which is late on a busy machine."""
+        if self.begin <= moment <= self.end + 2 * lease:
+            return True
+        return number in self.leased and moment == min((one for one in expiries if one > self.end), default=None)
 
 
 class Books:
@@ -26,7 +36,7 @@ class Books:
         self.faults, self.by_relay, self.repetitions = defaultdict(list), Counter(), Counter()
         for number, times in expiries.items():
             for moment in times:
-                if not any(strike.begin <= moment <= strike.end + 2 * lease for strike in strikes):
+                if not any(strike.explains(number, moment, times, lease) for strike in strikes):
                     self.faults["charged an attempt while all was well"].append(number)
 
     def read(self, lines, events):

@@ -47,6 +47,11 @@ class BooksTest(unittest.TestCase):
         self.assertEqual(closed([delivery(0)], expiries={0: [50]}).faults,
                          {"charged an attempt while all was well": [0]})
 
+    def test_a_lease_that_outlived_a_failure_may_be_taken_back_late_but_only_once(self):
+        strikes = [Strike("kill", "node1", 100, 120, frozenset({0, 1}))]
+        books = Books(strikes, {0: [500], 1: [125, 500], 2: [500]}, lease=8)
+        self.assertEqual(books.faults, {"charged an attempt while all was well": [1, 2]})
+
 
 if __name__ == "__main__":
     unittest.main()

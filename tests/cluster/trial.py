@@ -26,6 +26,7 @@ from load import Producers, Relays, waybill
 from servers import Galera, Replicated, wait_until
 
 UNFINISHED = "SELECT id FROM biz_outbox_event WHERE publish_status IN (0, 1, 3) LIMIT 1"
+LEASED = "SELECT event_no FROM biz_outbox_event WHERE publish_status = 1"
 TOTALS = ("SELECT COUNT(*), SUM(publish_status = 2), SUM(retry_count), BIT_XOR(CRC32(CONCAT(id, event_no, version))) "
           "FROM biz_outbox_event")
 ATTEMPTS = ("SELECT event_no, outcome, attempt_time FROM waybill_attempt "
@@ -100,7 +101,9 @@ class Trial:
             node, begin = node or self.cluster.primary, time.time()
             delivered = self.relays.delivered()
             action(node)
-            self.strikes.append(Strike(kind, node.name, begin, time.time()))
+            answers = wait_until("an answer of each node", lambda: self.cluster.ask(LEASED))
+            leased = frozenset(int(event_no[1:]) for rows in answers for event_no, in rows)
+            self.strikes.append(Strike(kind, node.name, begin, time.time(), leased))
             say(f"{len(self.strikes)}/{len(plan)}: {kind} of {node.name} after {delivered} deliveries, "
                 f"over in {time.time() - begin:.1f} s")
         self.producers.allowed = self.options.events
