@@ -6,7 +6,7 @@ import unittest
 
 import amqp_peer
 from contract import PATIENT, Bounded, Contract
-from peer import Message, until
+from peer import Message, eventually
 from source_contract import SourceContract
 from stage import stop
 
@@ -68,7 +68,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
     def test_a_stream_is_read_from_the_first_contact_on_request(self):
         self.remake([0], queue_type="stream")
         second = int(time.time())
-        until(lambda: int(time.time()) > second)
+        eventually(lambda: int(time.time()) > second)
         self.consume(self.stage, accept="any", **{"from": "latest"})
         self.write_numbers([1])
         self.take(1, **{"from": "latest"})
@@ -78,7 +78,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         """Of a stream that keeps two or three. Returns once its retention has removed the first of them."""
         for _ in range(count):
             self.peer.write(self.topic, [Message({}, b"1" + b" " * 20_000)])
-        until(lambda: self.peer.first_offset(self.topic) > 4)
+        eventually(lambda: self.peer.first_offset(self.topic) > 4)
 
     def test_what_retention_removes_is_counted(self):
         self.remake([0], queue_type="stream", max_length_bytes=50_000, stream_max_segment_size_bytes=10_000)

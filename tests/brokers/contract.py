@@ -1,7 +1,6 @@
 """What holds for every broker, through the command and against a real server."""
 
 import base64
-import contextlib
 import json
 import os
 import random
@@ -14,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 from peer import Message
-from stage import FAILED, WAYBILL, Application, Stage, event, stop
+from stage import FAILED, PATIENCE, WAYBILL, Receiver, Stage, event, stop
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 # Where a test is not about them, no time limit shall run out on a busy machine.
@@ -126,10 +125,10 @@ class Contract:
             "waybill:datacontenttype": kind, "data_base64": base64.b64encode(body).decode()})
             for at, (kind, body) in enumerate(sent))
         self.finish(self.relay())
-        copy, webhook = self.new_stage(), self.enterContext(contextlib.closing(Application(0)))
+        copy, webhook = self.new_stage(), self.enterContext(Receiver())
         self.consume(copy)
-        copy.waybill("relay", "--drain", "--to", f"http://127.0.0.1:{webhook.server.server_port}/?timeout=20s")
-        self.assertTrue(sorted(webhook.bodies) == sorted(sent))
+        copy.waybill("relay", "--drain", "--to", f"{webhook.url}/?timeout=20s")
+        self.assertTrue(sorted((one.headers["Content-Type"], one.body) for one in webhook.requests) == sorted(sent))
 
     def test_an_oversized_event_dies_alone(self):
         self.put(range(10), aggregates=30)
@@ -274,7 +273,7 @@ class Contract:
         environment = {**os.environ, "BROKER": self.peer.address,
                        "PATH": f"{Path(WAYBILL).parent}:{os.environ['PATH']}"}
         done = subprocess.run(["bash", "-ec", blocks["events"] + blocks[example]], cwd=self.stage.folder,
-                              env=environment, capture_output=True, text=True, timeout=120, check=False)
+                              env=environment, capture_output=True, text=True, timeout=PATIENCE, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(len(self.peer.read("orders")), 1)
 

@@ -3,12 +3,10 @@
 import base64
 import json
 import ssl
-import threading
 import time
 import zlib
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from stage import stop
+from stage import Receiver, Reply, stop
 
 
 def token(user="waybill", seconds=600):
@@ -17,36 +15,21 @@ def token(user="waybill", seconds=600):
     return "".join(base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=") + "." for part in parts)
 
 
-class Provider(ThreadingHTTPServer):
+class Provider(Receiver):
     """The token endpoint of an OpenID Connect provider, over TLS. Its first tokens are short-lived."""
 
-    daemon_threads = True
-    seconds = 3
-
-    class Handler(BaseHTTPRequestHandler):
-        def do_POST(self):
-            form = self.rfile.read(int(self.headers["Content-Length"])).decode()
-            login = base64.b64decode(self.headers["Authorization"].split()[1]).decode()
-            known = login == "shop:s%3Acret" and form == "grant_type=client_credentials&scope=orders%3Aall"
-            seconds = self.server.seconds
-            answer = ({"access_token": token(seconds=seconds), "expires_in": seconds} if known
-                      else {"error": "invalid_client", "error_description": login})
-            self.server.lives.append(seconds)
-            self.send_response(200 if known else 401)
-            self.send_header("Content-Length", str(len(json.dumps(answer))))
-            self.end_headers()
-            self.wfile.write(json.dumps(answer).encode())
-
-        def log_message(self, *_):
-            pass
-
     def __init__(self, folder):
-        super().__init__(("127.0.0.1", 0), self.Handler)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(folder / "cert.pem", folder / "key.pem")
-        self.socket = context.wrap_socket(self.socket, server_side=True)
-        self.lives = []
-        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+        self.seconds, self.lives = 3, []
+        super().__init__(self.answer, tls=context)
+
+    def answer(self, request):
+        login, seconds = base64.b64decode(request.headers["Authorization"].split()[1]).decode(), self.seconds
+        self.lives.append(seconds)
+        if login == "shop:s%3Acret" and request.body == b"grant_type=client_credentials&scope=orders%3Aall":
+            return Reply(200, json.dumps({"access_token": token(seconds=seconds), "expires_in": seconds}))
+        return Reply(401, json.dumps({"error": "invalid_client", "error_description": login}))
 
 
 class KafkaLogin:
@@ -55,8 +38,7 @@ class KafkaLogin:
 
     def by_provider(self, secret):
         provider = self.enterContext(Provider(self.peer.folder))
-        self.addCleanup(provider.shutdown)
-        return provider, self.by_token(f"shop:{secret}", token_url=f"https://127.0.0.1:{provider.server_port}/token",
+        return provider, self.by_token(f"shop:{secret}", token_url=f"{provider.url}/token",
                                        token_ca_file=self.peer.folder / "ca.pem", scope="orders:all")
 
     def script(self, text):

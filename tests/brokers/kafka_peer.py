@@ -6,7 +6,7 @@ import re
 import shutil
 from unittest import mock
 
-from peer import PATIENCE, Peer, from_headers, until, with_content_type
+from peer import PATIENCE, Peer, eventually, from_headers, with_content_type
 
 
 class Kafka(Peer):
@@ -45,12 +45,12 @@ class Kafka(Peer):
         from kafka.admin import NewTopic
         with self.client("KafkaAdminClient") as admin:
             admin.create_topics([NewTopic(topic, -1, -1, dict.fromkeys(range(3), list(brokers)), settings)])
-            until(lambda: topic in admin.list_topics())
+            eventually(lambda: topic in admin.list_topics())
 
     def remove(self, topic):
         with self.client("KafkaAdminClient") as admin:
             admin.delete_topics([topic])
-            until(lambda: not list(self.folder.glob(f"data/{topic}-[0-9]")))
+            eventually(lambda: not list(self.folder.glob(f"data/{topic}-[0-9]")))
 
     def write(self, topic, messages, key="key", partition=None):
         """Returns the partition."""
@@ -70,7 +70,7 @@ class Kafka(Peer):
             for partition, offset in consumer.beginning_offsets(partitions).items():
                 consumer.seek(partition, offset)
             ends = consumer.end_offsets(partitions)
-            until(lambda: all(consumer.position(each) >= ends[each] for each in partitions),
-                  lambda: records.extend(record for some in consumer.poll(1000).values() for record in some))
+            eventually(lambda: all(consumer.position(each) >= ends[each] for each in partitions),
+                       step=lambda: records.extend(one for some in consumer.poll(1000).values() for one in some))
         return [from_headers({name: value.decode() for name, value in record.headers}, record.value,
                              key=record.key, partition=record.partition) for record in records]

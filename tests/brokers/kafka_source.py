@@ -3,7 +3,7 @@
 import re
 
 from contract import PATIENT
-from peer import Message, until
+from peer import Message, eventually
 from stage import stop
 
 
@@ -31,7 +31,7 @@ class KafkaSource:
         self.peer.create(late)
         with self.peer.client("KafkaAdminClient") as admin:
             admin.create_partitions({self.topic: NewPartitions(4)})
-            until(lambda: len(admin.describe_topics([self.topic])[0]["partitions"]) == 4)
+            eventually(lambda: len(admin.describe_topics([self.topic])[0]["partitions"]) == 4)
         for partition in 0, 1, 3:
             self.write_to(partition, [partition])
         self.write_to(0, [4], late)

@@ -14,7 +14,7 @@ from contract import PATIENT, Contract, Partitioned
 from kafka_login import KafkaLogin
 from kafka_pipeline import KafkaPipeline
 from kafka_source import KafkaSource
-from peer import until
+from peer import eventually
 from source_contract import SourceContract
 from stage import SUCCEEDED, Stage, event, stop
 
@@ -128,12 +128,12 @@ class KafkaAsItComes(unittest.TestCase):
         second = self.peer.second_broker(self.folder / "second")
         self.addCleanup(second.stop)
         second.start()
-        until(lambda: self.peer.brokers() == 2)
+        eventually(lambda: self.peer.brokers() == 2)
         self.peer.create("leaderless", brokers=[2])
         self.peer.create("short", {"min.insync.replicas": "2"}, brokers=[1, 2])
         self.peer.create("enough", brokers=[1, 2])
         second.stop()
-        until(lambda: self.peer.brokers() == 1)
+        eventually(lambda: self.peer.brokers() == 1)
         self.stage.put(event(number, number, topic=["leaderless", "short", "enough"][number % 3])
                        for number in range(30))
         said = self.stage.waybill("relay", "--drain", "--lease", "20m", "--to",

@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 from kafka_peer import Kafka
-from peer import until
+from peer import eventually
 from stage import SUCCEEDED, Stage, event, stop
 
 HEALTHY = [f"orders-{number}" for number in range(9)]
@@ -63,12 +63,12 @@ def main() -> int:
         second = peer.second_broker(folder / "second")
         stack.callback(second.stop)
         second.start()
-        until(lambda: peer.brokers() == 2)
+        eventually(lambda: peer.brokers() == 2)
         for topic in [*HEALTHY, "led"]:
             peer.create(topic)
         peer.create("leaderless", brokers=[2])
         second.stop()
-        until(lambda: peer.brokers() == 1)
+        eventually(lambda: peer.brokers() == 1)
         stores = {tenth: stack.enter_context(contextlib.closing(backlog(tenth, options.events)))
                   for tenth in ("led", "leaderless")}
         rate(peer, stores["led"], options)  # The broker is slow until its code is compiled.

@@ -3,7 +3,7 @@
 import contextlib
 import signal
 
-from peer import Message, Peer, until
+from peer import Message, Peer, eventually
 
 
 class Mqtt(Peer):
@@ -37,14 +37,14 @@ class Mqtt(Peer):
         client.on_message = client.on_subscribe = lambda _client, _data, what, *_: came.append(what)
         client.connect("127.0.0.1", self.port, keepalive=3600, clean_start=not keep,
                        properties=self.properties("CONNECT", SessionExpiryInterval=86400 * keep))
-        until(client.is_connected, client.loop)
+        eventually(client.is_connected, step=client.loop)
         yield client, came
         client.disconnect()
 
     def create(self, topic):
         with self.session(topic) as (client, came):
             client.subscribe([(topic, 1), (self.end_mark(topic), 1)])
-            until(lambda: came, client.loop)
+            eventually(lambda: came, step=client.loop)
 
     @staticmethod
     def end_mark(topic):
@@ -59,7 +59,7 @@ class Mqtt(Peer):
             for message in messages:
                 properties = self.properties("PUBLISH", ContentType=message.content_type,
                                              UserProperty=list(message.headers.items()))
-                until(client.publish(topic, message.body, 1, retain, properties).is_published, client.loop)
+                eventually(client.publish(topic, message.body, 1, retain, properties).is_published, step=client.loop)
 
     def read(self, topic):
         """MQTT can't say how many are waiting: a mark is put behind them."""
@@ -67,6 +67,6 @@ class Mqtt(Peer):
         with self.session(topic) as (client, came):
             while not came or came[-1].topic != self.end_mark(topic):
                 before = len(came)
-                until(lambda before=before: len(came) > before, client.loop)
+                eventually(lambda before=before: len(came) > before, step=client.loop)
         return [Message(dict(getattr(each.properties, "UserProperty", [])), each.payload,
                         getattr(each.properties, "ContentType", None), {"qos": each.qos}) for each in came[:-1]]

@@ -7,7 +7,7 @@ import unittest
 
 import mqtt_peer
 from contract import PATIENT, Contract
-from peer import Message, until
+from peer import Message, eventually
 from source_contract import SourceContract
 from stage import FAILED, stop
 
@@ -32,7 +32,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.addCleanup(self.forget, "waybill")
         with self.peer.session("waybill", prefix="") as (client, came):
             client.subscribe([(topic, 1) for topic in topics])
-            until(lambda: came, client.loop)
+            eventually(lambda: came, step=client.loop)
 
     def source(self, topic, **options):
         """Without a client_id, unless the options have one."""

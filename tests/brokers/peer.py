@@ -2,13 +2,15 @@
 
 import signal
 import subprocess
-import time
+import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlencode
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, eventually  # noqa: E402,F401
+
 BROKER_SERVER = Path(__file__).resolve().parents[2] / "tools/broker-server"
-PATIENCE = 120  # seconds
 
 
 @dataclass
@@ -17,14 +19,6 @@ class Message:
     body: bytes
     content_type: str = None
     native: dict = field(default_factory=dict)  # what only this protocol has
-
-
-def until(condition, step=lambda: time.sleep(0.05)):
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError("the broker's other client waited in vain")
-        step()
 
 
 class Peer:

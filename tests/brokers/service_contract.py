@@ -9,7 +9,7 @@ import subprocess
 from contract import PATIENT
 from peer import Message
 from source_contract import LISTEN
-from stage import WAYBILL, stop
+from stage import PATIENCE, WAYBILL, stop
 
 STORE = 'store = "sqlite:events.db"\n'
 
@@ -41,7 +41,7 @@ class ServiceContract:
 
     def run_file(self, *words, status=0, **environment):
         done = subprocess.run([WAYBILL, "consume", "--config", "consume.toml", *words], cwd=self.stage.folder,
-                              env={**os.environ, **environment}, capture_output=True, text=True, timeout=120,
+                              env={**os.environ, **environment}, capture_output=True, text=True, timeout=PATIENCE,
                               check=False)
         self.assertEqual(done.returncode, status, done.stderr)
         return done.stderr
@@ -112,7 +112,7 @@ class ServiceContract:
         consumer = self.start_printing()
         consumer.stdout.close()
         self.write_numbers([7])
-        self.assertEqual(consumer.wait(60), 1)
+        self.assertEqual(consumer.wait(PATIENCE), 1)
         self.assertIn("could not write to standard output", self.stage.log())
         again = self.consume(self.stage, "--inbox", "test", "--count", "1", accept="any")
         self.assertEqual(json.loads(again.stdout)["data"], 7)

@@ -11,8 +11,10 @@ from collections import defaultdict
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
-from interop.world import WAYBILL, Application, World, event, eventually, stop  # noqa: E402,F401
+from interop.world import WAYBILL, World, event, stop  # noqa: E402,F401
+from testkit import PATIENCE, Receiver, Reply, eventually  # noqa: E402,F401
 
 SUCCEEDED, FAILED = 2, 3
 
@@ -35,7 +37,7 @@ class Stage(World):
         """Returns the status and the text of a page of the process that has last named its port in the log."""
         self.wait(lambda: "health on port" in self.log())
         port = int(re.findall(r"health on port (\d+)", self.log())[-1])
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
             connection.request("GET", path)
             answer = connection.getresponse()
             return answer.status, answer.read().decode()
@@ -53,12 +55,12 @@ class Stage(World):
         return "".join(file.read_text() for file in self.folder.glob("log"))
 
     def rows(self, columns, condition="1", *values):
-        with contextlib.closing(sqlite3.connect(f"file:{self.folder}/events.db?mode=ro", 60, uri=True)) as store:
+        with contextlib.closing(sqlite3.connect(f"file:{self.folder}/events.db?mode=ro", PATIENCE, uri=True)) as store:
             return store.execute(f"SELECT {columns} FROM biz_outbox_event WHERE {condition} ORDER BY id",
                                  values).fetchall()
 
     def execute(self, statement):
-        with contextlib.closing(sqlite3.connect(self.folder / "events.db", 60)) as store, store:
+        with contextlib.closing(sqlite3.connect(self.folder / "events.db", PATIENCE)) as store, store:
             store.execute(statement)
 
     def make_room(self):
@@ -68,12 +70,12 @@ class Stage(World):
     def count(self, condition="1", *values):
         return self.rows("count(*)", condition, *values)[0][0]
 
-    def wait(self, condition, seconds=120):
-        try:
-            eventually(condition, seconds)
-        except AssertionError:
+    def wait(self, condition, seconds=PATIENCE):
+        def what():
             states = "".join(f"{' '.join(one.args[1:2])}: {state_of(one)}\n" for one in self.running)
-            raise AssertionError(f"waited in vain.\n{states}The log ends with:\n{self.log()[-3000:]}") from None
+            return f"a condition.\n{states}The log ends with:\n{self.log()[-3000:]}"
+
+        eventually(condition, what, seconds=seconds)
 
     def wait_for_delivery(self, but=0):
         self.wait(lambda: self.count("publish_status <> ?", SUCCEEDED) == but)

@@ -9,7 +9,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from rig import PROFILE, WAYBILL, Rig, event
+from rig import PATIENCE, PROFILE, WAYBILL, Rig, event
 
 from interop.wrong_clock import wrong_clock  # isort: skip
 
@@ -35,7 +35,7 @@ class Cross(unittest.TestCase):
 
     def call(self, program, verb, *words, events=(), store=PROFILE):
         done = subprocess.run([*program, verb, "--store", store, *words], cwd=self.rig.folder, capture_output=True,
-                              input="".join(json.dumps(one) + "\n" for one in events).encode(), timeout=300)
+                              input="".join(json.dumps(one) + "\n" for one in events).encode(), timeout=3 * PATIENCE)
         self.assertEqual(done.returncode, 0, done.stderr)
         return done
 
@@ -60,7 +60,7 @@ class Cross(unittest.TestCase):
     def test_a_subscriber_gets_all(self):
         self.call([WAYBILL], "put", events=self.events)
         self.rig.relay("zmq+pub")
-        self.assertEqual(self.rig.subscribe("zmq+pub", len(self.events)).wait(timeout=300), 0)
+        self.assertEqual(self.rig.subscribe("zmq+pub", len(self.events)).wait(timeout=3 * PATIENCE), 0)
         self.assert_all(self.rig.received())
 
     def touch_in_2039(self):

@@ -12,8 +12,10 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
-from interop.world import WAYBILL, Application, World, event, eventually  # noqa: E402
+from interop.world import WAYBILL, World, event  # noqa: E402
+from testkit import PATIENCE, Receiver, eventually  # noqa: E402
 
 DEFAULTS = "sqlite:device.db"
 PROFILE = DEFAULTS + "?profile=device"
@@ -59,7 +61,7 @@ class Rig(World, contextlib.AbstractContextManager):
     def fill(self, count, size):
         """By SQL, which is many times as quick as reading them."""
         payload = json.dumps("x" * (size - 2))
-        with contextlib.closing(sqlite3.connect(self.folder / "device.db", timeout=60)) as database, database:
+        with contextlib.closing(sqlite3.connect(self.folder / "device.db", timeout=PATIENCE)) as database, database:
             database.execute("PRAGMA wal_autocheckpoint = 0")
             database.executemany(
                 "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source,"
@@ -85,8 +87,8 @@ class Rig(World, contextlib.AbstractContextManager):
 
     def relay(self, kind, options=""):
         if kind == "http":
-            self.receiver = Application(0)
-            url = f"http://127.0.0.1:{self.receiver.server.server_port}/"
+            self.receiver = Receiver(lambda _: 204)
+            url = self.receiver.url + "/"
         else:
             url = {"stdout": "stdout:",
                    "zmq+pub": f"{self.address(kind)}?replay={self.folder}/replay",
@@ -111,14 +113,14 @@ class Rig(World, contextlib.AbstractContextManager):
         def is_done():
             assert relay.poll() is None, "the relay has ended"
             return self.waybill("list", "--status", "pending,in_progress,failed", "--limit", "1", "--json").stdout == ""
-        eventually(is_done, 300 + self.last / 1000)
+        eventually(is_done, seconds=3 * PATIENCE + self.last / 1000)
 
     def deliver(self, kind):
         """All that was put. Returns the peak memory of the relay."""
         subscriber = self.subscribe(kind, self.last) if kind.startswith("zmq") else None
         relay = self.relay(kind)
         self.await_delivery(relay)
-        assert subscriber is None or subscriber.wait(timeout=300) == 0
+        assert subscriber is None or subscriber.wait(timeout=3 * PATIENCE) == 0
         return memory(relay, "VmHWM")
 
 

@@ -5,7 +5,7 @@ import signal
 import time
 import unittest
 
-from rig import DEFAULTS, MB, Rig, eventually, idle_relays, sleeps, wake_ups
+from rig import DEFAULTS, MB, PATIENCE, Rig, eventually, idle_relays, sleeps, wake_ups
 
 EVENTS = 66
 
@@ -15,7 +15,7 @@ class SmallMachine(unittest.TestCase):
         with Rig(DEFAULTS, 65536) as rig:
             rig.fill(EVENTS, MB)
             rig.deliver("http")
-            self.assertEqual(len(rig.receiver.times), EVENTS)
+            self.assertEqual(len(rig.receiver.requests), EVENTS)
 
     def test_a_subscriber_that_stands_still_does_not_fill_the_relay_and_misses_nothing(self):
         with Rig(DEFAULTS, 65536) as rig:
@@ -25,13 +25,13 @@ class SmallMachine(unittest.TestCase):
             rig.fill(EVENTS, MB)
             rig.await_delivery(relay)
             subscriber.send_signal(signal.SIGCONT)
-            self.assertEqual(subscriber.wait(timeout=120), 0)
+            self.assertEqual(subscriber.wait(timeout=PATIENCE), 0)
             self.assertEqual([one["id"] for one in rig.received()], [f"E{n + 1}" for n in range(rig.last)])
 
     def test_an_idle_relay_wakes_less_than_once_a_second(self):
         with contextlib.ExitStack() as stack:
             relays = idle_relays(stack, ("stdout", "zmq+pub", "zmq+ack"))
-            eventually(lambda: max(wake_ups(relays, 3)) < 0.9, 20)
+            eventually(lambda: max(wake_ups(relays, 3)) < 0.9, seconds=20)
 
     def test_a_relay_does_not_keep_looking_after_its_own_commit(self):
         with Rig(DEFAULTS) as rig:

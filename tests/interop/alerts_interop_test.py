@@ -9,7 +9,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from prometheus_interop_test import MONITORING, get, promtool, samples
-from world import WAYBILL, Application, World, event, eventually, free_port, stop
+from world import WAYBILL, Receiver, World, event, eventually, free_port, stop
 
 MINUTES = 70  # The slowest of these alerts, that of a pause, takes an hour.
 PENDING = 'waybill_events{status="pending"}'
@@ -57,10 +57,7 @@ class Story:
             return all({number for series, number in rows if series == start or series.startswith(start + "{")}
                        == {str(value)} for start, value in wanted.items())
 
-        try:
-            eventually(has_all)
-        except AssertionError:
-            raise AssertionError(f"{wanted} is not in\n{pages[-1]}") from None
+        eventually(has_all, lambda: f"{wanted} in\n{pages[-1]}")
         return pages[-1]
 
     def expect(self, what, alerts, pages, gone=None, other_job=None):
@@ -89,9 +86,8 @@ class Story:
 
 
 def destination_story(story, names):
-    world, status, hook_port = story.world, [204], free_port()
-    hook = Application(hook_port, lambda _: (status[0], {}))
-    url = f"http://127.0.0.1:{hook_port}/"
+    world, hook = story.world, Receiver()
+    url = hook.url + "/"
     try:
         if names is ROUTE:
             words, chosen = ("--to", url), ()
@@ -114,11 +110,11 @@ def destination_story(story, names):
         world.waybill(*pause)
         story.expect_of_each("paused", ["DestinationPaused"], port, {names["paused"]: 1})
         world.waybill(*resume)
-        status[0] = 400
+        hook.status = 400
         world.put([event(2)])
         story.expect_of_each("dead", ["DeadEvents"], port, {names["paused"]: 0, names["dead"]: 1})
 
-        status[0] = 401
+        hook.status = 401
         world.waybill("retry", "--status", "dead", *chosen)
         story.expect_of_each("down", ["DestinationDown"], port, {names["dead"]: 0, names["up"]: 0})
 
@@ -142,7 +138,7 @@ def source_story(story, _):
 
     broker = socketserver.ThreadingTCPServer(("127.0.0.1", 0), QuietBroker)
     broker.daemon_threads = True
-    threading.Thread(target=broker.serve_forever, daemon=True).start()
+    threading.Thread(target=broker.serve_forever, args=(0.05,), daemon=True).start()
     try:
         port, consumer = story.start("consume", f"mqtt://127.0.0.1:{broker.server_address[1]}/x?client_id=test")
         well = {"waybill_source_up": 1, "waybill_source_lag_seconds": 0, "waybill_relays_running": 0}

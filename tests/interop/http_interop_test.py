@@ -5,7 +5,7 @@ import subprocess
 import unittest
 from urllib.parse import unquote
 
-from world import Application, ConnectProxy, World, event, eventually, free_port, stop
+from world import ConnectProxy, Receiver, Reply, World, event, eventually, free_port, stop
 
 SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 NEXT_SECRET = "whsec_c2VjcmV0LW9mLXRoZS1uZXh0LXllYXIhIQ=="
@@ -115,23 +115,21 @@ class HttpInterop(unittest.TestCase):
         route = lambda: self.world.stats()["routes"]
         eventually(lambda: route() and route()[0]["destination"] == "down")
         self.assertIn("HTTP 502", route()[0]["last_error"])
-        application = Application(behind)
-        self.addCleanup(application.close)
+        self.enterContext(Receiver(port=behind))
         eventually(lambda: self.world.stats()["by_status"]["succeeded"] == 1000)
         self.assertEqual(self.world.attempts(), 0)
         stop(relay)
 
     def test_retry_after_holds_back_the_whole_route(self):
-        port = free_port()
-        application = Application(port, lambda number: (429, {"Retry-After": "2"}) if number == 5 else (204, {}))
-        self.addCleanup(application.close)
+        throttled = Reply(429, headers={"Retry-After": "2"})
+        application = self.enterContext(Receiver(lambda request: throttled if request.number == 5 else 204))
         self.world.put([event(number, number) for number in range(50)])
-        relay = self.world.relay("--to", f"http://127.0.0.1:{port}/?concurrency=1")
+        relay = self.world.relay("--to", f"{application.url}/?concurrency=1")
         eventually(lambda: self.world.stats()["by_status"]["succeeded"] == 50)
         stop(relay)
         self.assertEqual(self.world.attempts(), 0)
-        self.assertEqual(len(application.times), 51)
-        self.assertGreaterEqual(application.times[5] - application.times[4], 1.9)
+        self.assertEqual(len(application.requests), 51)
+        self.assertGreaterEqual(application.requests[5].time - application.requests[4].time, 1.9)
 
 
 class Tls(unittest.TestCase):

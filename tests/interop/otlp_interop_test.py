@@ -8,12 +8,11 @@ import subprocess
 import threading
 import unittest
 import urllib.request
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from google.protobuf import json_format
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
-from world import WAYBILL, Application, World, event, eventually, stop
+from world import WAYBILL, Receiver, Reply, World, event, eventually, stop
 
 TRACE, PARENT = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 TRACEPARENT = f"00-{TRACE}-{PARENT}-01"
@@ -33,36 +32,21 @@ def attributes(thing):
     return {one.key: getattr(one.value, one.value.WhichOneof("value")) for one in thing.attributes}
 
 
-class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.requests.append((self.path, self.headers, body))
-        self.server.may_answer.wait()
-        status, answer = self.server.answers.pop(0) if self.server.answers else (200, b'{"partialSuccess":{}}')
-        self.send_response(status)
-        self.end_headers()
-        self.wfile.write(answer)
-
-    def log_message(self, *_):
-        pass
-
-
-class Receiver(ThreadingHTTPServer):
+class Collector(Receiver):
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        self.requests, self.answers, self.may_answer = [], [], threading.Event()
+        self.answers, self.may_answer = [], threading.Event()
         self.may_answer.set()
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+        super().__init__(self.answer)
 
-    def handle_error(self, *_):
-        """A sender that has given up."""
+    def answer(self, _):
+        self.may_answer.wait()
+        return self.answers.pop(0) if self.answers else Reply(200, '{"partialSuccess":{}}')
 
     def messages(self, wanted, kind):
-        for path, headers, body in self.requests:
-            assert headers["Content-Type"] == "application/json"
-            if path == wanted:
-                yield json_format.ParseDict(json.loads(body, object_hook=as_protobuf), kind())
+        for request in self.requests:
+            assert request.headers["Content-Type"] == "application/json"
+            if request.path == wanted:
+                yield json_format.ParseDict(json.loads(request.body, object_hook=as_protobuf), kind())
 
     def spans(self):
         return [span for message in self.messages("/v1/traces", ExportTraceServiceRequest)
@@ -81,13 +65,12 @@ class Receiver(ThreadingHTTPServer):
 
     def close(self):
         self.may_answer.set()
-        self.shutdown()
-        self.server_close()
+        super().close()
 
 
 class Export(unittest.TestCase):
     def setUp(self):
-        self.world, self.receiver = World(), Receiver()
+        self.world, self.receiver = World(), Collector()
         self.addCleanup(self.receiver.close)
         self.addCleanup(self.world.close)
         self.environment = {"WAYBILL_OTLP": self.receiver.url, **PATIENT}
@@ -143,17 +126,16 @@ class Export(unittest.TestCase):
         self.assertEqual(set(map(len, spans.values())), {3})
 
     def test_failures_are_errors_with_a_reason_and_without_secrets_or_payloads(self):
-        hook = Application(0, lambda _: (422, {}))
-        self.addCleanup(hook.close)
+        hook = self.enterContext(Receiver(lambda _: 422))
         self.put(event(1, event_payload="private"))
         self.put(event(1), status=3)
         self.put(event(2), store="sqlite:events.db?max_events=1", status=None)
-        self.drain(f"http://me:hunter2@127.0.0.1:{hook.server.server_port}/")
+        self.drain(f"http://me:hunter2@127.0.0.1:{hook.port}/")
         errors = {attributes(span)["error.type"]: span for span in self.receiver.spans() if span.status.code == 2}
         self.assertEqual(set(errors), {"conflict", "full", "rejected"})
         self.assertIn("422", errors["rejected"].status.message)
         self.assertEqual(attributes(errors["rejected"])["waybill.attempt"], 1)
-        self.assertNotRegex(b"".join(body for _, _, body in self.receiver.requests), b"hunter2|private")
+        self.assertNotRegex(b"".join(one.body for one in self.receiver.requests), b"hunter2|private")
 
     def test_metrics_count_what_was_delivered(self):
         old = {"create_time": "2020-01-01T00:00:00Z"}
@@ -182,7 +164,7 @@ class Export(unittest.TestCase):
         (message,) = self.receiver.messages("/v1/traces", ExportTraceServiceRequest)
         resource = attributes(message.resource_spans[0].resource)
         self.assertEqual((resource["service.name"], resource["zone"]), ("shop", "a,b"))
-        self.assertEqual({headers["Authorization"] for _, headers, _ in self.receiver.requests}, {"Basic a2V5=="})
+        self.assertEqual({one.headers["Authorization"] for one in self.receiver.requests}, {"Basic a2V5=="})
 
     def test_delivery_goes_on_while_the_collector_hangs_and_each_span_is_sent_or_counted(self):
         self.receiver.may_answer.clear()
@@ -200,17 +182,17 @@ class Export(unittest.TestCase):
         self.assertIn("spans dropped: 1;", self.put(event(1), OTEL_EXPORTER_OTLP_TIMEOUT="").stderr)
 
     def test_a_busy_collector_gets_the_same_request_again_and_one_that_refuses_does_not(self):
-        self.receiver.answers = [(503, b""), (400, b"")]
+        self.receiver.answers = [503, 400]
         relay = self.start("relay", "--to", "stdout:", OTEL_BSP_SCHEDULE_DELAY="50", OTEL_METRICS_EXPORTER="none")
         self.world.put([event(1)])
         eventually(lambda: not self.receiver.answers)
         self.world.put([event(2)])
         eventually(lambda: "works again" in self.log.read_text())
         self.assertEqual(stop(relay), 0)
-        bodies = [body for _, _, body in self.receiver.requests]
+        bodies = [one.body for one in self.receiver.requests]
         self.assertEqual(bodies.count(bodies[0]), 2)
         self.assertEqual(self.log.read_text().count("fails: HTTP"), 1)
-        self.receiver.answers = [(200, b'{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}')]
+        self.receiver.answers = [Reply(200, '{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}')]
         self.assertIn("too old", self.put(event(3)).stderr)
 
     def test_nothing_is_sent_unasked_or_with_bad_settings(self):

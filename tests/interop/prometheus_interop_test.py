@@ -15,7 +15,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from world import WAYBILL, Application, World, event, eventually, free_port
+from world import PATIENCE, WAYBILL, Receiver, World, event, eventually, free_port, rounds
 
 MONITORING = Path(__file__).parents[2] / "tools" / "packaging" / "monitoring"
 # What Prometheus and Grafana add themselves.
@@ -27,7 +27,7 @@ STORE_LABEL = "store"
 def get(port, path):
     """Status and text; 0 while nobody answers."""
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=30) as response:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         with error:
@@ -45,7 +45,7 @@ def samples(page):
 
 
 def promtool(*words, text=None):
-    done = subprocess.run(["promtool", *map(str, words)], input=text, capture_output=True, text=True, timeout=60,
+    done = subprocess.run(["promtool", *map(str, words)], input=text, capture_output=True, text=True, timeout=PATIENCE,
                           check=False)
     if done.returncode != 0:
         raise AssertionError(f"promtool {words}: {done.stdout}{done.stderr}")
@@ -65,21 +65,18 @@ class Watched(unittest.TestCase):
         return port
 
     def sql(self, statement):
-        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db", timeout=30)) as connection, connection:
-            connection.execute(statement)
+        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db", timeout=PATIENCE)) as store, store:
+            store.execute(statement)
 
-    def destination(self, answer=lambda number: (204, {})):
-        """The URL of an application that answers its n-th request with answer(n)."""
-        port = free_port()
-        application = Application(port, answer)
-        self.addCleanup(application.close)
-        return f"http://127.0.0.1:{port}/"
+    def destination(self, status=lambda number: 204):
+        """The URL of an application that answers its n-th request with status(n)."""
+        return self.enterContext(Receiver(lambda request: status(request.number))).url + "/"
 
 
 class Pages(Watched):
     def test_promtool_finds_no_fault_in_the_page_of_a_relay_a_worker_and_a_server(self):
         self.world.put([event(number) for number in range(20)])
-        hook = self.destination(lambda number: (400, {}) if number == 7 else (204, {}))
+        hook = self.destination(lambda number: 400 if number == 7 else 204)
         for port in (self.start("relay", "--to", hook), self.start("work", "--exec", "true"), self.start("serve")):
             promtool("check", "metrics", text=get(port, "/metrics")[1])
 
@@ -92,7 +89,7 @@ class Pages(Watched):
         self.assertEqual(len(series), len(set(series)))
 
     def test_failure_counters_are_there_at_0_before_the_first_failure(self):
-        hook = self.destination(lambda number: (204 if number <= 2 else 400, {}))
+        hook = self.destination(lambda number: 204 if number <= 2 else 400)
         self.world.waybill("subscriptions", "add", "billing", "--to", hook + "?reject_on=400")
         self.world.put([event(1)])
         port = self.start("relay", "--to", hook, "--allow-destination", hook + "*")
@@ -141,7 +138,7 @@ class Pages(Watched):
             request = urllib.request.Request(f"http://127.0.0.1:{port}/api/v1/events", body.encode(),
                                              {"Content-Type": "application/cloudevents+json"})
             with contextlib.suppress(urllib.error.HTTPError):  # the last one is a conflict
-                urllib.request.urlopen(request, timeout=30).close()
+                urllib.request.urlopen(request, timeout=PATIENCE).close()
         page = get(port, "/metrics")[1]
         for result in ("inserted", "duplicate", "conflict"):
             self.assertIn(f'\nwaybill_events_taken_total{{result="{result}"}} 1\n', page)
@@ -151,26 +148,27 @@ class Pages(Watched):
 class Books(Watched):
     """accepted = pending + in progress + succeeded + failed + cancelled + archived + purged, at any moment."""
 
-    SECONDS = 15
+    SECONDS = rounds(15)
 
     def setUp(self):
         super().setUp()
         self.accepted = [(0.0, 0)]  # (time, events that `put` had confirmed by then)
         self.begun = 0  # events that a `put` was started with
-        self.until = time.time() + self.SECONDS
+        self.over = threading.Event()
         self.failures = []
 
     def repeat(self, work):
         """On a thread until the time is over; what goes wrong is told at the end."""
         def run():
             try:
-                while time.time() < self.until:
+                while not self.over.is_set():
                     work()
             except AssertionError as error:
                 self.failures.append(error)
         thread = threading.Thread(target=run)
         thread.start()
         self.addCleanup(thread.join)
+        self.addCleanup(self.over.set)
         return thread
 
     def produce(self):
@@ -178,7 +176,7 @@ class Books(Watched):
         self.begun += len(numbers)
         self.world.put([event(number, number % 10) for number in numbers])
         self.accepted.append((time.time(), self.begun))
-        time.sleep(1.5)  # meanwhile the sum must be exact, whatever the others do
+        self.over.wait(1.5)  # meanwhile the sum must be exact, whatever the others do
 
     def look(self, port):
         page = get(port, "/metrics")[1]
@@ -197,26 +195,28 @@ class Books(Watched):
 
     def test_the_books_close_at_any_moment_while_all_work(self):
         answers = itertools.cycle([204, 204, 500, 204, 400, 204])
-        port = self.start("relay", "--to", self.destination(lambda _: (next(answers), {})), "--retry", "20ms")
+        port = self.start("relay", "--to", self.destination(lambda _: next(answers)), "--retry", "20ms")
         operators = [("retry", "--status", "dead"), ("cancel", "--aggregate", "ORDER/3"),
                      ("archive", "--older-than", "10ms"), ("purge", "--older-than", "3s")]
         threads = [self.repeat(self.produce)]
         for words in operators:  # one event a transaction: they are always in the middle of something
             threads.append(self.repeat(lambda words=words: self.world.waybill(*words, "--batch", "1", status=None)))
-        looks, latest = [], self.until + 60
-        while time.time() < self.until:
+        looks, earliest = [], time.monotonic() + self.SECONDS
+
+        def has_seen_enough():
+            """A busy machine counts less often, so the work goes on until every kind of change has been seen."""
             looks.append(self.look(port))
-            # A busy machine counts less often.
-            if len(set(map(tuple, looks))) <= 3 or not all(any(part) for part in list(zip(*looks, strict=True))[2:]):
-                self.until = min(max(self.until, time.time() + 5), latest)
-            time.sleep(0.1)
+            _, _, *finished, _ = zip(*looks, strict=True)  # This store has no bound, so nothing is ever dropped.
+            return self.failures or (time.monotonic() > earliest and len(set(map(tuple, looks))) > 3
+                                     and all(map(any, finished)))
+
+        eventually(has_seen_enough, lambda: f"figures that change, and events in each state: {looks[-1]}",
+                   seconds=self.SECONDS + PATIENCE, step=lambda: time.sleep(0.1))
+        self.over.set()
         for thread in threads:
             thread.join()
         self.assertEqual(self.failures, [])
         eventually(lambda: sum(self.look(port)) == self.begun)
-        self.assertGreater(len(set(map(tuple, looks))), 3, "the figures did not change")
-        for part, name in enumerate(("succeeded", "failed", "cancelled", "archived", "purged"), 2):
-            self.assertGreater(max(look[part] for look in looks), 0, f"nothing was ever {name}")
 
 
 class Monitoring(Watched):
@@ -255,7 +255,7 @@ class Monitoring(Watched):
             if number == 1:  # another relay has taken over one of those that are being delivered
                 self.sql("UPDATE biz_outbox_event SET version = version + 1 WHERE id = "
                          "(SELECT max(id) FROM biz_outbox_event WHERE publish_status = 1)")
-            return next(answers), {}
+            return next(answers)
 
         self.world.waybill("subscriptions", "add", "nobody", "--to", "stdout:", "--type", "none")
         ports = {"relay": self.start("relay", "--retry", "10ms", "--to", self.destination(answer), store=store),

@@ -7,26 +7,16 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
-import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, Receiver, Reply, eventually, rounds  # noqa: E402,F401
 
 WAYBILL = os.environ["WAYBILL_COMMAND"]
 NODE_FOLDER = os.environ.get("WAYBILL_INTEROP_NODE")
-
-
-def eventually(condition, seconds=60):
-    end = time.monotonic() + seconds
-    while True:
-        before = time.monotonic()
-        if condition():
-            return
-        if time.monotonic() > end:
-            raise AssertionError("it did not happen in time")
-        # A look that starts a program must not take the processor from what it waits for.
-        time.sleep(min(0.3, 0.02 + 3 * (time.monotonic() - before)))
 
 
 def free_port():
@@ -38,41 +28,6 @@ def free_port():
 def answers(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-class Application:
-    """A small HTTP server on a port of one's choice; `answer(number)` gives status and headers of the n-th request."""
-
-    def __init__(self, port, answer=lambda number: (204, {})):
-        self.times = []
-        self.bodies = []  # each with its content type
-        outer = self
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self):
-                body = self.rfile.read(int(self.headers["Content-Length"]))
-                outer.bodies.append((self.headers["Content-Type"], body))
-                outer.times.append(time.monotonic())
-                status, headers = answer(len(outer.times))
-                self.send_response(status)
-                for name, value in headers.items():
-                    self.send_header(name, value)
-                if status != 204:
-                    self.send_header("Content-Length", "0")
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        self.server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
-        self.server.daemon_threads = True
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
 
 
 class ConnectProxy:
@@ -133,7 +88,7 @@ class World:
 
     def waybill(self, verb, *words, stdin="", status=0, store="sqlite:events.db", **environment):
         done = subprocess.run([WAYBILL, verb, "--store", store, *words], cwd=self.folder, input=stdin,
-                              capture_output=True, text=True, timeout=120, env={**os.environ, **environment})
+                              capture_output=True, text=True, timeout=PATIENCE, env={**os.environ, **environment})
         if status is not None and done.returncode != status:
             raise AssertionError(f"waybill {verb} ended with {done.returncode}: {done.stderr}")
         return done
@@ -184,7 +139,7 @@ class World:
 
 def stop(process):
     process.send_signal(signal.SIGTERM)
-    return process.wait(timeout=60)
+    return process.wait(timeout=PATIENCE)
 
 
 def event(number, aggregate="1", **more):

@@ -6,11 +6,12 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from contextlib import ExitStack
 from pathlib import Path
 
-SECONDS = 60
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, eventually  # noqa: E402
+
 PYTHON = "/usr/bin/python3"  # pyzmq is Debian's (python3-zmq), which no other Python finds
 SUBSCRIBER = Path(__file__).with_name("zmq_subscriber.py")
 
@@ -22,14 +23,6 @@ def put(waybill, folder, first, last):
         for n in range(first, last + 1))
     words = [waybill, "put", "--store", "sqlite:a.db", "--quiet"]
     subprocess.run(words, cwd=folder, input=lines, text=True, check=True)
-
-
-def wait_for(what, condition):
-    end = time.monotonic() + SECONDS
-    while not condition():
-        if time.monotonic() > end:
-            sys.exit(f"waited {SECONDS} s for {what}")
-        time.sleep(0.02)
 
 
 def lines_of(path):
@@ -59,21 +52,21 @@ def main():
         with out.open("w", encoding="utf-8") as stream:
             subscriber = start(PYTHON, str(SUBSCRIBER), f"ipc://{folder}/pub", f"ipc://{folder}/replay", "9000",
                                stdout=stream)
-        wait_for("what was there before it came", lambda: len(lines_of(out)) >= 300)
+        eventually(lambda: len(lines_of(out)) >= 300, "what was there before it came")
         put(waybill, folder, 301, 400)
-        wait_for("the live stream", lambda: len(lines_of(out)) >= 400)
+        eventually(lambda: len(lines_of(out)) >= 400, "the live stream")
         subscriber.send_signal(signal.SIGSTOP)  # too slow: 50 messages wait for it, the others are lost to it
         put(waybill, folder, 401, 6000)
-        wait_for("delivery without it", lambda: json.loads(subprocess.run(
+        eventually(lambda: json.loads(subprocess.run(
             [waybill, "stats", "--store", "sqlite:a.db", "--json"], cwd=folder, capture_output=True, text=True,
-            check=True).stdout)["by_status"]["succeeded"] == 6000)
+            check=True).stdout)["by_status"]["succeeded"] == 6000, "delivery without it")
         subscriber.send_signal(signal.SIGCONT)
-        wait_for("what it had missed", lambda: len(lines_of(out)) >= 6000)
+        eventually(lambda: len(lines_of(out)) >= 6000, "what it had missed")
         put(waybill, folder, 6001, 9000)
         publisher.kill()
         publisher.wait()
         relay()
-        subscriber.wait(SECONDS)
+        subscriber.wait(PATIENCE)
         numbers = [int(line["id"][1:]) for line in lines_of(out)]
         if sorted(numbers) != list(range(1, 9001)):
             sys.exit(f"{len(numbers)} events, {len(set(numbers))} of them different")

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 import warnings
 
-from server import WAYBILL, Server, stop
+from server import PATIENCE, WAYBILL, Server, stop
 from world import World, event, eventually
 
 TOKEN = "0123456789abcdef#and-the-rest"
@@ -21,7 +21,7 @@ def speaks(port, version):
         warnings.simplefilter("ignore", DeprecationWarning)
         context.minimum_version = context.maximum_version = version
     try:
-        with socket.create_connection(("127.0.0.1", port), 60) as plain, context.wrap_socket(plain) as client:
+        with socket.create_connection(("127.0.0.1", port), PATIENCE) as plain, context.wrap_socket(plain) as client:
             client.sendall(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
             return client.recv(100).startswith(b"HTTP/1.1 200")
     except (ssl.SSLError, ConnectionError):

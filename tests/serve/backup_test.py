@@ -9,7 +9,7 @@ import threading
 import unittest
 
 from running import has
-from server import WAYBILL, Shop, mysql_servers, stop
+from server import PATIENCE, WAYBILL, Shop, mysql_servers, stop
 from world import World, event, eventually
 
 
@@ -32,7 +32,7 @@ class Backup(unittest.TestCase):
         done = threading.Event()
 
         def write():
-            with contextlib.closing(sqlite3.connect(self.folder / "events.db", timeout=60)) as shop:
+            with contextlib.closing(sqlite3.connect(self.folder / "events.db", timeout=PATIENCE)) as shop:
                 shop.executescript("PRAGMA wal_autocheckpoint = 0; CREATE TABLE orders (id INTEGER PRIMARY KEY)")
                 while not done.wait(0.005):
                     shop.executescript(

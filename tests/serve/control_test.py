@@ -10,10 +10,9 @@ import time
 import unittest
 
 from running import has
-from server import WAYBILL, Shop, free_port, mysql_servers, stop
+from server import PATIENCE, WAYBILL, Receiver, Reply, Shop, mysql_servers, stop
 from world import World, event, eventually
 
-from interop.world import Application  # isort: skip
 from interop.wrong_clock import wrong_clock  # isort: skip
 
 
@@ -45,7 +44,7 @@ class Controlled(unittest.TestCase):
         return {route["pattern"]: route for route in self.ask("stats")["routes"]}
 
     def sql(self, text, *values):
-        with contextlib.closing(sqlite3.connect(self.folder / "events.db", timeout=60)) as database, database:
+        with contextlib.closing(sqlite3.connect(self.folder / "events.db", timeout=PATIENCE)) as database, database:
             return database.execute(text, values).fetchall()
 
 
@@ -94,7 +93,7 @@ class Orders(Controlled):
         self.say("relay", "--drain", *routes)
         orders = [self.world.start(WAYBILL, "pause", "--store", self.store, f"t{number}", stdout=subprocess.DEVNULL)
                   for number in range(6)]
-        self.assertEqual([order.wait(timeout=60) for order in orders], [0] * 6)
+        self.assertEqual([order.wait(timeout=PATIENCE) for order in orders], [0] * 6)
         self.assertEqual([bool(route["paused"]) for route in self.routes().values()], [True] * 6)
 
     def test_the_api_has_roles_and_an_audit(self):
@@ -114,19 +113,18 @@ class Orders(Controlled):
 
     @unittest.skipUnless(has("http:"), "no HTTP in this build")
     def test_try_ends_the_wait_for_a_destination_and_for_an_endpoint(self):
+        throttled = Reply(429, headers={"Retry-After": "3000"})
         for number, path in enumerate(("hook", "{topic}")):
-            port = free_port()
-            receiver = Application(port, lambda seen: (429, {"Retry-After": "3000"}) if seen < 3 else (204, {}))
-            self.addCleanup(receiver.close)
+            receiver = self.enterContext(Receiver(lambda one: throttled if one.number < 3 else 204))
             self.put(event(number))
-            relay = self.relay("--to", f"http://127.0.0.1:{port}/{path}")
+            relay = self.relay("--to", f"{receiver.url}/{path}")
             eventually(lambda: self.routes().get("*", {}).get("destination") == "down")
             first = self.routes()["*"]["last_error_time"]
             self.say("try", "*")
             eventually(lambda first=first: self.routes()["*"]["last_error_time"] > first)
             self.say("try", "*")
             eventually(lambda: self.routes()["*"]["destination"] == "up")
-            self.assertEqual((stop(relay), len(receiver.times)), (0, 3))
+            self.assertEqual((stop(relay), len(receiver.requests)), (0, 3))
 
 
 class Findings(Controlled):

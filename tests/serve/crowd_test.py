@@ -1,6 +1,7 @@
 """Clients that say nothing, send slowly, never read or ask for much take nothing from others at the same address.
 
-Waits are printed, not asserted: a server that made no room would keep a client waiting beyond PATIENCE."""
+Waits are printed, not asserted: a server that made no room would keep a client waiting until the
+crowd is closed for its silence."""
 
 import contextlib
 import http.client
@@ -19,7 +20,8 @@ from pathlib import Path
 from server import WAYBILL, stop
 from world import World, event, eventually
 
-PATIENCE = 25  # seconds; a silent upload is closed after 30
+# The common patience would let a server pass that makes no room, since a silent upload is closed after 30 seconds.
+BEFORE_THE_CROWD_IS_CLOSED = 25
 MEGABYTE = 1_000_000
 HEAD = b"GET /livez HTTP/1.1\r\nHost: localhost\r\n"
 
@@ -57,7 +59,7 @@ class CrowdTest(unittest.TestCase):
         self.world.port = int(pattern.search(self.log.read_text())[1])
 
     def connect(self, says=b""):
-        client = socket.create_connection(("127.0.0.1", self.world.port), PATIENCE)
+        client = socket.create_connection(("127.0.0.1", self.world.port), BEFORE_THE_CROWD_IS_CLOSED)
         self.addCleanup(client.close)
         with contextlib.suppress(ConnectionError):
             client.sendall(says)

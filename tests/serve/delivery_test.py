@@ -5,50 +5,31 @@ import re
 import shlex
 import sqlite3
 import subprocess
-import threading
 import unittest
 from contextlib import closing
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from server import TESTS, WAYBILL, World, event, eventually, stop
+from server import TESTS, WAYBILL, Receiver, World, event, eventually, stop
 
 
-class Receiver(ThreadingHTTPServer):
+class Endpoints(Receiver):
     """Answers a path as `statuses` says, else with 204."""
-
-    request_queue_size = 128
 
     def __init__(self) -> None:
         self.statuses: dict[str, int] = {}
         self.taken: list[str] = []
-        outer = self
+        super().__init__(self.answer)
 
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self):
-                self.rfile.read(int(self.headers["Content-Length"]))
-                status = outer.statuses.get(self.path, 204)
-                if status == 204:
-                    outer.taken.append(self.headers["ce-id"])
-                self.send_response(status)
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+    def answer(self, request):
+        status = self.statuses.get(request.path, 204)
+        if status == 204:
+            self.taken.append(request.headers["ce-id"])
+        return status
 
 
 class Delivery(unittest.TestCase):
     def setUp(self):
         self.world = self.new_world()
-        self.receiver = Receiver()
-        self.addCleanup(self.receiver.server_close)
-        self.addCleanup(self.receiver.shutdown)
+        self.receiver = self.enterContext(Endpoints())
 
     def new_world(self):
         world = World()
@@ -120,7 +101,7 @@ class Delivery(unittest.TestCase):
     def test_the_manuals_webhooks_outlast_an_hour_of_refusals(self):
         manual = (TESTS.parent / "docs/http.md").read_text().replace("\\\n", "")
         line = re.findall("^waybill relay --store sqlite:hooks.db (.*)", manual, re.MULTILINE)[0]
-        words = shlex.split(line.replace("$(cat port)", str(self.receiver.server_port)))
+        words = shlex.split(line.replace("$(cat port)", str(self.receiver.port)))
         (self.world.folder / "webhook.secret").write_text("whsec_" + "A" * 32)
         self.world.put(event(n, topic=str((400, 404, 500)[n % 3])) for n in range(30))
         self.receiver.statuses = {f"/hooks/{status}": status for status in (400, 404, 500)}

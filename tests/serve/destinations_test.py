@@ -3,8 +3,7 @@
 import subprocess
 import unittest
 
-from receiver import Receiver
-from server import WAYBILL
+from server import WAYBILL, Receiver
 from world import World, event, eventually
 
 

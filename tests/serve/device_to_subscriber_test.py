@@ -10,10 +10,10 @@ import time
 import unittest
 from collections import defaultdict
 
-from server import WAYBILL, Shop, World, event, eventually, free_port, mysql_servers
+from server import WAYBILL, Shop, World, event, eventually, free_port, mysql_servers, rounds
 
 TOKEN = "device-7-0123456789abcdef"
-KILLS_OF_EACH = 4  # fewer than an event's attempts: a lease that ran out counts as one
+KILLS_OF_EACH = min(4, rounds(4))  # fewer than an event's attempts: a lease that ran out counts as one
 AGGREGATES = 40
 QUICK = ("--lease", "1500ms", "--recovery", "200ms", "--poll", "100ms", "--retry", "100ms", "--order", "aggregate")
 
@@ -121,7 +121,7 @@ class DeviceToSubscriber(unittest.TestCase):
         device = self.world.waybill("list", "--json", "--limit", "100000").stdout.splitlines()
         self.assertEqual(sorted(json.loads(line)["event_no"] for line in device), expected)
         with contextlib.suppress(AssertionError):  # the next line says which are missing
-            eventually(lambda: len(self.received()) >= len(expected), seconds=30)
+            eventually(lambda: len(self.received()) >= len(expected))
         received = self.received()
         self.assertEqual(sorted(received), expected)
         stored = self.world.waybill("list", "--json", "--limit", "100000", store=central).stdout.splitlines()

@@ -7,13 +7,13 @@ import subprocess
 import unittest
 
 from running import DaemonTest
-from server import TESTS, WAYBILL, event
+from server import PATIENCE, TESTS, WAYBILL, event
 
 
 class Environment(DaemonTest):
     def waybill(self, *words, status=0, **variables):
         given = {f"WAYBILL_{name}": value for name, value in {"STORE": "sqlite:events.db", **variables}.items()}
-        done = subprocess.run([WAYBILL, *words], cwd=self.folder, capture_output=True, text=True, timeout=60,
+        done = subprocess.run([WAYBILL, *words], cwd=self.folder, capture_output=True, text=True, timeout=PATIENCE,
                               check=False, env={**os.environ, **given})
         self.assertEqual(done.returncode, status, done.stderr)
         return done

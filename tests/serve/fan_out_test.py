@@ -6,60 +6,39 @@ import signal
 import sqlite3
 import subprocess
 import threading
-import time
 import unittest
 from collections import Counter, defaultdict
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
 
 import pymysql
-from receiver import Receiver
 from running import DaemonTest, has
-from server import WAYBILL, event, eventually
+from server import PATIENCE, WAYBILL, Receiver, event, eventually
 
 LOOPBACK = ("--allow-destination", "http://127.0.0.1:*")
 
 
-class Patients:
-    """Receivers by path. Each answers as `ailments` says, and keeps what it took."""
+class Patients(Receiver):
+    """Receivers by path. Each has the ailment of its name until `cured` is set, and keeps what it took."""
 
-    def __init__(self):
-        self.ailments = {"/refusing": 400, "/down": 503, "/slow": "slow"}
-        self.taken, outer = defaultdict(list), self
+    def __init__(self, last):
+        self.last, self.cured, self.taken = last, threading.Event(), defaultdict(list)
+        super().__init__(self.answer)
 
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self):
-                self.rfile.read(int(self.headers["Content-Length"]))
-                status = outer.ailments.get(self.path, 204)
-                if status == "slow":
-                    status = time.sleep(0.5) or 204
-                if status == 204:
-                    outer.taken[self.path[1:]].append((self.headers["ce-aggregateid"], int(self.headers["ce-id"][1:])))
-                self.send_response(status)
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        class Server(ThreadingHTTPServer):
-            request_queue_size = 128
-
-            def handle_error(self, *_):  # relays are killed
-                pass
-
-        self.server = Server(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+    def answer(self, request):
+        name, number = request.path[1:], int(request.headers["ce-id"][1:])
+        if name in ("refusing", "down") and not self.cured.is_set():
+            return 400 if name == "refusing" else 503
+        if name == "slow":  # The last event waits for the cure, so the others finish first however slow the machine is.
+            self.cured.wait(None if number == self.last else 0.5)
+        self.taken[name].append((request.headers["ce-aggregateid"], number))
+        return 204
 
     def has(self, name, count):
         return len(set(self.taken[name])) == count
 
     def close(self):
-        self.server.shutdown()
-        self.server.server_close()
+        self.cured.set()
+        super().close()
 
 
 @unittest.skipUnless(has("subscriptions:") and has("https://"), "TEST SKIPPED: the build has no subscriptions")
@@ -97,7 +76,7 @@ class FanOutTest(DaemonTest):
 
     def cure_five(self):
         events, batch, kills = 240, 10, 3
-        patients = self.keep(Patients())
+        patients = self.keep(Patients(last=events - 1))
         for name in ("well", "refusing", "down", "paused", "slow"):
             self.succeed("subscriptions", "add", name, "--to", f"{patients.url}/{name}", "--retry", "200ms",
                          "--attempts", "10000", "--breaker", "100ms,200ms")
@@ -113,7 +92,7 @@ class FanOutTest(DaemonTest):
         self.assertEqual([patients.taken[name] for name in ("refusing", "down", "paused")], [[], [], []])
         self.assertFalse(patients.has("slow", events))
 
-        patients.ailments.clear()
+        patients.cured.set()
         self.succeed("subscriptions", "resume", "paused")
         for name in ("well", "refusing", "down", "paused", "slow"):
             eventually(lambda name=name: patients.has(name, events))
@@ -126,7 +105,7 @@ class FanOutTest(DaemonTest):
                                .stdout.splitlines()) == events)
         for relay in relays:
             relay.terminate()
-            self.assertEqual(relay.wait(timeout=60), 0, self.read("log"))
+            self.assertEqual(relay.wait(timeout=PATIENCE), 0, self.read("log"))
 
     def test_a_running_relay_takes_up_a_subscription_beside_its_route(self):
         receiver = self.keep(Receiver())

@@ -6,12 +6,10 @@ import gzip
 import json
 import sqlite3
 import subprocess
-import threading
 import unittest
 import zlib
-from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from server import PATH, WAYBILL, Server, Shop, World, event, mysql_servers
+from server import PATH, PATIENCE, WAYBILL, Receiver, Server, Shop, World, event, mysql_servers
 
 ONE = "application/cloudevents+json"
 ODD = r'{"name":"Hi \ud83d","\udc00":[1e400,-' + "9" * 400 + "]}"
@@ -45,7 +43,8 @@ class Forms(unittest.TestCase):
         self.sql("UPDATE biz_outbox_event SET publish_status = 0")
         socket = f"zmq+{kind}+ipc://{self.world.folder}/{kind}"
         relay = self.world.relay("--to", f"{socket}?{options}")
-        line = subprocess.check_output([WAYBILL, "subscribe", socket, "--count", "1", "--quiet", *words], timeout=120)
+        line = subprocess.check_output([WAYBILL, "subscribe", socket, "--count", "1", "--quiet", *words],
+                                       timeout=PATIENCE)
         relay.terminate()
         relay.wait()
         return line.decode()
@@ -100,21 +99,11 @@ class Forms(unittest.TestCase):
         self.assertEqual(json.loads((self.world.folder / "got").read_text()), HEADERS)
 
     def test_headers_leave_those_of_http_alone(self):
-        requests = []
-
-        class Receiver(BaseHTTPRequestHandler):
-            def do_POST(self):
-                self.rfile.read(int(self.headers["Content-Length"]))
-                requests.append(self.headers)
-                self.send_response_only(204)
-                self.end_headers()
-
         self.world.put([event(1, event_headers=HEADERS), event(2, event_headers={**MANY, "traceparent": "t" * 300})])
         (self.world.folder / "own").write_text("Ce-Flag: mine\n")
-        with HTTPServer(("127.0.0.1", 0), Receiver) as receiver:
-            threading.Thread(target=receiver.serve_forever, args=(0.01,), daemon=True).start()
-            self.deliver(f"http://127.0.0.1:{receiver.server_port}/?header_file=own&concurrency=1")
-            receiver.shutdown()
+        with Receiver() as receiver:
+            self.deliver(f"{receiver.url}/?header_file=own&concurrency=1")
+        requests = [one.headers for one in receiver.requests]
         wanted = {"ce-tenant": ["a%0D%0AX-Evil:%201"], "X-Evil": None, "Authorization": None, "ce-id": ["E1"],
                   "Content-Type": ["application/json"], "ce-empty": [""], "ce-flag": ["mine"], "ce-xrequestid": ["r"]}
         self.assertEqual({name: requests[0].get_all(name) for name in wanted}, wanted)

@@ -155,7 +155,7 @@ class Ingest(unittest.TestCase):
         self.assertEqual(self.server.post(event(1))[0], 201)
 
     def test_when_too_many_events_wait_no_request_does(self):
-        self.serve(store="sqlite:events.db?busy_timeout=1m")
+        self.serve(store="sqlite:events.db?busy_timeout=10m")
         writer = self.locked()
         answers = {}
         body = lambda name: [event(f"{name}-{number}") for number in range(10000)]

@@ -14,7 +14,7 @@ import sqlite3
 import subprocess
 import unittest
 
-from server import WAYBILL, Server, World, event, eventually
+from server import PATIENCE, WAYBILL, Server, World, event, eventually
 
 SEED = int(os.environ.get("WAYBILL_TEST_SEED", "1"))
 COLUMNS = ["event_no", "aggregate_type", "aggregate_id", "event_type", "event_payload", "topic"]
@@ -102,7 +102,7 @@ class Input(unittest.TestCase):
         return done.stderr.decode()
 
     def stored(self, columns, like="%"):
-        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db", timeout=60)) as database:
+        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db", timeout=PATIENCE)) as database:
             return database.execute(f"SELECT {columns} FROM biz_outbox_event WHERE event_no LIKE ? ORDER BY id",
                                     [like]).fetchall()
 

@@ -3,7 +3,7 @@
 import json
 import unittest
 
-from receiver import Receiver
+from server import Receiver
 from world import World, event, eventually
 
 ALL = "/api/v1/subscriptions"

@@ -3,7 +3,7 @@
 import re
 import unittest
 
-from receiver import Receiver
+from server import Receiver
 from world import World, event, eventually
 
 OWN_SECRET = "whsec_" + "QUJD" * 8

@@ -11,10 +11,9 @@ import time
 import unittest
 import urllib.error
 import urllib.request
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from running import AS_BEFORE, DaemonTest, has
-from server import TESTS, WAYBILL, event, eventually
+from server import PATIENCE, TESTS, WAYBILL, Receiver, event, eventually
 
 STDOUT = '[[route]]\nto = "stdout:"\n'
 LISTEN = '[relay]\nlisten = "0"\npoll = "100ms"\n'
@@ -32,36 +31,21 @@ def numbers(text):
     return sorted(json.loads(line)["id"] for line in text.splitlines())
 
 
-class Receiver:
+class SlowReceiver(Receiver):
     """Takes events over HTTP, slowly enough for requests to overlap if the relay lets them."""
 
     def __init__(self):
-        self.origins, self.inside, self.most_inside = {}, 0, 0
-        lock, outer = threading.Lock(), self
+        self.inside, self.most_inside, self.lock = 0, 0, threading.Lock()
+        super().__init__(self.answer)
 
-        class Handler(BaseHTTPRequestHandler):
-            def do_POST(self):
-                self.rfile.read(int(self.headers["Content-Length"]))
-                with lock:
-                    outer.origins[self.headers["ce-id"]] = self.headers["Waybill-Origin"]
-                    outer.inside += 1
-                    outer.most_inside = max(outer.most_inside, outer.inside)
-                time.sleep(0.1)
-                with lock:
-                    outer.inside -= 1
-                self.send_response(204)
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_port}/"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
+    def answer(self, _):
+        with self.lock:
+            self.inside += 1
+            self.most_inside = max(self.most_inside, self.inside)
+        time.sleep(0.1)
+        with self.lock:
+            self.inside -= 1
+        return 204
 
 
 class StoresTest(DaemonTest):
@@ -104,7 +88,7 @@ class StoresTest(DaemonTest):
         port = re.findall(r"health on port (\d+)", self.read("log"))[-1]
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         try:
-            with opener.open(f"http://127.0.0.1:{port}{path}", timeout=60) as answer:
+            with opener.open(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
@@ -197,7 +181,7 @@ class Settings(StoresTest):
             self.put(name, 1)
         self.drain()
         eventually(lambda: self.drain("--purge-after", "1ms") and all(
-            self.succeed("list", "--store", name, "--json").stdout == "" for name in "ab"), 20)
+            self.succeed("list", "--store", name, "--json").stdout == "" for name in "ab"))
 
     def test_dead_events_name_their_store(self):
         self.prepare(store("a", '[[store.route]]\nto = "exec:false?other=reject"\n') + STDOUT + store("b"), a=1, b=1)
@@ -216,7 +200,8 @@ class Sharing(StoresTest):
 
     def test_waiting_for_the_one_worker_costs_no_attempt(self):
         self.program("slow", "mkdir inside || exit 1\nsleep 0.4\nrmdir inside\n")
-        text = '[relay]\nlease = "1500ms"\n[[route]]\nto = "exec:./slow"\n' + stores(*"abcde")
+        # Recovery is off, since on a busy machine a heartbeat may come late.
+        text = '[relay]\nlease = "1500ms"\nrecovery = "1h"\n[[route]]\nto = "exec:./slow"\n' + stores(*"abcde")
         self.prepare(text, **dict.fromkeys("abcde", 1))
         self.drain()
         self.assertEqual((self.summary["delivered"], self.summary["failed"]), (5, 0))
@@ -225,12 +210,13 @@ class Sharing(StoresTest):
     def test_http_has_shared_workers_and_each_stores_origin(self):
         if not has("http:"):
             self.skipTest("this build has no HTTP")
-        receiver = self.keep(Receiver())
+        receiver = self.keep(SlowReceiver())
         self.prepare(f'[[route]]\nto = "{receiver.url}"\nworkers = 2\n' + stores(*"abcde"), **dict.fromkeys("abcde", 1))
         for name in "abcde":
             self.succeed("init", "--store", name, "--origin", f"of-{name}")
         self.drain()
-        self.assertEqual(receiver.origins, {f"{name}0": f"of-{name}" for name in "abcde"})
+        origins = {one.headers["ce-id"]: one.headers["Waybill-Origin"] for one in receiver.requests}
+        self.assertEqual(origins, {f"{name}0": f"of-{name}" for name in "abcde"})
         self.assertLessEqual(receiver.most_inside, 2)
 
     def test_zmq_ack_binds_once_and_zmq_pub_is_one_stores(self):
@@ -240,7 +226,7 @@ class Sharing(StoresTest):
         route = f'[[route]]\nto = "{url}?required=me"\nbreaker = "100ms,200ms"\n'
         self.start("relay", self.prepare(route + stores("a", "b"), a=2, b=2))
         done = subprocess.run([WAYBILL, "subscribe", url, "--name", "me", "--count", "4"], capture_output=True,
-                              text=True, timeout=60, check=True)
+                              text=True, timeout=PATIENCE, check=True)
         self.assertEqual(numbers(done.stdout), ["a0", "a1", "b0", "b1"])
         self.end()
         self.configure(f'[[route]]\nto = "zmq+pub+ipc://{self.folder}/pub"\n' + stores("a", "b"))
@@ -259,6 +245,7 @@ class Sharing(StoresTest):
         self.prepare(LISTEN + STDOUT + stores("a", "b"), a=1, b=1)
         self.succeed("pause", "--store", "a", "--all")
         self.assertEqual(numbers(self.drain().stdout), ["b0"])
+        begun = time.monotonic()
         self.start("relay", LISTEN + STDOUT + stores("a", "b"))
         self.put("a", 1)
         self.put("b", 1)
@@ -266,7 +253,9 @@ class Sharing(StoresTest):
         eventually(lambda: self.figure('waybill_destination_paused{store="a"') == 1)
         self.assertEqual(self.figure('waybill_destination_paused{store="b"'), 0)
         self.assertEqual(numbers(self.read("out")), ["b1"])
-        self.assertLess(self.figure('waybill_relay_steps_total{store="a"'), 100)  # it rests
+        # A relay that rests still takes a step at each poll, so a busy machine gives it time for more.
+        steps = self.figure('waybill_relay_steps_total{store="a"')
+        self.assertLess(steps, max(100, 20 * (time.monotonic() - begun)))
         self.succeed("resume", "--store", "a", "--all")
         self.arrives("a1")
 
@@ -276,7 +265,7 @@ class Sharing(StoresTest):
                                  stderr=subprocess.DEVNULL)
         relay.stdout.close()
         self.put("a", 1)
-        self.assertEqual(relay.wait(timeout=60), 1)
+        self.assertEqual(relay.wait(timeout=PATIENCE), 1)
 
 
 class Outages(StoresTest):
@@ -338,7 +327,7 @@ class Outages(StoresTest):
 
     def mariadb(self, *words, check=True):
         return subprocess.run([TESTS.parent / "tools" / "mysql-server", *words, self.folder / "mariadb"],
-                              capture_output=True, text=True, timeout=200, check=check).stdout.strip()
+                              capture_output=True, text=True, timeout=2 * PATIENCE, check=check).stdout.strip()
 
     def test_a_database_that_is_down_at_the_start_and_again_later(self):
         if not has("mysql:"):

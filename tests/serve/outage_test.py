@@ -4,9 +4,8 @@ import json
 import subprocess
 import unittest
 
-from receiver import Receiver
 from running import DaemonTest
-from server import WAYBILL, event, eventually
+from server import WAYBILL, Receiver, event, eventually
 
 POLICY = 'breaker = "50ms"\npause_after = "500ms"\n'
 NOTICES = '[[route]]\nmatch = "waybill.*"\nto = "stdout:"\n'

@@ -2,6 +2,7 @@
 
 import sqlite3
 import threading
+import time
 import unittest
 
 from world import World, event, eventually
@@ -112,13 +113,14 @@ class ReadTest(unittest.TestCase):
     def test_stats_are_those_of_the_command(self):
         self.world.put([event(number) for number in range(9)])
         self.world.waybill("relay", "--to", "order.*=exec:true", "--drain")
+        begun = time.time()
         self.world.put([event(9, topic="other")])
         self.world.serve()
         stats = self.world.get("stats")
         self.assertRegex(stats.pop("counted_at"), r"^\d{4}-.*Z$")
         expected = self.world.lines("stats")[0]
         for one in (stats, expected):
-            self.assertLess(one.pop("oldest_pending_age_s"), 60)
+            self.assertLess(one.pop("oldest_pending_age_s"), time.time() - begun + 1)
         self.assertEqual(stats, expected)
         self.assertEqual((stats["by_status"]["succeeded"], stats["unroutable"]), (9, 1))
 
@@ -144,7 +146,7 @@ class ReadTest(unittest.TestCase):
 
     def test_days_come_from_the_rollup(self):
         times = ["2025-11-03T10:00:00Z"] * 2 + [None] * 3
-        self.world.put([event(number, **({"create_time": time} if time else {})) for number, time in enumerate(times)])
+        self.world.put([event(number, **({"create_time": at} if at else {})) for number, at in enumerate(times)])
         self.world.waybill("relay", "--to", "exec:true", "--drain")
         self.world.serve()
         self.assertEqual(self.world.get("timeline", by="day"), {"by": "day", "points": []})

@@ -6,7 +6,7 @@ import socket
 import subprocess
 import unittest
 
-from server import WAYBILL, World, event, eventually
+from server import PATIENCE, WAYBILL, World, event, eventually
 
 STORE = 'store = "sqlite:events.db"\n'
 AS_BEFORE = "all goes on as before"
@@ -24,7 +24,7 @@ class DaemonTest(unittest.TestCase):
         self.folder = self.world.folder
         self.manager = self.keep(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         self.manager.bind(str(self.folder / "notify"))
-        self.manager.settimeout(60)
+        self.manager.settimeout(PATIENCE)
 
     def keep(self, thing):
         self.addCleanup(thing.close)
@@ -46,7 +46,7 @@ class DaemonTest(unittest.TestCase):
 
     def call(self, verb, *words, **more):
         return subprocess.run([WAYBILL, verb, "--config", "a.toml", *words], cwd=self.folder, capture_output=True,
-                              text=True, timeout=60, check=False, **more)
+                              text=True, timeout=PATIENCE, check=False, **more)
 
     def start(self, verb, text, under=(), **environment):
         self.configure(text)
@@ -58,7 +58,7 @@ class DaemonTest(unittest.TestCase):
 
     def end(self):
         self.daemon.terminate()
-        self.assertEqual(self.daemon.wait(timeout=60), 0, self.read("log"))
+        self.assertEqual(self.daemon.wait(timeout=PATIENCE), 0, self.read("log"))
 
     def hear(self, wanted):
         while self.manager.recv(100).decode() != wanted:

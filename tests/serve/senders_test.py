@@ -8,7 +8,7 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from server import PATH, WAYBILL, Server, Shop, World, event, mysql_servers, stop
+from server import PATH, PATIENCE, WAYBILL, Server, Shop, World, event, mysql_servers, stop
 
 ONE = "application/cloudevents+json"
 BATCH = "application/cloudevents-batch+json"
@@ -49,7 +49,7 @@ class Senders(unittest.TestCase):
         socket = f"zmq+pub+ipc://{self.world.folder}/pub"
         self.world.relay("--to", f"{socket}?replay={self.world.folder}/replay")
         lines = subprocess.check_output([WAYBILL, "subscribe", socket, "--from", "start", "--count", "5", "--quiet"],
-                                        timeout=120).splitlines()
+                                        timeout=PATIENCE).splitlines()
         got = [json.loads(line) for line in lines]
         self.assertEqual([one.get("waybillid", one["id"]) for one in got], ["E0", "E1", "E0", "E1", "E2"])
         self.assertEqual([len({one[name] for one in got}) for name in ("id", "waybillorigin")], [5, 2])

@@ -12,10 +12,11 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS), str(TESTS / "readme")]
+sys.path += [str(TESTS), str(TESTS / "readme"), str(TESTS / "support")]
 
-from interop.world import WAYBILL, ConnectProxy, World, event, eventually, free_port, stop  # noqa: E402,F401
+from interop.world import WAYBILL, ConnectProxy, World, event, free_port, stop  # noqa: E402,F401
 from run_blocks import Shop  # noqa: E402,F401
+from testkit import PATIENCE, Receiver, Reply, eventually, rounds  # noqa: E402,F401
 
 PATH = "/api/v1/events"
 JSON = "application/json"
@@ -43,7 +44,7 @@ class Server:
         self.port = urlsplit(self.url).port
 
     def connect(self):
-        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE)
 
     def post(self, body, content_type=JSON, connection=None, **headers):
         """Status and the answer, read as JSON where it is JSON; its headers are kept in `headers`."""

@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 from running import AS_BEFORE, DaemonTest, has
-from server import PATH, WAYBILL, Server, Shop, World, event, eventually, free_port, mysql_servers
+from server import PATH, PATIENCE, WAYBILL, Server, Shop, World, event, eventually, free_port, mysql_servers
 
 PACKAGING = Path(__file__).resolve().parents[2] / "tools" / "packaging"
 UNITS = PACKAGING / "systemd"
@@ -96,7 +96,7 @@ class Relay(DaemonTest):
         self.begin_reload(OUT)
         self.daemon.terminate()
         self.let_go()
-        self.assertEqual(self.daemon.wait(timeout=60), 0)
+        self.assertEqual(self.daemon.wait(timeout=PATIENCE), 0)
 
     def test_a_reload_outlives_a_delivery_that_does_not_end_and_more_sighups(self):
         self.start_slow('shutdown-deadline = "10ms"')
@@ -182,7 +182,7 @@ class Serve(unittest.TestCase):
         eventually(lambda: "all goes on as before" in self.server.log.read_text(encoding="utf-8"))
         self.assertTrue(self.is_known("two"))
         self.server.process.terminate()
-        self.assertEqual(self.server.process.wait(timeout=20), 0)
+        self.assertEqual(self.server.process.wait(timeout=PATIENCE), 0)
 
 
 class Packaged(DaemonTest):

@@ -4,12 +4,10 @@ import base64
 import hashlib
 import hmac
 import subprocess
-import threading
 import time
 import unittest
-from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from server import World, event
+from server import Receiver, World, event
 
 # PKCS #8 of an ed25519 key, up to its seed (RFC 8410).
 PRIVATE_KEY = bytes.fromhex("302e020100300506032b657004220420")
@@ -28,25 +26,11 @@ class Signatures(unittest.TestCase):
     def setUp(self):
         self.world = World()
         self.addCleanup(self.world.close)
-        self.requests = requests = []
-
-        class Handler(BaseHTTPRequestHandler):
-            def do_POST(self):
-                requests.append((self.headers, self.rfile.read(int(self.headers["Content-Length"]))))
-                self.send_response(204)
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        self.receiver = HTTPServer(("127.0.0.1", 0), Handler)
-        threading.Thread(target=self.receiver.serve_forever, args=(0.02,), daemon=True).start()
-        self.addCleanup(self.receiver.server_close)
-        self.addCleanup(self.receiver.shutdown)
+        self.receiver = self.enterContext(Receiver())
 
     def relay(self, secrets, mode="binary", status=0):
         (self.world.folder / "secrets").write_text("".join(line + "\n" for line in secrets))
-        url = f"http://127.0.0.1:{self.receiver.server_port}/?sign_secret_file=secrets&mode={mode}"
+        url = f"{self.receiver.url}/?sign_secret_file=secrets&mode={mode}"
         return self.world.waybill("relay", "--drain", "--to", url, status=status, no_proxy="127.0.0.1")
 
     def ed25519(self, seed, *words):
@@ -63,7 +47,8 @@ class Signatures(unittest.TestCase):
                 self.world.put([event(f"1.{mode}", event_payload="€" * 30000)])
                 began = int(time.time())
                 self.relay(lines, mode)
-                headers, body = self.requests.pop()
+                request = self.receiver.requests.pop()
+                headers, body = request.headers, request.body
                 name = "batch_" + hashlib.sha256(body).hexdigest() if mode == "batch" else f"E1%2E{mode}"
                 self.assertEqual(headers["webhook-id"], name)
                 self.assertTrue(began <= int(headers["webhook-timestamp"]) <= time.time())
@@ -89,7 +74,7 @@ class Signatures(unittest.TestCase):
                 said = self.relay(["whsec_" + good, line], status=2).stderr
                 self.assertIn("signing secret 2 " + why, said)
                 self.assertNotIn(line[-16:], said)
-        self.assertEqual(self.requests, [])
+        self.assertEqual(self.receiver.requests, [])
 
 
 if __name__ == "__main__":

@@ -8,14 +8,12 @@ import select
 import signal
 import sqlite3
 import subprocess
-import threading
 import time
 import unittest
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 from running import has
-from server import WAYBILL, World, event, eventually
+from server import PATIENCE, WAYBILL, Receiver, Reply, World, event, eventually
 
 RELAY = (WAYBILL, "relay", "--store", "sqlite:events.db")
 COMPLETED = [("rel", "relay"), ("help stat", "stats"), ("relay --ord", "--order"), ("relay --order ag", "aggregate"),
@@ -36,7 +34,7 @@ class AtTerminal(unittest.TestCase):
 
     def see(self, pattern):
         while not (found := re.search(pattern, self.unread)):
-            self.assertTrue(select.select([self.screen], [], [], 60)[0], self.unread)
+            self.assertTrue(select.select([self.screen], [], [], PATIENCE)[0], self.unread)
             self.unread += os.read(self.screen, 65536).decode(errors="replace")
         self.unread = self.unread[found.end():]
         return found
@@ -60,14 +58,14 @@ class Relay(AtTerminal):
         time.sleep(0.1)
         self.assertIsNone(relay.poll())
         relay.send_signal(signal.SIGINT)
-        self.assertEqual(relay.wait(timeout=60), 0)
+        self.assertEqual(relay.wait(timeout=PATIENCE), 0)
 
     def test_a_drain_shows_its_progress(self):
         relay = self.hanging_relay("--drain")
         self.see(r"\rdelivered 1, failed 0, left \d \(")
         (self.folder / "hold").unlink()
         self.see("\x1b\\[Kdelivered 3, failed 0, dead 0, left 0")
-        self.assertEqual(relay.wait(timeout=60), 0)
+        self.assertEqual(relay.wait(timeout=PATIENCE), 0)
 
     def test_a_second_ctrl_c_ends_relay_and_program_and_loses_nothing(self):
         self.interrupt_twice(self.hanging_relay())
@@ -79,43 +77,28 @@ class Relay(AtTerminal):
 
     def test_a_second_ctrl_c_does_not_wait_for_the_store(self):
         relay = self.hanging_relay()
-        with contextlib.closing(sqlite3.connect(self.folder / "events.db", timeout=60)) as database:
+        with contextlib.closing(sqlite3.connect(self.folder / "events.db", timeout=PATIENCE)) as database:
             database.execute("BEGIN IMMEDIATE")
             self.interrupt_twice(relay)
         self.assertEqual(self.world.stats()["backlog"], 2)
 
 
-class Telltale(BaseHTTPRequestHandler):
+def tell_tales(request):
     """Answers with the header that the event's type names."""
-
-    def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.secrets += [self.headers["Authorization"].split()[1], self.headers["webhook-signature"][3:]]
-        body = self.headers.get(self.headers["ce-type"], "no such customer").encode()
-        self.send_response(422)
-        self.send_header("Set-Cookie", "cookie-secret")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
+    text = request.headers.get(request.headers["ce-type"], "no such customer")
+    return Reply(422, text, {"Set-Cookie": "cookie-secret"})
 
 
 @unittest.skipUnless(has("http:"), "no HTTP in this build")
 class DebugLog(AtTerminal):
     def test_it_shows_request_and_response_without_secrets(self):
-        server = HTTPServer(("127.0.0.1", 0), Telltale)
-        server.secrets = ["-secret", "aB3xK9mQ2vL8nP4rT7wZ"]
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
+        receiver = self.enterContext(Receiver(tell_tales))
         (self.folder / "sign").write_text("whsec_" + base64.b64encode(bytes(range(32))).decode())
         (self.folder / "token").write_text("token-secret")
         self.world.put([event(number, number, event_type=name, event_payload={"pin": "payload-secret"},
                               event_headers={"session": "producer-secret"})
                         for number, name in enumerate(("plain", "Authorization", "webhook-signature", "ce-session"))])
-        host = f"127.0.0.1:{server.server_port}"
+        host = f"127.0.0.1:{receiver.port}"
         for url, shown in [(f"{host}/{{topic}}?token_file=token", f"{host}/order.paid |"),
                            (f"ann:login-secret@{host}/aB3xK9mQ2vL8nP4rT7wZ?query=k%3Dquery-secret", f"{host}/***?***")]:
             log = self.world.waybill("relay", "--drain", "--to", f"http://{url}&sign_secret_file=sign",
@@ -124,7 +107,10 @@ class DebugLog(AtTerminal):
             self.assertIsNotNone(number, log)
             self.assertRegex(log, rf"debug response {number[1]} after \w+: HTTP 422 .* 16 bytes: no such customer")
             self.assertIn("E0 (plain, 25 bytes, attempt 1): rejected: HTTP 422", log)
-            for secret in server.secrets:
+            secrets = ["-secret", "aB3xK9mQ2vL8nP4rT7wZ"]
+            for one in receiver.requests:
+                secrets += [one.headers["Authorization"].split()[1], one.headers["webhook-signature"][3:]]
+            for secret in secrets:
                 self.assertNotIn(secret, log)
             self.world.waybill("retry", "--status", "dead")
         self.assertNotIn("debug", self.world.waybill("relay", "--drain", "--to", "stdout:").stderr)
@@ -141,7 +127,7 @@ class Completion(AtTerminal):
         script = "source waybill.fish\n"
         script += "".join(f"complete -C 'waybill {typed}' | head -n 1\n" for typed, _ in COMPLETED)
         done = subprocess.run(["fish", "--no-config", "-c", script], cwd=self.folder, capture_output=True, text=True,
-                              env=self.prepare("fish", "waybill.fish"), check=True, timeout=60)
+                              env=self.prepare("fish", "waybill.fish"), check=True, timeout=PATIENCE)
         self.assertEqual(done.stderr, "")
         self.assertEqual([line.split("\t")[0] for line in done.stdout.splitlines()], [word for _, word in COMPLETED])
 

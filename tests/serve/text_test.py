@@ -13,9 +13,8 @@ import unittest
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
-from server import TESTS, WAYBILL, Server, Shop, World, event, eventually, free_port, mysql_servers, stop
-
-from interop.world import Application  # isort: skip
+from server import (PATIENCE, TESTS, WAYBILL, Receiver, Reply, Server, Shop, World, event, eventually,
+                    free_port, mysql_servers, stop)
 
 AWKWARD = ["a", "A", "a ", " a", "[a]", "[a,A]", "{}", "%%", ".", "..", "-1", "--all", "--", "it's", 'a"b', "a\\",
            "\\'; SELECT 1; -- ", "$(touch ran)", "`touch ran`", "a;touch ran", "*", "~", "!!", "a/../b?c=d&e#f", "%2E+",
@@ -40,8 +39,8 @@ class InWorld(unittest.TestCase):
 
     def output(self, *command, stdin="", **environment):
         path = f"{Path(WAYBILL).parent}:{os.environ['PATH']}"
-        done = subprocess.run(command, cwd=self.world.folder, input=stdin.encode(), capture_output=True, timeout=250,
-                              env={**os.environ, "PATH": path, "no_proxy": "*", **environment})
+        done = subprocess.run(command, cwd=self.world.folder, input=stdin.encode(), capture_output=True,
+                              timeout=2 * PATIENCE, env={**os.environ, "PATH": path, "no_proxy": "*", **environment})
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout.decode()
 
@@ -127,9 +126,8 @@ class Lines(InWorld):
         self.assertNotIn(SECRET, refusal + seen)
 
     def test_secrets_of_an_address_stay_in_although_the_receiver_repeats_them(self):
-        port = free_port()
-        receiver = Application(port, lambda _: (301, {"Location": "https://127.0.0.1/sesame/order.paid"}))
-        self.addCleanup(receiver.close)
+        moved = Reply(301, headers={"Location": "https://127.0.0.1/sesame/order.paid"})
+        port = self.enterContext(Receiver(lambda _: moved)).port
         address = f"http://u:{SECRET}@127.0.0.1:{port}/sesame/{{topic}}?hide_path=yes"
         seen = self.relay_until_error(address, no_proxy="*")
         self.assertIn("301 to https://127.0.0.1/***", seen)

@@ -6,6 +6,7 @@ import time
 import unittest
 
 from running import DaemonTest
+from server import PATIENCE
 from world import event, eventually
 
 DAY = 86_400_000_000
@@ -15,7 +16,7 @@ class Upkeep(DaemonTest):
     def setUp(self):
         super().setUp()
         self.world.put([event(number, event_payload="x" * 8000) for number in range(1, 101)])
-        self.file = self.keep(sqlite3.connect(self.folder / "events.db", timeout=60, isolation_level=None))
+        self.file = self.keep(sqlite3.connect(self.folder / "events.db", timeout=PATIENCE, isolation_level=None))
         self.file.execute("UPDATE biz_outbox_event SET publish_status = iif(id = 1, 3, 2), last_publish_time = 1, "
                           f"update_time = update_time - {DAY} * iif(id <= 90, 40, iif(id <= 97, 10, 0))")
         self.file.execute("PRAGMA wal_checkpoint")

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 from running import has
-from server import WAYBILL
+from server import PATIENCE, WAYBILL
 from world import World, event
 
 
@@ -18,8 +18,9 @@ class UsageTest(unittest.TestCase):
         self.addCleanup(self.world.close)
 
     def call(self, *words, status=0, **variables):
-        done = subprocess.run([WAYBILL, *words], cwd=self.world.folder, capture_output=True, text=True, timeout=120,
-                              env={**os.environ, "WAYBILL_STORE": "sqlite:events.db", **variables}, check=False)
+        done = subprocess.run([WAYBILL, *words], cwd=self.world.folder, capture_output=True, text=True,
+                              timeout=PATIENCE, env={**os.environ, "WAYBILL_STORE": "sqlite:events.db", **variables},
+                              check=False)
         self.assertEqual(done.returncode, status, done.stderr)
         return done
 

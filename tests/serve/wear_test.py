@@ -6,9 +6,7 @@ import unittest
 from pathlib import Path
 
 from running import DaemonTest, has
-from server import WAYBILL, event, eventually, free_port
-
-from interop.world import Application  # isort: skip
+from server import WAYBILL, Receiver, event, eventually
 
 DEVICE = "sqlite:device.db?profile=device"
 
@@ -45,14 +43,13 @@ class Wear(DaemonTest):
     @unittest.skipUnless(has("http"), "this build has no HTTP")
     def test_a_destination_that_stays_down_writes_nothing_more(self):
         self.world.waybill("put", stdin=reading(1) + reading(2), store=DEVICE)
-        asked = Application(port := free_port(), lambda _: (401, {}))
-        self.keep(asked)
-        self.start("relay", f'store = "{DEVICE}"\n[[route]]\nto = "http://127.0.0.1:{port}/"\nbreaker = "50ms"\n')
+        asked = self.keep(Receiver(lambda _: 401))
+        self.start("relay", f'store = "{DEVICE}"\n[[route]]\nto = "{asked.url}/"\nbreaker = "50ms"\n')
 
         def stays_unwritten():
             files = [self.folder / ("device.db" + end) for end in ("", "-wal", "-mark")]
-            before, tries = [file.read_bytes() for file in files], len(asked.times)
-            eventually(lambda: len(asked.times) > tries + 25)
+            before, tries = [file.read_bytes() for file in files], len(asked.requests)
+            eventually(lambda: len(asked.requests) > tries + 25)
             return before == [file.read_bytes() for file in files]
 
         eventually(stays_unwritten)

@@ -3,7 +3,7 @@
 import unittest
 
 from manage_test import OWN_SECRET, Case
-from receiver import Receiver
+from server import Receiver
 from world import event, eventually
 
 ALL = "/api/v1/subscriptions"

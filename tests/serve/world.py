@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from urllib.parse import urlencode
 
 import server
-from server import event, eventually  # noqa: F401
+from server import PATIENCE, event, eventually  # noqa: F401
 
 TOKENS = {role: f"{role}-token-of-the-test" for role in ("read", "ingest", "operate", "manage")}
 
@@ -46,7 +46,7 @@ class World(server.World):
             given.setdefault("Content-Type", "application/json")
         if query:
             path += "?" + urlencode(query, doseq=True)
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE)
         try:
             connection.request(method, path, body.encode() if body is not None else None, given)
             response = connection.getresponse()
