@@ -12,7 +12,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from stores import Postgres  # noqa: E402
+from testkit import PATIENCE  # noqa: E402
 
 KEY = "ff112233-4455-6677-8899-aabbccddeeff"
 FLAGS = "pending = false\nsucceeded = true"
@@ -42,7 +44,7 @@ class PostgresTables(unittest.TestCase):
     def waybill(self, verb, *words, statuses=(0,), text=None):
         url = f"{self.database.url}{'&' if '?' in self.database.url else '?'}schema={self.schema}"
         done = subprocess.run([os.environ["WAYBILL_COMMAND"], verb, "--store", url, "--config", self.config, *words],
-                              input=text, capture_output=True, text=True, timeout=120, check=False)
+                              input=text, capture_output=True, text=True, timeout=PATIENCE, check=False)
         self.assertIn(done.returncode, statuses, done.stdout + done.stderr)
         return done
 

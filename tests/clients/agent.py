@@ -3,7 +3,11 @@
 import json
 import os
 import subprocess
+import sys
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE  # noqa: E402
 
 LANGUAGES = ("cpp", "java", "python", "node", "go")
 
@@ -22,7 +26,7 @@ class Agent:
     def __exit__(self, *_):
         self.process.stdin.close()
         try:
-            self.process.wait(timeout=30)
+            self.process.wait(timeout=PATIENCE)
         finally:
             self.process.kill()
 

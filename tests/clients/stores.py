@@ -10,13 +10,16 @@ import uuid
 from pathlib import Path
 from urllib.parse import urlsplit
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, eventually  # noqa: E402,F401
+
 KINDS = ("sqlite", "mariadb", "mysql9", "postgres")
 DIALECTS = {"sqlite": "sqlite", "mariadb": "mysql", "mysql9": "mysql", "postgres": "postgres"}
 
 
 def waybill(verb, url, *words):
     done = subprocess.run([os.environ["WAYBILL_COMMAND"], verb, "--store", url, *words], capture_output=True,
-                          stdin=subprocess.DEVNULL, text=True, timeout=120, check=False)
+                          stdin=subprocess.DEVNULL, text=True, timeout=PATIENCE, check=False)
     assert done.returncode == 0, f"waybill {verb}: exit status {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout
 
@@ -30,7 +33,7 @@ def run_sql(url, sql):
     """Runs statements with the database's own client, and returns what that prints."""
     parts = urlsplit(url)
     if parts.scheme == "sqlite":
-        command = ["sqlite3", "-bail", "-cmd", ".timeout 30000", parts.path, sql]
+        command = ["sqlite3", "-bail", "-cmd", f".timeout {PATIENCE * 1000}", parts.path, sql]
     elif parts.scheme == "postgres":
         command = ["psql", "--no-psqlrc", "--set=ON_ERROR_STOP=1", "-qAt", f"--command={sql}", url]
     else:
@@ -38,7 +41,7 @@ def run_sql(url, sql):
                    f"--user={parts.username}", f"--password={parts.password}", "--default-character-set=utf8mb4",
                    "--batch", "--skip-column-names", f"--execute={sql}", parts.path[1:]]
     # A list of sessions shows other tests' statements, which may be cut within a character.
-    return subprocess.check_output(command, encoding="utf-8", errors="replace", timeout=120).strip()
+    return subprocess.check_output(command, encoding="utf-8", errors="replace", timeout=PATIENCE).strip()
 
 
 def servers():

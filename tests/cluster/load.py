@@ -130,4 +130,4 @@ class Relays:
         """Their exit statuses."""
         for process in self.processes.values():
             process.terminate()
-        return [process.wait(PATIENCE) for process in self.processes.values()]
+        return [process.wait(2 * PATIENCE) for process in self.processes.values()]

@@ -6,6 +6,7 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -13,10 +14,12 @@ from pathlib import Path
 
 import pymysql
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, eventually  # noqa: E402
+
 HERE = Path(__file__).resolve().parent
 SERVER = HERE.parents[1] / "tools/mysql-server"
 ENVIRONMENT = {**os.environ, "PATH": f"{HERE}:{os.environ['PATH']}:/usr/sbin:/sbin"}
-PATIENCE = 240  # seconds; for what takes a few on an idle machine
 
 
 def run(*words, check=True, **how):
@@ -27,14 +30,8 @@ def run(*words, check=True, **how):
 
 
 def wait_until(what, condition):
-    deadline = time.monotonic() + PATIENCE
-    while True:
-        with contextlib.suppress(pymysql.Error):
-            if condition():
-                return
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"{PATIENCE} s were not enough for {what}")
-        time.sleep(0.1)
+    """A node refuses queries while it joins or leaves, and three that share a machine may need long for that."""
+    return eventually(condition, what, seconds=2 * PATIENCE, step=lambda: time.sleep(0.1), despite=pymysql.Error)
 
 
 def side_by_side(work, items):
@@ -63,7 +60,7 @@ class Address:
 
     def connect(self, **how):
         return pymysql.connect(unix_socket=str(self.path), user="waybill", password="waybill", database="waybill",
-                               autocommit=True, read_timeout=PATIENCE, **how)
+                               autocommit=True, read_timeout=2 * PATIENCE, **how)
 
     def sql(self, *statements):
         """The rows of the last."""

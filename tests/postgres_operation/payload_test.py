@@ -67,7 +67,7 @@ class Payloads(Case):
         self.relays.wait_until("the subscription", lambda: len(self.webhook.requests) >= len(events))
         self.stop_relays()
         self.compare(events, [(message.headers["ce_id"], message.body) for message in kafka.read("orders")])
-        self.compare(events, [(unquote(number), body) for number, body in self.webhook.requests])
+        self.compare(events, [(unquote(one.headers["ce-id"]), one.body) for one in self.webhook.requests])
         print(f"{len(events)} payloads with {sum(len(event[3].encode()) for event in events)} bytes have arrived twice")
 
     def compare(self, events, arrivals):

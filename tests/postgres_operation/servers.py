@@ -5,16 +5,18 @@ import functools
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
-import time
 import uuid
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import psycopg2
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, Receiver, eventually  # noqa: E402,F401
+
 SCRIPT = Path(__file__).resolve().parents[2] / "tools/postgres-server"
-PATIENCE = 120  # seconds; for what takes a moment on an idle machine
 QUICK = ("--fsync=off", "--full-page-writes=off")  # A killed server loses nothing by these, only a power cut would.
 
 
@@ -24,14 +26,6 @@ def run(*words, stdin="", status=0):
     if status is not None and done.returncode != status:
         raise AssertionError(f"{' '.join(done.args)}: exit status {done.returncode}\n{done.stdout}{done.stderr}")
     return done
-
-
-def wait_until(what, condition):
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"{PATIENCE} s were not enough for {what}")
-        time.sleep(0.02)
 
 
 @functools.cache
@@ -123,7 +117,7 @@ class Server:
     def follow(self, primary):
         """Returns when it streams."""
         self.launch("standby", primary.folder, "--", *self.options)
-        wait_until("the standby to stream", lambda: primary.has_standby("state = 'streaming'"))
+        eventually(lambda: primary.has_standby("state = 'streaming'"), "the standby to stream")
         return self
 
     def has_standby(self, condition):
@@ -133,16 +127,16 @@ class Server:
         """Open sessions get the setting too, with their next statement."""
         sql(self.url, f"ALTER SYSTEM SET {name} = %s", value)
         sql(self.url, "SELECT pg_reload_conf()")
-        wait_until(f"{name} to change", lambda: sql(self.url, f"SHOW {name}") == [(value,)])
+        eventually(lambda: sql(self.url, f"SHOW {name}") == [(value,)], f"{name} to change")
 
     def require_standby(self):
         """From now on a commit waits until the standby has it."""
         self.set("synchronous_standby_names", "*")
-        wait_until("the standby to be synchronous", lambda: self.has_standby("sync_state = 'sync'"))
+        eventually(lambda: self.has_standby("sync_state = 'sync'"), "the standby to be synchronous")
 
     def await_standby(self):
         [(written,)] = sql(self.url, "SELECT pg_current_wal_flush_lsn()")
-        wait_until("the standby to catch up", lambda: self.has_standby(f"flush_lsn >= '{written}'"))
+        eventually(lambda: self.has_standby(f"flush_lsn >= '{written}'"), "the standby to catch up")
 
     def promote(self):
         run(SCRIPT, "promote", self.folder)

@@ -5,7 +5,7 @@ import unittest
 
 from case import SHORT_LEASE, Case
 from proxy import Proxy
-from servers import changed, sql, wait_until
+from servers import changed, eventually, sql
 from traffic import PADDING
 
 # With these a relay gives up soon. One that does so for no other reason than a busy machine only connects again.
@@ -28,8 +28,8 @@ class Silence(Case):
         for tries_left in reversed(range(5)):
             self.relays.start(self.url, *SHORT_LEASE)
             relay, = self.relays.processes
-            wait_until("a first delivery",
-                       lambda relay=relay: relay.poll() is not None or (self.folder / "deliveries").stat().st_size)
+            eventually(lambda relay=relay: relay.poll() is not None or (self.folder / "deliveries").stat().st_size,
+                       "a first delivery")
             if relay.poll() is None or not tries_left:
                 break
             self.relays.kill(relay)

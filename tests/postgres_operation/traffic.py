@@ -7,10 +7,9 @@ import re
 import subprocess
 import threading
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import psycopg2
-from servers import PATIENCE, Session, run, sql, wait_until
+from servers import PATIENCE, Receiver, Session, eventually, run, sql
 
 LANES = 2  # The aggregates are divided among so many writers.
 PADDING = "x" * 230  # A payload then has about 250 bytes.
@@ -102,7 +101,7 @@ class Writers:
             time.sleep(0.005)
 
     def finish(self):
-        wait_until("the writers", lambda: min(self.next) >= self.allowed)
+        eventually(lambda: min(self.next) >= self.allowed, "the writers")
 
 
 class Relays:
@@ -153,10 +152,8 @@ class Relays:
 
     def wait_until(self, what, condition):
         """Fails at once if a relay ends, and shows their log if the time runs out."""
-        try:
-            wait_until(what, lambda: self.delivered() >= 0 and condition())
-        except TimeoutError as error:
-            raise AssertionError(f"{error}. The relays' log ends with:\n{self.logged()[-3000:]}") from None
+        eventually(lambda: self.delivered() >= 0 and condition(),
+                   lambda: f"{what}. The relays' log ends with:\n{self.logged()[-3000:]}")
 
     def await_count(self, count):
         self.wait_until(f"{count} deliveries", lambda: len(self.books.seen) >= count)
@@ -165,32 +162,13 @@ class Relays:
         self.wait_until("the last settlement", lambda: not sql(url, UNFINISHED))
 
 
-class Webhook:
-    """The far end of a subscription. `requests` has the event number and the body of each."""
+class Webhook(Receiver):
+    """The far end of a subscription."""
 
     def __init__(self, stack):
-        requests = self.requests = []
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self):
-                requests.append((self.headers["ce-id"], self.rfile.read(int(self.headers["Content-Length"]))))
-                self.send_response(204)
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        class Listener(ThreadingHTTPServer):
-            request_queue_size = 128
-
-        server = Listener(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{server.server_port}"
+        super().__init__(lambda _: 204)
         self.flags = ("--allow-destination", self.url)
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        stack.callback(server.server_close)
-        stack.callback(server.shutdown)
+        stack.callback(self.close)
 
     def subscribe(self, url):
         waybill("subscriptions", url, "add", "hook", "--to", f"{self.url}/hook?timeout={PATIENCE}s",
@@ -198,6 +176,6 @@ class Webhook:
 
     def books(self, events):
         books = Books(events)
-        for _, body in self.requests[:]:
-            books.add(body)
+        for request in self.requests[:]:
+            books.add(request.body)
         return books

@@ -6,18 +6,16 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 from collections import Counter
 from datetime import UTC, datetime, timedelta
 
 import products
 from products import plain
-from shop import Shop, server_of
+from shop import PATIENCE, Shop, eventually, server_of
 
 ROWS, EARLIER, BATCH = 1000, 100, 20
 LINES_BEFORE_KILLS = (70, 130, 170)  # A relay gets further by what its pipe holds, and must leave the next one enough.
-PATIENCE = 60
 
 
 class Relay:
@@ -82,9 +80,7 @@ class Products(unittest.TestCase):
             lives.append(relay.events)
         relay, seen = self.relay(shop), {event["id"] for life in lives for event in life}
         relay.read_until(lambda: len(seen.union(event["id"] for event in relay.events)) >= ROWS)
-        end = time.monotonic() + PATIENCE
-        while shop.unfinished() and time.monotonic() < end:
-            time.sleep(0.2)
+        eventually(lambda: not shop.unfinished(), "the last settlement")
         relay.kill()
         return [*lives, relay.events]
 

@@ -8,7 +8,9 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from stores import Mysql, Postgres, Sqlite, kind_of  # noqa: E402
+from testkit import PATIENCE, eventually  # noqa: E402,F401
 
 WAYBILL = os.environ["WAYBILL_COMMAND"]
 IN_UTC = {"mysql": "SET time_zone = '+00:00'", "postgres": "SET TIME ZONE 'UTC'"}
@@ -69,7 +71,7 @@ class Shop:
     def words(self, verb, *words):
         return [WAYBILL, verb, "--store", self.url, *map(str, words)]
 
-    def waybill(self, verb, *words, statuses=(0,), timeout=120):
+    def waybill(self, verb, *words, statuses=(0,), timeout=PATIENCE):
         done = subprocess.run(self.words(verb, *words), capture_output=True, text=True, timeout=timeout, check=False)
         if done.returncode not in statuses:
             raise AssertionError(f"waybill {verb} ended with {done.returncode}: {done.stdout[-2000:]} {done.stderr}")

@@ -5,12 +5,16 @@ import json
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 from blocks import pages, read_prose
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE  # noqa: E402
+
 
 def say(program, *arguments):
-    return subprocess.run([program, *arguments], capture_output=True, text=True, timeout=60, check=True).stdout
+    return subprocess.run([program, *arguments], capture_output=True, text=True, timeout=PATIENCE, check=True).stdout
 
 
 def rows_under(heading, text):

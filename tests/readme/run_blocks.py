@@ -12,7 +12,8 @@ from urllib.parse import urlsplit, urlunsplit
 
 from blocks import ROOT, programs, read_blocks
 
-SECONDS = 120
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE  # noqa: E402
 
 
 class Shop:
@@ -90,7 +91,7 @@ def run(page, programs_folder, shop=None):
             process = subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL,
                                        process_group=0)
             ends.callback(end_group, process.pid)
-            status = 0 if block.is_service else process.wait(timeout=SECONDS)
+            status = 0 if block.is_service else process.wait(timeout=PATIENCE)
             if status != 0:
                 sys.exit(f"{page}:{block.line}: exit status {status}")
             ran += 1

@@ -86,7 +86,7 @@ def pause_of(trial, destination):
     store = trial.stores[0]
     group, name = ([], "*") if destination.is_route else (["subscriptions"], destination.name)
     trial.ask(store, *group, "pause", name)
-    trial.pass_time(trial.options.pause_delay)
+    trial.pass_time(trial.pause_delay)
     pause = Pause(destination, time.monotonic())
     trial.ledger.pauses.append(pause)
     yield

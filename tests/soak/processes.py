@@ -4,9 +4,12 @@ import json
 import os
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
-STOP_SECONDS = 60
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, SLOWNESS, Receiver, WaitedInVain, eventually  # noqa: E402,F401
+
 BATCH = 5
 WORKERS = 3
 EMBEDDED = "waybill_embedded_relay"  # It is built beside the command.
@@ -49,10 +52,10 @@ class Process:
             return
         process.send_signal(signal.SIGTERM)
         try:
-            if process.wait(STOP_SECONDS) != 0:
+            if process.wait(PATIENCE) != 0:
                 self.complain(f"ended with {process.returncode} when told to stop")
         except subprocess.TimeoutExpired:
-            self.complain(f"still runs {STOP_SECONDS} s after SIGTERM")
+            self.complain(f"still runs {PATIENCE} s after SIGTERM")
             process.kill()
             process.wait()
 

@@ -8,6 +8,7 @@ import time
 from collections import Counter
 
 from ledger import Event
+from processes import PATIENCE
 from stores import ERRORS
 from tables import ATTEMPTS
 
@@ -178,7 +179,7 @@ class Producer:
 
     def put(self, lines, kill_after=None):
         try:
-            done = self.trial.command(self.store, "put", "--batch", 3, input=lines, timeout=kill_after or 120)
+            done = self.trial.command(self.store, "put", "--batch", 3, input=lines, timeout=kill_after or PATIENCE)
         except subprocess.TimeoutExpired:
             return {}
         if done.returncode and "unbounded" in self.store.case and "disconnect" not in self.store.case:

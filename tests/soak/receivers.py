@@ -1,71 +1,36 @@
 """The far ends of the transports. Each passes what it has taken, as CloudEvents, to Trial.arrive()."""
 
 import json
-import select
 import threading
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from ledger import Cause
-from processes import Process
+from processes import Process, Receiver
 
 # Whether a receiver that fails in this way keeps the events, and its answer. None closes the connection.
 FAILURES = {"error": (False, 500), "unavailable": (False, 503), "throttled": (False, 429),
             "error after taking": (True, 500), "silence after taking": (True, None)}
 
 
-class Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def do_POST(self):
-        length = int(self.headers["Content-Length"])
-        body = self.rfile.read(length)
-        status = self.server.receiver.take(self.events_of(body), self.has_hung_up) if len(body) == length else None
-        if status is None:
-            self.close_connection = True
-            return
-        self.send_response(status)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def has_hung_up(self):
-        """A relay sends nothing more before it has the answer, so all that there can be to read is the end."""
-        poll = select.poll()
-        poll.register(self.connection, select.POLLIN)
-        return bool(poll.poll(0))
-
-    def events_of(self, body):
-        if self.headers["Content-Type"].startswith("application/cloudevents-batch+json"):
-            return json.loads(body)
-        return [{"id": self.headers["ce-id"], "subject": self.headers["ce-subject"], "data": json.loads(body)}]
-
-    def log_message(self, *_):
-        pass
-
-
-class Server(ThreadingHTTPServer):
-    request_queue_size = 128
-
-    def handle_error(self, *_):
-        """Relays are killed in the middle of requests."""
+def events_of(request):
+    headers, content = request.headers, json.loads(request.body)
+    if headers["Content-Type"].startswith("application/cloudevents-batch+json"):
+        return content
+    return [{"id": headers["ce-id"], "subject": headers["ce-subject"], "data": content}]
 
 
 class HttpReceiver:
     def __init__(self, trial, name, query=""):
         self.trial, self.name, self.failure = trial, name, None
-        server = Server(("127.0.0.1", 0), Handler)
-        server.receiver = self
-        self.allowed = f"http://127.0.0.1:{server.server_port}"
+        self.allowed = trial.stack.enter_context(Receiver(self.take, keeps=False)).url
         self.url = f"{self.allowed}/{name}{query}"
-        trial.spawn(server.serve_forever, 0.1)
-        trial.stack.callback(server.server_close)
-        trial.stack.callback(server.shutdown)
 
-    def take(self, events, has_hung_up):
+    def take(self, request):
         keeps, status = FAILURES.get(self.failure, (True, 200))
         if keeps:
-            arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200)
-            if has_hung_up():  # On a busy machine the relay's timeout may end first, and it never hears the answer.
+            arrivals = self.trial.arrive(self.name, events_of(request), acknowledged=status == 200)
+            # On a busy machine the relay's timeout may end first, and it never hears the answer.
+            if request.has_hung_up():
                 for arrival in arrivals:
                     arrival.acknowledged = False
         return status

@@ -17,7 +17,9 @@ import pymysql
 from tables import ATTEMPTS, EXISTING
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/clients/python/src"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 import waybill  # noqa: E402
+from testkit import PATIENCE  # noqa: E402
 
 # InternalError is what a session that is killed during its handshake raises.
 ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError,
@@ -51,7 +53,7 @@ class Sqlite:
         self.path, self.url = path, f"sqlite:{path}"
 
     def connect(self):
-        connection = sqlite3.connect(self.path, timeout=120, isolation_level=None, check_same_thread=False)
+        connection = sqlite3.connect(self.path, timeout=PATIENCE, isolation_level=None, check_same_thread=False)
         connection.execute("PRAGMA wal_autocheckpoint = 0")
         return connection
 

@@ -16,7 +16,7 @@ from cases import fits, name_of
 from gauges import Gauges, use_of
 from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
 from ledger import Arrival, Cause, Deadline, Destination, Ledger, Probe
-from processes import BATCH, BREAKER, RETRY, WORKERS, Abandoned, Relay
+from processes import BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain, eventually
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
 from stores import MAX_EVENTS, ON_SERVERS, Sqlite, Store
@@ -25,7 +25,7 @@ from tables import ATTEMPTS
 sys.path.append(str(Path(__file__).parents[1] / "interop"))
 from wrong_clock import wrong_clock  # noqa: E402
 
-LONG_LEASE = 120
+LONG_LEASE = 120 * max(1, SLOWNESS)  # An event that waits for this lease is late however the patience is scaled.
 AGE_WARN = 0.3
 IDLE = 1.2  # After so many seconds without work a relay has finished every look that earlier events set off.
 # The subscription "late" is added while events flow, and wants one type only.
@@ -45,6 +45,7 @@ class Trial:
         self.may_delay = True  # Producers of the style "delayed" write events that are due later.
         self.loses_leases = bool(options.minutes or case & LOSE_LEASES)
         self.lease = options.lease if self.loses_leases else LONG_LEASE
+        self.slack, self.pause_delay = options.patience * SLOWNESS, options.pause_delay * SLOWNESS
         self.environment = {key: value for key, value in os.environ.items()
                             if not key.startswith("WAYBILL_") and not key.lower().endswith("_proxy")}
         # Reading the public authorities takes a client of MySQL longer than the rest of its work.
@@ -145,7 +146,7 @@ class Trial:
         self.pass_time(0.4)
         for store in self.stores:
             # A route can be paused only when a relay has made it known.
-            self.until(lambda store=store: self.ask(store, "stats").get("routes"), 60, 0.3)
+            self.until(lambda store=store: self.ask(store, "stats").get("routes"), PATIENCE, 0.3)
             self.subscribe(store, "late", "PAID")
 
     def suffer(self):
@@ -186,7 +187,7 @@ class Trial:
     def complain(self, check, text):
         self.findings.append(audit.Finding(check, text))
 
-    def command(self, store, *words, timeout=120, **arguments):
+    def command(self, store, *words, timeout=PATIENCE, **arguments):
         return subprocess.run([self.options.waybill, *map(str, words), "--config", store.config, "--json"],
                               cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=timeout,
                               check=False, start_new_session=True, **arguments)
@@ -254,8 +255,8 @@ class Trial:
         self.note(f"started: {', '.join(relay.name for relay in relays)}")
 
     def await_relays(self, relays):
-        if not self.until(lambda: all(relay.is_up() for relay in relays), 60):
-            self.complain("process", "a relay has not started within a minute")
+        if not self.until(lambda: all(relay.is_up() for relay in relays), PATIENCE):
+            self.complain("process", f"a relay has not started within {PATIENCE} s")
 
     def stop_producers(self):
         self.stop_writing.set()
@@ -316,18 +317,20 @@ class Trial:
 
     def until(self, condition, seconds, interval=0.05):
         """Polls, and meanwhile watches the processes and asks `check`. Returns whether the condition came true."""
-        end = time.monotonic() + seconds
-        while not condition():
+        def look_around():
             if self.interrupted.is_set():
                 raise InterruptedError
-            if time.monotonic() >= end:
-                return False
             for process in self.processes:
                 process.watch()
             if time.monotonic() > self.next_look:
                 self.probe()
                 self.measure()
             time.sleep(interval)
+
+        try:
+            eventually(condition, seconds=seconds, step=look_around)
+        except WaitedInVain:
+            return False
         return True
 
     def pass_time(self, seconds):
@@ -335,7 +338,7 @@ class Trial:
 
     def patience(self):
         """A stale lease restarts once after a step of the clock, and a partition's may be waited for in addition."""
-        return self.options.patience + (2 * self.lease if self.loses_leases else 0)
+        return self.slack + (2 * self.lease if self.loses_leases else 0)
 
     def await_delivery(self, circumstance, events=None, destinations=None):
         """A backlog may take three times the patience, but only as long as some of it arrives."""
@@ -347,7 +350,7 @@ class Trial:
                 self.read_stats()
             return not self.ledger.missing(deliveries)
 
-        for seconds in (self.patience() + delay, self.options.patience, self.options.patience):
+        for seconds in (self.patience() + delay, self.slack, self.slack):
             if self.until(has_arrived, seconds, 0.3 if self.ledger.may_drop else 0.05):
                 return True
             if self.ledger.missing(deliveries, time.monotonic() - 2) == self.ledger.missing(deliveries):

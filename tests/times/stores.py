@@ -3,11 +3,15 @@
 import json
 import os
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
 from datetime import datetime
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+from testkit import PATIENCE, eventually  # noqa: E402
 
 HOUR = 3600
 JOBS = """[table]
@@ -42,7 +46,8 @@ class OnStore(unittest.TestCase):
         return [os.environ["WAYBILL_COMMAND"], verb, "--store", self.url + (query and "?" + query), *self.config, *more]
 
     def call(self, *words, query="", lines=None):
-        return subprocess.run(self.words(*words, query=query), input=lines, capture_output=True, text=True, timeout=120)
+        return subprocess.run(self.words(*words, query=query), input=lines, capture_output=True, text=True,
+                              timeout=PATIENCE)
 
     def ok(self, *words, **more):
         done = self.call(*words, **more)
@@ -106,8 +111,8 @@ class OnStore(unittest.TestCase):
         self.addCleanup(relay.terminate)
 
     def wait_for_log(self, text, meanwhile=lambda: None):
-        deadline = time.monotonic() + 60
-        while text not in self.log.read_text():
-            self.assertLess(time.monotonic(), deadline, self.log.read_text())
+        def step():
             meanwhile()
             time.sleep(0.2)
+
+        eventually(lambda: text in self.log.read_text(), lambda: f"{text} in\n{self.log.read_text()}", step=step)

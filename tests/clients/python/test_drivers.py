@@ -5,7 +5,6 @@ import dataclasses
 import json
 import re
 import sqlite3
-import time
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -125,9 +124,7 @@ class Races(unittest.TestCase):
         return re.search(rf"^{connection.thread_id()}\t.*\tINSERT", stores.run_sql(url, "SHOW PROCESSLIST"), re.M)
 
     def wait_until_blocked(self, url, connection, pending):
-        deadline = time.monotonic() + 120
-        while not pending.done() and not self.is_blocked(url, connection):
-            self.assertLess(time.monotonic(), deadline)
+        stores.eventually(lambda: pending.done() or self.is_blocked(url, connection), "the append to wait")
 
     def race(self, kind, isolation, end, **change):
         """Returns the result of an append that waits for another transaction's, which ends with `end`."""

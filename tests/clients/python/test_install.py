@@ -10,6 +10,9 @@ from pathlib import Path
 
 import stores
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
+from testkit import PATIENCE  # noqa: E402
+
 ROOT = Path(__file__).resolve().parents[3]
 
 
@@ -17,7 +20,8 @@ class FromGit(unittest.TestCase):
     def run_here(self, *command, status=0):
         environment = dict(os.environ, PYTHONPATH=str(self.folder / "site"), PYTHONDONTWRITEBYTECODE="1",
                            GIT_CONFIG_GLOBAL=os.devnull)
-        done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True, timeout=300)
+        done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True,
+                              timeout=3 * PATIENCE)
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
 
     def install(self):
