@@ -7,7 +7,7 @@ import unittest
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo, available_timezones
 
-from stores import HOUR, OnStore
+from stores import HOUR, PATIENCE, OnStore
 
 UNITS = {"seconds": 1, "millis": 10**3, "micros": 10**6, "nanos": 10**9}
 SHANGHAI = ZoneInfo("Asia/Shanghai")
@@ -45,7 +45,7 @@ class InFile(OnStore):
     def setUp(self):
         super().setUp()
         self.url = f"sqlite:{self.folder}/a.db"
-        self.database = sqlite3.connect(self.folder / "a.db", isolation_level=None, timeout=10)
+        self.database = sqlite3.connect(self.folder / "a.db", isolation_level=None, timeout=PATIENCE)
         self.addCleanup(self.database.close)
 
     def sql(self, text, *values):
