@@ -12,7 +12,7 @@ namespace {
 
 void take_item(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content) {
   bool addressed = false;
-  if (item.refusal.empty() && item.is_cloudevent) {
+  if (item.is_cloudevent) {
     addressed = brokers::add_address(item.event, message);
     mark_received(item.event, {});
   }
