@@ -1,0 +1,240 @@
+// What a source does when its store refuses, fills up or fails.
+
+#include <algorithm>
+
+#include "sources/scripted_source.hpp"
+#include "waybill/forwarding_repository.hpp"
+
+namespace waybill::test {
+namespace {
+
+/// Makes each append fail that has this event, as a constraint of the table would.
+void refuse_event(ScriptedSource& source, const std::string& number, ErrorCode code) {
+  source.watch.before = [number, code](const std::string&, std::span<const NewEvent> events) {
+    if (std::any_of(events.begin(), events.end(), [&](const NewEvent& event) { return event.event_no == number; }))
+      throw StorageError(code, "the store refuses " + number);
+  };
+}
+
+TEST_CASE("a row that the store refuses costs no other event of its batch") {
+  const std::string refused = GENERATE(as<std::string>{}, "E1", "E7", "E10");
+  ScriptedSource source;
+  refuse_event(source, refused, ErrorCode::invalid);
+  source.take(event_messages(1, 10));
+  Texts others{"E1", "E2", "E3", "E4", "E5", "E6", "E7", "E8", "E9", "E10"};
+  std::erase(others, refused);
+  CHECK(source.numbers() == others);
+  const std::vector<Event> dead = source.dead();
+  REQUIRE(dead.size() == 1);
+  CHECK(contains(dead[0].event_payload, refused + "\\\""));
+  CHECK(dead[0].fail_reason == "the store refuses " + refused);
+  CHECK(source.status().taken == 9);
+  CHECK(source.status().dead == 1);
+  CHECK(source.broker.calls == Texts{"ack"});
+}
+
+TEST_CASE("a damaged store ends the source at once, and no message is blamed or acknowledged") {
+  ScriptedSource source;
+  source.fail("append", ErrorCode::corrupt);
+  source.then(event_messages(1, GENERATE(1, 4)));
+  CHECK(source.run_to_error() == ErrorCode::corrupt);
+  CHECK(source.numbers().empty());
+  CHECK(source.dead().empty());
+  CHECK(source.broker.calls.empty());
+  CHECK(source.status().trouble == "append has failed");
+}
+
+TEST_CASE("a source waits for a store that may come back, and keeps its connection meanwhile") {
+  ScriptedSource source;
+  source.fail("append", GENERATE(ErrorCode::busy, ErrorCode::unavailable));
+  source.take(event_messages(1, 2));
+  CHECK(source.numbers() == Texts{"E1", "E2"});
+  CHECK(source.broker.calls == Texts{"keep alive", "ack"});
+  CHECK(source.logged("append has failed; trying again") == 1);
+}
+
+TEST_CASE("a drain waits for a lock, and ends at any other error of the store") {
+  ScriptedSource source;
+  source.context.drain = true;
+  source.then(event_messages(1, 2));
+  SECTION("a lock") {
+    source.fail("append", ErrorCode::busy);
+    source.run();
+    CHECK(source.numbers() == Texts{"E1", "E2"});
+  }
+  SECTION("a store that is away") {
+    source.fail("append", ErrorCode::unavailable);
+    CHECK(source.run_to_error() == ErrorCode::unavailable);
+    CHECK(source.broker.calls.empty());
+  }
+}
+
+TEST_CASE("a source that is stopped waits no longer for its store") {
+  ScriptedSource source;
+  source.fail("append", ErrorCode::unavailable);
+  source.then(event_messages(1, 1), [&] { source.stop(); });
+  CHECK(source.run_to_error() == ErrorCode::unavailable);
+  CHECK(source.broker.calls.empty());
+}
+
+TEST_CASE("a source waits for a store that is away before it has connected") {
+  ScriptedSource source;
+  source.fail("note", ErrorCode::unavailable);
+  source.take(event_messages(1, 1));
+  CHECK(source.numbers() == Texts{"E1"});
+  CHECK(source.broker.calls == Texts{"ack"});
+}
+
+TEST_CASE("the messages in hand are stored although the broker goes while the source waits for its store") {
+  ScriptedSource source;
+  source.fail("append", ErrorCode::busy);
+  source.broker.before = [](const std::string& call) {
+    if (call == "keep alive") throw TransportError("the line is cut");
+  };
+  source.take(event_messages(1, 2));
+  CHECK(source.numbers() == Texts{"E1", "E2"});
+  CHECK(source.logged("the line is cut") == 1);
+}
+
+TEST_CASE("a store with little room takes what fits at once, and the rest when there is room") {
+  ScriptedSource source("", "max_events=3");
+  Texts when_waiting;
+  source.broker.before = [&](const std::string& call) {
+    if (call != "keep alive") return;
+    when_waiting = source.numbers();
+    if (source.store().cancel({}, "to make room", 10) == 0) source.stop();
+  };
+  source.take(event_messages(1, 4));
+  CHECK(when_waiting == Texts{"E1", "E2", "E3"});
+  CHECK(source.numbers() == Texts{"E4"});
+  CHECK(source.broker.calls == Texts{"keep alive", "ack"});
+}
+
+TEST_CASE("a drain that fills the store acknowledges the messages that are stored, dead ones included") {
+  ScriptedSource source;
+  source.context.drain = true;
+  refuse_event(source, "E4", ErrorCode::full);
+  Messages messages = event_messages(1, 5);
+  messages[1].body = "no event";
+  source.then(messages);
+  SECTION("the broker takes that") { CHECK(source.run_to_error() == ErrorCode::full); }
+  SECTION("an error of the broker does not hide that of the store") {
+    source.broker.before = [](const std::string& call) {
+      if (call.starts_with("ack")) throw TransportError("the line is cut");
+    };
+    CHECK(source.run_to_error() == ErrorCode::full);
+    CHECK(source.logged("the line is cut") == 1);
+  }
+  CHECK(source.numbers() == Texts{"E1", "E3"});
+  CHECK(source.dead().size() == 1);
+  CHECK(source.broker.calls == Texts{"ack first 3"});
+  CHECK(source.broker.room == 0);
+}
+
+TEST_CASE("an unreadable message is not acknowledged while the store has no room to keep it") {
+  ScriptedSource source;
+  source.context.drain = true;
+  source.watch.before = [&](const std::string& method, std::span<const NewEvent> events) {
+    if (method == "append_dead" && source.dead().size() + events.size() > 2)
+      throw StorageError(ErrorCode::full, "no room");
+  };
+  source.then({message_with("a", "1"), message_with("b", "2"), message_with("c", "3"), message_with("d", "4")});
+  CHECK(source.run_to_error() == ErrorCode::full);
+  CHECK(source.dead().size() == 2);
+  CHECK(source.broker.calls == Texts{"ack first 2"});
+}
+
+TEST_CASE("the next run asks for room for the event that found none, until it is stored") {
+  ScriptedSource source;
+  source.context.drain = true;
+  const Messages large{message_with(event_json("E1", "123456789"))};
+  source.fail("append", ErrorCode::full);
+  source.then(large);
+  CHECK(source.run_to_error() == ErrorCode::full);
+  source.watch.room_asked_for.clear();
+  source.take(large);
+  CHECK(source.watch.room_asked_for.front() == 9);
+  CHECK(source.watch.room_asked_for.back() == 0);
+}
+
+TEST_CASE("the next run asks for no special room after an error that was not one event's size") {
+  ScriptedSource source;
+  source.context.drain = true;
+  source.watch.before = [](const std::string& method, std::span<const NewEvent> events) {
+    if (method == "append") throw StorageError(events.size() > 1 ? ErrorCode::full : ErrorCode::corrupt, "failed");
+  };
+  source.then(event_messages(1, 2));
+  CHECK(source.run_to_error() == ErrorCode::corrupt);
+  source.run();
+  CHECK(source.watch.room_asked_for.back() == 0);
+}
+
+TEST_CASE("the broker learns how much room the store has, also while nothing comes") {
+  ScriptedSource source("", "max_events=3");
+  std::vector<std::size_t> rooms;
+  const auto look = [&] { rooms.push_back(source.broker.room); };
+  source.then(event_messages(1, 2), look);
+  source.then({}, look);
+  source.then({}, [&] { static_cast<void>(source.store().cancel({}, "to make room", 1)); });
+  source.then({}, look);
+  source.run();
+  CHECK(rooms == std::vector<std::size_t>{3, 1, 2});
+}
+
+TEST_CASE("a full store is named as the cause only when the broker holds messages back") {
+  ScriptedSource source("", "max_events=1");
+  source.take(event_messages(1, 1));
+  CHECK(source.status().trouble.empty());
+  source.broker.trouble = "messages wait";
+  source.run();
+  CHECK(source.status().trouble.starts_with("the store is full (max_events or max_bytes); "));
+  CHECK(source.status().trouble.ends_with("messages wait"));
+}
+
+TEST_CASE("an account that may not use the notes consumes all the same, with one warning") {
+  ScriptedSource source;
+  source.fail("note", ErrorCode::denied, SIZE_MAX);
+  source.take(event_messages(1, 1));
+  CHECK(source.numbers() == Texts{"E1"});
+  CHECK(source.logged("the source's place and losses are not recorded: note has failed") == 1);
+}
+
+TEST_CASE("notes that are damaged end the source") {
+  ScriptedSource source;
+  source.fail("note", ErrorCode::corrupt);
+  CHECK(source.run_to_error() == ErrorCode::corrupt);
+}
+
+TEST_CASE("what a service wraps around the store sees the appends, and none for a batch without events") {
+  class Counting final : public ForwardingRepository {
+   public:
+    Counting(std::unique_ptr<IEventRepository> inner, std::vector<std::size_t>& sizes)
+        : ForwardingRepository(std::move(inner)), sizes_(sizes) {}
+    std::vector<AppendResult> append(std::span<const NewEvent> events) override {
+      sizes_.push_back(events.size());
+      return inner_->append(events);
+    }
+
+   private:
+    std::vector<std::size_t>& sizes_;
+  };
+  std::vector<std::size_t> appended;
+  ScriptedSource source;
+  source.context.wrap_store = [&](std::unique_ptr<IEventRepository> store) {
+    return std::make_unique<Counting>(std::move(store), appended);
+  };
+  source.then(event_messages(1, 3));
+  source.take({message_with("no event")});
+  CHECK(appended == std::vector<std::size_t>{3});
+}
+
+TEST_CASE("a source refuses a store that does not last") {
+  ScriptedSource source;
+  // The memory store may be left out of a build, so a wrapper stands for a store that can't keep dead messages.
+  source.context.store =
+      Store{[watched = source.context.store] { return std::make_unique<ForwardingRepository>(watched.connect()); }};
+  CHECK_THROWS_AS(source.open(), ConfigError);
+}
+
+}  // namespace
+}  // namespace waybill::test
