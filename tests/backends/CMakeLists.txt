@@ -43,6 +43,7 @@ waybill_test(backends LIBS waybill::backends waybill::sql SQLiteCpp SOURCES
   sqlite_fixture.cpp
   statement_trace.cpp
   statements_test.cpp
+  time_zone_test.cpp
   wakeup_process_test.cpp
   write_cache.cpp
   ../support/process.cpp

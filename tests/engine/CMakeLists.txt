@@ -19,4 +19,6 @@ waybill_test(engine LIBS waybill::backends SOURCES
   steering_test.cpp
   subscription_runner_test.cpp
   telemetry_test.cpp
-  time_guard_test.cpp)
+  time_guard_test.cpp
+  write_once_fault_test.cpp
+  write_once_test.cpp)

@@ -1,0 +1,45 @@
+// Local times in an existing SQLite table, in the nights when the clocks change.
+
+#include "backends/sqlite_fixture.hpp"
+
+namespace waybill::test {
+namespace {
+
+/// Checks that a row which is due at `local` in Berlin can be claimed at `utc`, and no earlier.
+void check_due_in_berlin(const std::string& local, const std::string& utc) {
+  INFO(local);
+  StoreFile file;
+  SQLite::Database program = file.other_program();
+  program.exec("CREATE TABLE jobs (id INTEGER PRIMARY KEY, body TEXT, done INTEGER DEFAULT 0, due TEXT)");
+  program.exec("INSERT INTO jobs (body, due) VALUES ('{}', '" + local + "')");
+  TableModel model;
+  model.table = "jobs";
+  model.columns = {{"event_payload", "body"}, {"publish_status", "done"}, {"next_retry_time", "due"}};
+  model.status.pending = {"0"};
+  model.status.succeeded = {"1"};
+  file.options.table = model;
+  file.options.time_zone = "Europe/Berlin";
+  const Timestamp due = parse_time(utc).value();
+  file.clock->set(due - 1s);
+  const auto store = file.create();
+  CHECK(store->query({}, {}).at(0).next_retry_time == due);
+  CHECK(store->claim(claim_request()).events.empty());
+  file.clock->set(due);
+  CHECK(store->claim(claim_request()).events.size() == 1);
+}
+
+TEST_CASE("a due time that the clocks skip is read with the offset from before, in an existing table") {
+  check_due_in_berlin("2027-03-28 01:59:59", "2027-03-28T00:59:59Z");
+  check_due_in_berlin("2027-03-28 02:00:00", "2027-03-28T01:00:00Z");
+  check_due_in_berlin("2027-03-28 02:30:00", "2027-03-28T01:30:00Z");
+  check_due_in_berlin("2027-03-28 03:00:00", "2027-03-28T01:00:00Z");
+}
+
+TEST_CASE("a due time that the clocks show twice is read as the later one, in an existing table") {
+  check_due_in_berlin("2027-10-31 01:59:59", "2027-10-30T23:59:59Z");
+  check_due_in_berlin("2027-10-31 02:00:00", "2027-10-31T01:00:00Z");
+  check_due_in_berlin("2027-10-31 02:30:00", "2027-10-31T01:30:00Z");
+}
+
+}  // namespace
+}  // namespace waybill::test
