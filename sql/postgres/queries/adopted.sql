@@ -126,7 +126,7 @@ SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {deliv
 WHERE id = ? AND publish_status + 0 = 3
 
 -- name: adopted_highest_id
-SELECT max(id) FROM {delivery}
+SELECT (SELECT id FROM {delivery} ORDER BY id DESC LIMIT 1)
 
 -- name: adopted_is_served
 SELECT 1 FROM waybill_note WHERE name LIKE 'table of %' AND value = ? LIMIT 1

@@ -18,7 +18,7 @@ SELECT {columns} FROM biz_outbox_event WHERE event_no IN ({list})
 SELECT {columns} FROM biz_outbox_event_archive WHERE event_no IN ({list})
 
 -- name: archive_in_use
-SELECT MAX(id) IS NOT NULL FROM biz_outbox_event_archive
+SELECT (SELECT id FROM biz_outbox_event_archive ORDER BY id DESC LIMIT 1) IS NOT NULL
 
 -- name: archived_numbers
 SELECT event_no FROM biz_outbox_event_archive WHERE event_no IN ({list})

@@ -13,7 +13,7 @@ GROUP BY day, event_type, publish_status HAVING SUM(n) <> 0
 SELECT {stat_day}, SUM(event_count - purged_count)::bigint FROM biz_event_stat GROUP BY stat_date
 
 -- name: first_created
-SELECT MIN(create_time) FROM {table} WHERE create_time >= ?
+SELECT (SELECT create_time FROM {table} WHERE create_time >= ? ORDER BY create_time LIMIT 1)
 
 -- name: rows_created
 SELECT COUNT(*) FROM {table} WHERE create_time BETWEEN ? AND ?

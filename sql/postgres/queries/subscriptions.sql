@@ -45,9 +45,10 @@ DELETE FROM waybill_subscription WHERE id = ?
 -- name: subscription_next_times
 -- Each part jumps from one subscription to the next in its index.
 WITH RECURSIVE busy (id) AS (
-    SELECT MIN(subscription) FROM waybill_subscription_queue
+    SELECT (SELECT subscription FROM waybill_subscription_queue ORDER BY subscription LIMIT 1)
     UNION ALL
-    SELECT (SELECT MIN(subscription) FROM waybill_subscription_queue WHERE subscription > id) FROM busy
+    SELECT (SELECT subscription FROM waybill_subscription_queue WHERE subscription > id ORDER BY subscription LIMIT 1)
+    FROM busy
     WHERE id IS NOT NULL)
 SELECT id, 0 FROM busy WHERE id IS NOT NULL
 UNION ALL

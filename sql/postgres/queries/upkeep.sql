@@ -46,7 +46,7 @@ SELECT event_no FROM biz_outbox_event WHERE id = ?
 SELECT id FROM biz_outbox_event_archive WHERE id = ?
 
 -- name: highest_id
-SELECT MAX(id) FROM {table}
+SELECT (SELECT id FROM {table} ORDER BY id DESC LIMIT 1)
 
 -- name: archive_copy_as
 INSERT INTO biz_outbox_event_archive (id, event_no, {others}, archive_time)
