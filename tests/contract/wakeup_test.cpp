@@ -4,12 +4,12 @@
 #include <thread>
 
 #include "contract/contract_fixture.hpp"
+#include "support/patience.hpp"
 
 namespace waybill::test {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-constexpr Duration kDeadline = 20s;  ///< "at once" on a machine with much else to do
 
 class Waking : public Contract {
  protected:
@@ -22,8 +22,8 @@ class Waking : public Contract {
   /// True when a long wait comes back before its end.
   static bool comes_back(IEventRepository& repository) {
     const auto begin = Clock::now();
-    repository.wait_for_work(kDeadline);
-    return Clock::now() - begin < kDeadline;
+    repository.wait_for_work(patience());
+    return Clock::now() - begin < patience();
   }
 
   /// Waits in another thread while this one makes `change`; true when that ended the wait.
@@ -36,7 +36,7 @@ class Waking : public Contract {
     });
     started.get_future().wait();
     change();
-    const bool ended = waiter.wait_for(kDeadline) == std::future_status::ready;
+    const bool ended = waiter.wait_for(patience()) == std::future_status::ready;
     if (!ended) store->wake();  // let the thread go
     return ended;
   }
@@ -147,7 +147,7 @@ TEST_CASE_METHOD(Waking, "events of many threads all arrive", "[wakeup]") {
       }
     });
   std::size_t delivered = 0;
-  const auto end = Clock::now() + kDeadline;
+  const auto end = Clock::now() + patience();
   while (delivered < kThreads * kEach && Clock::now() < end) {
     for (const Event& event : claim(7)) delivered += succeed(event) == SettleStatus::applied;
     if (delivered < kThreads * kEach) store->wait_for_work(1s);

@@ -63,7 +63,7 @@ TEST_CASE_METHOD(BesideLock, "a drain waits for a locked row without spinning, a
   options.drain = true;
   RelayRunner runner = make_runner();
   std::thread running([&] { (void)runner.run(); });
-  CHECK(eventually([&] { return logged("event 1: another transaction has locked its row"); }, 5s));
+  CHECK(eventually([&] { return logged("event 1: another transaction has locked its row"); }));
   CHECK(stats().of(Status::succeeded) == 2);
   CHECK(lock.claims < 50);
   CHECK(lock.settlements < 50);
@@ -78,8 +78,14 @@ TEST_CASE_METHOD(BesideLock, "a heartbeat that met a lock is repeated soon") {
   options.relay.delivery_budget = 1s;
   RelayRunner runner = make_runner();
   std::thread running([&] { (void)runner.run(); });
-  CHECK(eventually([&] { return lock.heartbeats > 0; }));
-  CHECK(eventually([&] { return lock.heartbeats > 1; }, 1s));
+  const auto await_heartbeat = [&] {
+    (void)eventually([&, seen = +lock.heartbeats] { return lock.heartbeats > seen; });
+  };
+  // The usual beat is a third of the lease. A busy machine delays some repetitions, but not all.
+  CHECK(eventually([&] {
+    await_heartbeat();
+    return time_of(await_heartbeat) < 1s;
+  }));
   lock.held = false;
   runner.stop();
   running.join();

@@ -102,7 +102,7 @@ ProcessResult PrivateServer::script(std::vector<std::string> words, const std::s
   ProcessOptions options;
   options.program = WAYBILL_MYSQL_SERVER_SCRIPT;
   options.arguments = std::move(words);
-  return run_process(options, input, scratch_.path(), std::chrono::seconds{120});
+  return run_process(options, input, scratch_.path());
 }
 
 void PrivateServer::must(std::vector<std::string> words) {

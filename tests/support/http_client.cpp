@@ -9,6 +9,8 @@
 #include <memory>
 #include <system_error>
 
+#include "support/patience.hpp"
+
 namespace waybill::test {
 
 HttpClient::HttpClient(std::uint16_t port, const std::string& host) {
@@ -19,8 +21,8 @@ HttpClient::HttpClient(std::uint16_t port, const std::string& host) {
     throw std::runtime_error("no address " + host);
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> address(found, ::freeaddrinfo);
   socket_ = ::socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const timeval patience{30, 0};
-  ::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  const timeval limit{static_cast<time_t>(patience().count()), 0};
+  ::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   if (::connect(socket_, address->ai_addr, address->ai_addrlen) == 0) return;
   const int error = errno;
   ::close(socket_);
