@@ -1,4 +1,6 @@
-// Local times in an existing SQLite table, in the nights when the clocks change.
+// Local times in the nights when the clocks change.
+
+#include "../../backends/src/common/time_zone.hpp"
 
 #include "backends/sqlite_fixture.hpp"
 
@@ -39,6 +41,25 @@ TEST_CASE("a due time that the clocks show twice is read as the later one, in an
   check_due_in_berlin("2027-10-31 01:59:59", "2027-10-30T23:59:59Z");
   check_due_in_berlin("2027-10-31 02:00:00", "2027-10-31T01:00:00Z");
   check_due_in_berlin("2027-10-31 02:30:00", "2027-10-31T01:30:00Z");
+}
+
+TEST_CASE("a local time that the clocks skip comes with the change, in a table whose times a server compares") {
+  const auto berlin = backends::TimeZone::named("Europe/Berlin");
+  const Timestamp change = parse_time("2027-03-28T01:00:00Z").value();
+  const Timestamp first_skipped = parse_time("2027-03-28T02:00:00Z").value();  // A local time has the same digits.
+  CHECK(berlin->from_steady(first_skipped - 1s) == change - 1s);
+  for (const Duration into : {0min, 10min, 59min, 60min}) CHECK(berlin->from_steady(first_skipped + into) == change);
+  CHECK(berlin->from_steady(first_skipped + 61min) == change + 1min);
+}
+
+TEST_CASE("the local clock that a server compares never runs backwards, and gives back the time that it was given") {
+  const auto berlin = backends::TimeZone::named("Europe/Berlin");
+  for (const char* change : {"2027-03-28T01:00:00Z", "2027-10-31T01:00:00Z"})
+    for (Duration away = -3h; away < 3h; away += 10min) {
+      const Timestamp time = parse_time(change).value() + away;
+      CHECK(berlin->to_steady(time) < berlin->to_steady(time + 10min));
+      CHECK(berlin->from_steady(berlin->to_steady(time)) == time);
+    }
 }
 
 }  // namespace

@@ -24,8 +24,9 @@ MAY_KNOW = {
 # What comes over a network is parsed behind these private headers: fuzz/ may include them, and no others.
 FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_stream.hpp", "transports/src/zmq/wire.hpp",
           "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp")
-# A value without a clock, which only a test of its own can run in simulated time.
-TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp"}
+# Values without a clock, which only a test of their own can run in simulated time, or without a server.
+TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp",
+                   "tests/backends/time_zone_test.cpp": "backends/src/common/time_zone.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 
 # C++20's headers and those of C in C++: all that a public header may name in angle brackets.
@@ -98,6 +99,11 @@ def without_text(code):
         return newlines if text.startswith("/") else '""' + newlines
 
     return _LITERALS.sub(blank, code)
+
+
+def with_text_masked(code):
+    """The code with blanks for comments and underscores for literals; every character keeps its place."""
+    return _LITERALS.sub(lambda match: (" " if match[0].startswith("/") else "_") * len(match[0]), code)
 
 
 _INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.M)
