@@ -27,6 +27,8 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
 endif()
 add_subdirectory(src/source)
+# A program can replace the list of brokers, as tests/sources does, only if that is an object of its own.
+set_source_files_properties(src/broker/catalog.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # The switch WAYBILL_WITH_<name> for src/<name>/; by default it is on where the client's header is found. The library
 # itself is not linked but loaded at first use (src/broker/shared_library.hpp).

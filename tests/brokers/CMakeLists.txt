@@ -20,6 +20,5 @@ if(WAYBILL_WITH_NATS AND NOT WAYBILL_SANITIZE)
 endif()
 
 if(kinds)
-  add_custom_target(broker_packages COMMAND ${broker_server} install ${kinds} USES_TERMINAL)
-  add_dependencies(test_packages broker_packages)
+  waybill_packages(brokers COMMAND ${broker_server} install ${kinds} USES_TERMINAL)
 endif()

@@ -4,6 +4,7 @@ namespace waybill::test {
 namespace {
 
 const StoreKind& each_of(const std::vector<StoreKind>& kinds) {
+  if (kinds.empty()) throw std::logic_error("this database has no store for the case, which needs the tag [local]");
   // The size as a variable of its own: GENERATE keeps what it is given by reference.
   const std::size_t count = kinds.size();
   return kinds[GENERATE_COPY(range(std::size_t{0}, count))];

@@ -23,7 +23,8 @@ TEST_CASE("random commands get the same answers from every store", "[differentia
   for (const StoreKind& kind : store_kinds()) check_kind(kind, {}, 2);
 }
 
-TEST_CASE("random commands on a bounded buffer get the same answers from every store", "[differential][buffer]") {
+TEST_CASE("random commands on a bounded buffer get the same answers from every store",
+          "[differential][buffer][local]") {
   StoreSettings settings;
   settings.max_events = 8;
   settings.drop_oldest = GENERATE(false, true);

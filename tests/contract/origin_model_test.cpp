@@ -22,7 +22,7 @@ NewEvent sent_by(int sender, int number) {
   return event;
 }
 
-TEST_CASE("each event of each sender is stored once, in the order in which they came") {
+TEST_CASE("each event of each sender is stored once, in the order in which they came", "[once]") {
   check_property("whatever the batches and repetitions", [] {
     const auto store = receive_by_sender(make_memory_repository());
     std::map<std::pair<int, int>, std::int64_t> ids;
@@ -55,7 +55,7 @@ class OvertakenStore final : public ForwardingRepository {
   }
 };
 
-TEST_CASE("a number that another sender takes in the same moment makes no duplicate") {
+TEST_CASE("a number that another sender takes in the same moment makes no duplicate", "[once]") {
   const int sender = GENERATE(0, 1, 2, 4);
   const auto store = receive_by_sender(std::make_unique<OvertakenStore>(make_memory_repository()));
   const auto results = store->append(std::vector{sent_by(sender, 1), sent_by(0, 1)});

@@ -229,7 +229,8 @@ class BoundedOutage : public Contract {
   BoundedOutage() : Contract(bounded_kinds()) {}
 };
 
-TEST_CASE_METHOD(BoundedOutage, "the events about a route wait for room, and make a full buffer drop nothing") {
+TEST_CASE_METHOD(BoundedOutage, "the events about a route wait for room, and make a full buffer drop nothing",
+                 "[local]") {
   restart({.max_events = 2, .drop_oldest = GENERATE(false, true)});
   append({"e1", "e2"});
   const auto gate = std::make_shared<Gate>();

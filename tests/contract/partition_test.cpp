@@ -82,9 +82,9 @@ TEST_CASE_METHOD(Contract, "a lease on partitions that was taken before the cloc
   CHECK(next.held().all());
 }
 
-TEST_CASE("no partition has two holders, whenever relays renew, stall and leave") {
+TEST_CASE("no partition has two holders, whenever relays renew, stall and leave", "[once]") {
   check_property("disjoint", [](const std::vector<std::tuple<std::uint8_t, std::uint8_t, bool>>& moves) {
-    const auto database = store_kinds().front().make({});
+    const auto database = reference_kind().make({});
     const auto store = database->open();
     std::array<PartitionLease, 4> leases{{{"g", "a", 20s}, {"g", "b", 20s}, {"g", "c", 20s}, {"g", "d", 20s}}};
     std::array<Timestamp, 4> good_until{};

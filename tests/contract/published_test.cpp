@@ -129,7 +129,7 @@ TEST_CASE_METHOD(Contract, "an adopted table says that it can't be replayed from
   CHECK_THROWS_WITH(store->published({}), Catch::Matchers::Contains("can't be replayed"));
 }
 
-TEST_CASE("positions are read as they are written") {
+TEST_CASE("positions are read as they are written", "[once]") {
   const Position position{Timestamp{Duration{1'780'000'000'000'001}}, 42};
   CHECK(to_string(position) == "1780000000000001.42");
   CHECK(parse_position(to_string(position)) == position);

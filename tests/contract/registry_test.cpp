@@ -30,7 +30,7 @@ bool refuses(const BackendRegistry& registry, const std::string& url, const std:
   return false;
 }
 
-TEST_CASE("memory: is a database of its own each time", "[registry]") {
+TEST_CASE("memory: is a database of its own each time", "[registry][once]") {
   const BackendRegistry registry = builtin();
   const auto one = registry.open("memory:");
   const auto other = registry.open("memory:");
@@ -39,7 +39,7 @@ TEST_CASE("memory: is a database of its own each time", "[registry]") {
   CHECK_FALSE(other->find("E1").has_value());
 }
 
-TEST_CASE("memory:NAME is shared within one registry, and outlives its repositories", "[registry]") {
+TEST_CASE("memory:NAME is shared within one registry, and outlives its repositories", "[registry][once]") {
   const BackendRegistry registry = builtin();
   append_one(*registry.open("memory:orders"), make_event("E1"));
   CHECK(registry.open("memory:orders")->find("E1").has_value());
@@ -49,7 +49,7 @@ TEST_CASE("memory:NAME is shared within one registry, and outlives its repositor
   CHECK_FALSE(builtin().open("memory:orders")->find("E1").has_value());
 }
 
-TEST_CASE("memory: takes the options of a bounded buffer", "[registry]") {
+TEST_CASE("memory: takes the options of a bounded buffer", "[registry][once]") {
   const BackendRegistry registry = builtin();
   const auto small = registry.open("memory:?max_events=1&max_payload=20");
   append_one(*small, make_event("E1"));
@@ -64,7 +64,7 @@ TEST_CASE("memory: takes the options of a bounded buffer", "[registry]") {
   CHECK(dropping->stats({}).dropped == 1);
 }
 
-TEST_CASE("memory: takes the caller's clock", "[registry]") {
+TEST_CASE("memory: takes the caller's clock", "[registry][once]") {
   OpenContext context;
   const auto clock = std::make_shared<ManualClock>();
   context.clock = clock;
@@ -73,7 +73,7 @@ TEST_CASE("memory: takes the caller's clock", "[registry]") {
   CHECK(builtin().open("memory:")->now() >= wall);
 }
 
-TEST_CASE("a wrong memory: URL says what is wrong", "[registry]") {
+TEST_CASE("a wrong memory: URL says what is wrong", "[registry][once]") {
   const BackendRegistry registry = builtin();
   CHECK(refuses(registry, "memory:?max_event=1", "max_events"));
   CHECK(refuses(registry, "memory:?on_full=explode", "drop_oldest"));
@@ -86,7 +86,7 @@ TEST_CASE("a wrong memory: URL says what is wrong", "[registry]") {
 }
 
 #ifdef WAYBILL_WITH_SQLITE
-TEST_CASE("sqlite: opens a file", "[registry]") {
+TEST_CASE("sqlite: opens a file", "[registry][once]") {
   const TempDir directory;
   const BackendRegistry registry = builtin();
   const std::string url = "sqlite://" + (directory.path() / "a.db").string();
@@ -97,7 +97,7 @@ TEST_CASE("sqlite: opens a file", "[registry]") {
 }
 #endif
 
-TEST_CASE("the in-memory inbox lets each consumer see an event once", "[inbox]") {
+TEST_CASE("the in-memory inbox lets each consumer see an event once", "[inbox][once]") {
   const auto database = make_memory_database();
   CHECK(consume_once(*database, "billing", "E1"));
   CHECK_FALSE(consume_once(*database, "billing", "E1"));
@@ -106,7 +106,7 @@ TEST_CASE("the in-memory inbox lets each consumer see an event once", "[inbox]")
   CHECK_FALSE(consume_once(*database, "search", "E1"));
 }
 
-TEST_CASE("the in-memory store claims from a long queue quickly", "[memory]") {
+TEST_CASE("the in-memory store claims from a long queue quickly", "[memory][once]") {
   // 100,000 events of one aggregate: what is quadratic in the queue would take minutes here.
   const auto store = make_memory_repository(MemoryOptions{});
   std::vector<NewEvent> events;

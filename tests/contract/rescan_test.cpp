@@ -2,6 +2,7 @@
 // so a store that rests from its sweeps rests for good.
 
 #include "contract/contract_fixture.hpp"
+#include "support/patience.hpp"
 #include "waybill/endpoint.hpp"
 
 namespace waybill::test {
@@ -42,7 +43,7 @@ class PassedOver : public Contract {
   /// took.
   Duration look_until_asleep() {
     const Timestamp begun = now();
-    const auto give_up = std::chrono::steady_clock::now() + 30s;
+    const auto give_up = std::chrono::steady_clock::now() + patience();
     for (ClaimResult last = look(); last.rescan_in; last = look()) {
       if (std::chrono::steady_clock::now() > give_up) FAIL("the store never lets its worker sleep");
       clock().advance(*last.rescan_in);
@@ -93,7 +94,7 @@ TEST_CASE_METHOD(PassedOver, "a clock that is set back does not lengthen the res
   CHECK(taken == Numbers{"follower"});
 }
 
-TEST_CASE_METHOD(PassedOverUnpolled, "a store that puts off a sweep says until when", "[claim][large]") {
+TEST_CASE_METHOD(PassedOverUnpolled, "a store that puts off a sweep says until when", "[claim][large][local]") {
   pass_over();
   (void)look();
   free_follower();
@@ -102,7 +103,7 @@ TEST_CASE_METHOD(PassedOverUnpolled, "a store that puts off a sweep says until w
 }
 
 TEST_CASE_METHOD(PassedOverUnpolled, "what is freed behind a walk that is under way is not slept on",
-                 "[claim][large]") {
+                 "[claim][large][local]") {
   const bool is_delayed = GENERATE(false, true);
   pass_over(is_delayed ? std::optional(now()) : std::nullopt);
   (void)look_until_asleep();
@@ -113,7 +114,7 @@ TEST_CASE_METHOD(PassedOverUnpolled, "what is freed behind a walk that is under 
   CHECK(taken == Numbers{"follower"});
 }
 
-TEST_CASE_METHOD(PassedOverUnpolled, "the event for an endpoint's probe is not slept on", "[claim][large]") {
+TEST_CASE_METHOD(PassedOverUnpolled, "the event for an endpoint's probe is not slept on", "[claim][large][local]") {
   pass_over();
   request.ordering = Ordering::none;
   const auto allow = [&](std::size_t most) {

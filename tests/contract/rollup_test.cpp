@@ -232,7 +232,7 @@ class BoundedRollup : public RollupWorld {
   }
 };
 
-TEST_CASE_METHOD(BoundedRollup, "dropped events are not counted any more", "[rollup][buffer]") {
+TEST_CASE_METHOD(BoundedRollup, "dropped events are not counted any more", "[rollup][buffer][local]") {
   append(created("E1", today - kDay));
   REQUIRE(roll_up() == 1);
   append(created("E2", today));

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdlib>
+#include <stdexcept>
 
 #include "contract/shop_table.hpp"
+#include "support/skip.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/forwarding_repository.hpp"
 #ifdef WAYBILL_WITH_SQLITE
@@ -185,6 +188,27 @@ StoreKind kind(std::string name) {
   return {std::move(name), [](const StoreSettings& settings) { return std::make_unique<Database>(settings); }};
 }
 
+bool is_chosen(std::string_view database) {
+  const char* chosen = std::getenv("WAYBILL_TEST_DATABASE");
+  return chosen == nullptr || database == chosen;
+}
+
+#ifdef WAYBILL_WITH_MYSQL
+/// Ends the process as a skipped test if WAYBILL_TEST_MYSQL lacks the chosen kind of server.
+const std::vector<MysqlServer>& chosen_mysql_servers() {
+  static const std::vector<MysqlServer> servers = [] {
+    std::vector<MysqlServer> some;
+    if (!is_chosen("mariadb") && !is_chosen("mysql9")) return some;
+    for (const MysqlServer& server : mysql_servers())
+      if (is_chosen(server.name == "mariadb" ? "mariadb" : "mysql9")) some.push_back(server);
+    if (!some.empty()) return some;
+    skip("WAYBILL_TEST_MYSQL names no server of this kind");
+    std::_Exit(0);
+  }();
+  return servers;
+}
+#endif
+
 std::vector<StoreKind> those_that(bool StoreKind::*can) {
   std::vector<StoreKind> some = store_kinds();
   some.erase(std::remove_if(some.begin(), some.end(), [&](const StoreKind& one) { return !(one.*can); }), some.end());
@@ -193,17 +217,24 @@ std::vector<StoreKind> those_that(bool StoreKind::*can) {
 
 }  // namespace
 
+const StoreKind& reference_kind() {
+  static const StoreKind memory = kind<MemoryTestDatabase>("memory");
+  return memory;
+}
+
 const std::vector<StoreKind>& store_kinds() {
   static const std::vector<StoreKind> kinds = [] {
-    std::vector<StoreKind> all{kind<MemoryTestDatabase>("memory")};
+    std::vector<StoreKind> all;
+    if (is_chosen("memory")) all.push_back(reference_kind());
 #ifdef WAYBILL_WITH_SQLITE
-    all.push_back(kind<SqliteTestDatabase>("sqlite"));
-    StoreKind table = kind<SqliteTableDatabase>("a table in sqlite");
-    table.has_archive = table.can_be_bounded = false;
-    all.push_back(std::move(table));
+    if (is_chosen("sqlite")) {
+      all.push_back(kind<SqliteTestDatabase>("sqlite"));
+      all.push_back(kind<SqliteTableDatabase>("a table in sqlite"));
+      all.back().has_archive = all.back().can_be_bounded = false;
+    }
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-    for (const MysqlServer& server : mysql_servers())
+    for (const MysqlServer& server : chosen_mysql_servers())
       for (const bool own_table : {false, true})
         all.push_back({(own_table ? "a table in " : "") + server.name,
                        [&server, own_table](const StoreSettings& settings) {
@@ -212,13 +243,16 @@ const std::vector<StoreKind>& store_kinds() {
                        !own_table, false, server.name != "mysql", own_table ? 15 : 30});
 #endif
 #ifdef WAYBILL_WITH_POSTGRES
-    all.push_back(kind<PostgresTestDatabase>("postgres"));
-    all.back().can_be_bounded = false;
-    all.back().share_percent = 30;
-    all.push_back(kind<PostgresShopDatabase>("a table in postgres"));
-    all.back().has_archive = all.back().can_be_bounded = false;
-    all.back().share_percent = 15;
+    if (is_chosen("postgres")) {
+      all.push_back(kind<PostgresTestDatabase>("postgres"));
+      all.back().can_be_bounded = false;
+      all.back().share_percent = 30;
+      all.push_back(kind<PostgresShopDatabase>("a table in postgres"));
+      all.back().has_archive = all.back().can_be_bounded = false;
+      all.back().share_percent = 15;
+    }
 #endif
+    if (all.empty()) throw std::runtime_error("WAYBILL_TEST_DATABASE names no database of this build");
     return all;
   }();
   return kinds;
@@ -233,10 +267,10 @@ const std::vector<StoreKind>& archiving_kinds() {
   static const std::vector<StoreKind> kinds = [] {
     std::vector<StoreKind> all = outbox_kinds();
 #ifdef WAYBILL_WITH_SQLITE
-    all.push_back(kind<SqliteMessageDatabase>("messages in sqlite"));
+    if (is_chosen("sqlite")) all.push_back(kind<SqliteMessageDatabase>("messages in sqlite"));
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-    for (const MysqlServer& server : mysql_servers()) {
+    for (const MysqlServer& server : chosen_mysql_servers()) {
       all.push_back({"messages in " + server.name, [&server](const StoreSettings& settings) {
                        return std::make_unique<MysqlMessageDatabase>(server, settings);
                      }});
@@ -244,7 +278,7 @@ const std::vector<StoreKind>& archiving_kinds() {
     }
 #endif
 #ifdef WAYBILL_WITH_POSTGRES
-    all.push_back(kind<PostgresMessageDatabase>("messages in postgres"));
+    if (is_chosen("postgres")) all.push_back(kind<PostgresMessageDatabase>("messages in postgres"));
 #endif
     return all;
   }();

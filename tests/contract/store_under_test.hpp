@@ -54,7 +54,10 @@ struct StoreKind {
   int share_percent{100};     ///< of a property's random inputs: a server takes a hundred times as long for each
 };
 
-/// Those of this build, without biz_message_event; memory, the reference, is the first.
+/// The in-memory store, with which the others are compared.
+[[nodiscard]] const StoreKind& reference_kind();
+/// Those of this build, without biz_message_event. WAYBILL_TEST_DATABASE narrows this list and the following ones to
+/// one database: memory, sqlite, mariadb, mysql9 or postgres.
 [[nodiscard]] const std::vector<StoreKind>& store_kinds();
 /// Those that keep waybill's own table, biz_outbox_event.
 [[nodiscard]] const std::vector<StoreKind>& outbox_kinds();

@@ -219,7 +219,7 @@ TEST_CASE("subscriptions get all they are owed, in order and not twice without c
 
 TEST_CASE("a history of subscriptions is the same on every store") {
   for (const std::uint64_t seed : {1U, 2U}) {
-    const std::string expected = SubscriptionHistory(store_kinds().front(), seed).play(kActionsOfAHistory);
+    const std::string expected = SubscriptionHistory(reference_kind(), seed).play(kActionsOfAHistory);
     REQUIRE(expected.size() > 500);
     for (const StoreKind& kind : outbox_kinds()) {
       INFO(kind.name << ", seed " << seed);

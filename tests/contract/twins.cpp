@@ -107,7 +107,7 @@ void Twins::Side::learn(const std::string& event_no, std::int64_t id) {
 
 Twins::Twins(const StoreKind& subject, const StoreSettings& settings)
     : name_(subject.name), has_archive_(subject.has_archive) {
-  reference_.database = store_kinds().front().make(settings);
+  reference_.database = reference_kind().make(settings);
   subject_.database = subject.make(settings);
   reference_.open();
   subject_.open();

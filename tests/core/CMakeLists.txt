@@ -1,4 +1,4 @@
-waybill_test(core LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
+waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   ../support/generators.cpp
   binary_body_test.cpp
   cloudevents_test.cpp

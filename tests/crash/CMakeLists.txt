@@ -2,7 +2,8 @@
 # is mounted to fill a disk).
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE)
   find_package(SQLiteCpp REQUIRED)
-  waybill_test(crash TIMEOUT 300 COST 50 LIBS waybill::core SQLiteCpp nlohmann_json::nlohmann_json SOURCES
+  waybill_test(crash QUICK_UNLESS "[slow]" TIMEOUT 300 COST 50
+    LIBS waybill::core SQLiteCpp nlohmann_json::nlohmann_json SOURCES
     ../support/process.cpp
     audit.cpp
     disk_test.cpp
@@ -20,6 +21,7 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE)
   foreach(victim IN ITEMS orders handlers)
     add_executable(waybill_crash_${victim} ${victim}.cpp)
     waybill_target(waybill_crash_${victim})
+    waybill_test_code(waybill_crash_${victim})
     set_target_properties(waybill_crash_${victim} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
     add_dependencies(waybill_crash_tests waybill_crash_${victim})
   endforeach()

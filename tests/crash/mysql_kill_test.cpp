@@ -54,7 +54,8 @@ std::vector<NewEvent> plain_events(std::size_t count) {
   return events;
 }
 
-TEST_CASE("MySQL: what was delivered while the server died is recorded when it is back, and not delivered again") {
+TEST_CASE("MySQL: what was delivered while the server died is recorded when it is back, and not delivered again",
+          "[slow]") {
   for (const std::string& kind : private_kinds()) {
     INFO(kind);
     PrivateServer server(kind);
@@ -84,7 +85,7 @@ TEST_CASE("MySQL: what was delivered while the server died is recorded when it i
   }
 }
 
-TEST_CASE("MySQL: kills without order lose nothing, and the books balance") {
+TEST_CASE("MySQL: kills without order lose nothing, and the books balance", "[slow]") {
   for (const MysqlServer& server : mysql_servers()) {
     INFO(server.name);
     const MysqlDatabase database(server, kFullIndexes);
@@ -94,7 +95,7 @@ TEST_CASE("MySQL: kills without order lose nothing, and the books balance") {
   }
 }
 
-TEST_CASE("MySQL: kills with order by aggregate leave first deliveries in order") {
+TEST_CASE("MySQL: kills with order by aggregate leave first deliveries in order", "[slow]") {
   for (const MysqlServer& server : mysql_servers()) {
     INFO(server.name);
     const MysqlDatabase database(server, kFullIndexes);
@@ -109,7 +110,8 @@ TEST_CASE("MySQL: kills with order by aggregate leave first deliveries in order"
   }
 }
 
-TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch at most, and leaves no record") {
+TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch at most, and leaves no record",
+          "[slow]") {
   constexpr std::size_t kEvents = 2000;
   constexpr std::size_t kBatch = 20;
   const Words words{"--write-once", "--order", "aggregate",  "--batch", std::to_string(kBatch),
@@ -141,7 +143,7 @@ TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch
   }
 }
 
-TEST_CASE("MySQL: the server is killed, too, and everybody goes on when it is back") {
+TEST_CASE("MySQL: the server is killed, too, and everybody goes on when it is back", "[slow]") {
   for (const std::string& kind : private_kinds()) {
     INFO(kind);
     PrivateServer server(kind);
@@ -157,7 +159,7 @@ TEST_CASE("MySQL: the server is killed, too, and everybody goes on when it is ba
   }
 }
 
-TEST_CASE("MySQL: without kills two relays deliver each event once, and both have work") {
+TEST_CASE("MySQL: without kills two relays deliver each event once, and both have work", "[slow]") {
   for (const MysqlServer& server : mysql_servers()) {
     INFO(server.name);
     const MysqlDatabase database(server, kFullIndexes);

@@ -1,5 +1,5 @@
 # The engine (breaker, relay, runner, appender) on the in-memory store.
-waybill_test(engine LIBS waybill::backends SOURCES
+waybill_test(engine QUICK LIBS waybill::backends SOURCES
   ../support/process.cpp
   appender_test.cpp
   breaker_test.cpp

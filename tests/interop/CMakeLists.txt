@@ -26,8 +26,7 @@ if(WAYBILL_WITH_OTLP)
     COMMAND Python3::Interpreter -m pip install --quiet --upgrade --target ${python_folder}
       -r ${CMAKE_CURRENT_SOURCE_DIR}/requirements.txt
     COMMAND ${CMAKE_COMMAND} -E touch ${python_folder}/installed)
-  add_custom_target(otlp_packages DEPENDS ${python_folder}/installed)
-  add_dependencies(test_packages otlp_packages)
+  waybill_packages(otlp DEPENDS ${python_folder}/installed)
   waybill_interop(otlp)
   set_property(TEST interop.otlp APPEND PROPERTY ENVIRONMENT PYTHONPATH=${python_folder})
 endif()

@@ -40,13 +40,13 @@ def language(name: str) -> str:
 
 def flags_by_source() -> dict[str, tuple[str, ...]]:
     flags = {}
-    for entry in json.loads(Path("build/dev/compile_commands.json").read_text()):
+    for entry in json.loads(Path("build/release/compile_commands.json").read_text()):
         sources = [entry["file"]]
         if "/Unity/" in entry["file"]:
             sources = re.findall('#include "(.*)"', Path(entry["file"]).read_text())
         words = shlex.split(entry["command"])
         for source in sources:
-            flags[source] = tuple(word for word in words[1:words.index("-o")] if not word.startswith("-W"))
+            flags[source] = tuple(word for word in words[1:words.index("-o")] if not word.startswith(("-W", "-O")))
     return flags
 
 

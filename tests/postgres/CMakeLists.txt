@@ -2,7 +2,7 @@
 if(NOT WAYBILL_WITH_POSTGRES)
   return()
 endif()
-waybill_test(postgres LIBS waybill::backends SOURCES
+waybill_test(postgres QUICK LIBS waybill::backends SOURCES
   ../support/postgres_server.cpp
   administration_test.cpp
   claim_test.cpp

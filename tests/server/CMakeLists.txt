@@ -2,7 +2,7 @@
 if(NOT TARGET waybill_server)
   return()
 endif()
-waybill_test(server LIBS waybill::server waybill::backends SOURCES
+waybill_test(server QUICK LIBS waybill::server waybill::backends SOURCES
   ../support/process.cpp
   ../support/http_client.cpp
   http_server_test.cpp

@@ -18,6 +18,7 @@ add_library(waybill_simulation STATIC
   workload.cpp
   write_once_audit.cpp)
 waybill_target(waybill_simulation)
+waybill_test_code(waybill_simulation -Og)
 target_include_directories(waybill_simulation PUBLIC ..)
 target_link_libraries(waybill_simulation PUBLIC waybill::backends)
 if(WAYBILL_WITH_MYSQL)
@@ -27,26 +28,21 @@ endif()
 
 add_executable(waybill_simulate main.cpp)
 waybill_target(waybill_simulate)
-waybill_quick_to_build(waybill_simulate)
+waybill_test_code(waybill_simulate)
 set_target_properties(waybill_simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 
-waybill_test(simulation LIBS waybill_simulation SOURCES simulation_test.cpp)
+waybill_test(simulation QUICK_UNLESS "[slow]" LIBS waybill_simulation SOURCES simulation_test.cpp)
 
-# The same simulation on an engine with deliberate faults: copies of these sources, linked in front of the libraries.
+# The same simulation on an engine with deliberate faults, which are put into copies of these sources.
 set(core_sources breaker.cpp dispatcher.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp
   write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
-  sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim_passes.cpp)
+  sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim_passes.cpp
+  memory/memory_subscriptions.cpp)  # The last has no fault, but must include the copy of memory_filter.hpp.
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)
-# What is replaced must be an object file of its own in its library.
-foreach(module IN ITEMS core backend)
-  list(TRANSFORM ${module}_sources PREPEND "${PROJECT_SOURCE_DIR}/" OUTPUT_VARIABLE replaced)
-  string(REPLACE backend backends library waybill_${module})
-  set_source_files_properties(${replaced} TARGET_DIRECTORY ${library} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-endforeach()
 set(mutated "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated}")
 set(copies "")
@@ -62,10 +58,30 @@ add_custom_command(OUTPUT ${copies} "${mutated}/mutants.inc"
     ${core_sources} ${backend_sources}
   DEPENDS mutants/mutants.py ${originals} ${queries} VERBATIM)
 
-waybill_test(mutants COST 100 LIBS waybill_simulation SQLiteCpp SOURCES
-  mutants/mutants_test.cpp ${copies} "${mutated}/mutants.inc")
-target_include_directories(waybill_mutants_tests PRIVATE
-  "${mutated}" "${PROJECT_SOURCE_DIR}/core/src" "${PROJECT_SOURCE_DIR}/backends/src"
-  "${PROJECT_SOURCE_DIR}/backends/src/memory" $<TARGET_PROPERTY:waybill_sql,INTERFACE_INCLUDE_DIRECTORIES>)
-target_compile_options(waybill_mutants_tests PRIVATE -Wno-misleading-indentation)
-add_dependencies(waybill_mutants_tests waybill_sql_sqlite)
+# The libraries' objects hold many sources each, so none can be replaced alone. All are compiled again, unoptimised.
+waybill_test(mutants COST 100 LIBS waybill_simulation SQLiteCpp SOURCES mutants/mutants_test.cpp "${mutated}/mutants.inc")
+target_include_directories(waybill_mutants_tests PRIVATE "${mutated}")
+foreach(module IN ITEMS core backends)
+  set(folder "${PROJECT_SOURCE_DIR}/${module}")
+  set(target waybill_mutated_${module})
+  add_library(${target} OBJECT)
+  get_target_property(cold waybill_${module} SOURCES)
+  get_target_property(hot waybill_${module}_hot SOURCES)
+  list(FILTER cold INCLUDE REGEX "[.]cpp$")
+  foreach(source IN LISTS hot cold)
+    cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY "${folder}")
+    if(source IN_LIST originals)
+      cmake_path(GET source FILENAME name)
+      set(source "${mutated}/${name}")
+    endif()
+    target_sources(${target} PRIVATE "${source}")
+  endforeach()
+  waybill_target(${target})
+  waybill_test_code(${target} -w)
+  target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:waybill_${module},COMPILE_DEFINITIONS>)
+  target_include_directories(${target} PRIVATE
+    .. "${folder}/src/memory" $<TARGET_PROPERTY:waybill_${module},INCLUDE_DIRECTORIES>)
+  add_dependencies(${target} waybill_${module})
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+  target_sources(waybill_mutants_tests PRIVATE $<TARGET_OBJECTS:${target}>)
+endforeach()

@@ -72,7 +72,7 @@ TEST_CASE("every promise holds in histories on SQLite") {
 }
 
 #ifdef WAYBILL_WITH_MYSQL
-TEST_CASE("every promise holds in histories on MySQL and MariaDB") {
+TEST_CASE("every promise holds in histories on MySQL and MariaDB", "[slow]") {
   for (const StoreKind& server : server_stores()) {
     (void)require_right(2000, test_rounds(5), server, 20);
     (void)require_right(kWriteOnceSeeds + 2000, test_rounds(1), server, 20);

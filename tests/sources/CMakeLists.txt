@@ -4,12 +4,8 @@ if(NOT (TARGET waybill_sources AND WAYBILL_WITH_SQLITE))
 endif()
 find_package(ZLIB REQUIRED)
 
-# The program defines the functions of this file itself, so it must be an object of its own also in a build without
-# brokers.
-set_source_files_properties(${PROJECT_SOURCE_DIR}/transports/src/broker/catalog.cpp TARGET_DIRECTORY waybill_transports
-  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-
-waybill_test(sources LIBS waybill::sources waybill::backends ZLIB::ZLIB SOURCES
+# The program defines the functions of broker/catalog.cpp itself, which is an object of its own in the library.
+waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB SOURCES
   broker_test.cpp
   health_test.cpp
   inbox_test.cpp

@@ -31,23 +31,68 @@ if(TARGET waybill_command)
   endif()
 endif()
 
-# All that tests need from the network is fetched by this target, before they run.
-add_custom_target(test_packages)
-
-# The packages of this folder's package-lock.json, into `folder`.
-function(waybill_npm_packages name folder)
-  add_custom_target(${name}_packages COMMAND ${CMAKE_COMMAND} -DFROM=${CMAKE_CURRENT_SOURCE_DIR} -DTO=${folder}
-    -P ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/install_packages.cmake)
-  add_dependencies(test_packages ${name}_packages)
+# Code that only tests run is not worth optimising: what is tested is optimised in its own library. Its paths are
+# relative, so that the compiler's cache serves every copy of the tree.
+function(waybill_test_code target)
+  target_compile_options(${target} PRIVATE -O0 ${ARGN} "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 endfunction()
 
-# waybill_test(core SOURCES a_test.cpp … LIBS waybill::core …): the program waybill_core_tests in build/<preset>/tests,
-# each of its test cases known to ctest as `core.<name of the case>`. Those with a COST take long and begin early.
-function(waybill_test name)
-  cmake_parse_arguments(ARG "" "TIMEOUT;COST" "SOURCES;LIBS" ${ARGN})
+# The programs that the tests with the label `quick` need.
+add_custom_target(quick_tests)
+if(TARGET waybill_command)
+  add_dependencies(quick_tests waybill_command)
+endif()
+
+# Gives tests of this folder the label `quick`, which is what `tools/test` runs unless it is told otherwise.
+function(waybill_quick)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS quick)
+endfunction()
+
+# All that a subject's tests need from the network is fetched by the target SUBJECT_packages, before they run.
+add_custom_target(test_packages)
+function(waybill_packages subject)
+  add_custom_target(${subject}_packages ${ARGN})
+  add_dependencies(test_packages ${subject}_packages)
+endfunction()
+
+# The packages of this folder's package-lock.json, into `folder`.
+function(waybill_npm_packages subject folder)
+  waybill_packages(${subject} COMMAND ${CMAKE_COMMAND} -DFROM=${CMAKE_CURRENT_SOURCE_DIR} -DTO=${folder}
+    -P ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/install_packages.cmake)
+endfunction()
+
+# Makes the cases of waybill_NAME_tests that match Catch2's filter SPEC known to ctest, as `NAME.<name of the case>`.
+# With a DATABASE they run on that one alone, and its name is added to theirs. Those with a COST begin early.
+function(waybill_cases name)
+  cmake_parse_arguments(ARG "QUICK" "SPEC;DATABASE;TIMEOUT;COST" "" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 600)
   endif()
+  set(options TEST_PREFIX "${name}." TEST_SPEC ${ARG_SPEC})
+  set(properties TIMEOUT ${ARG_TIMEOUT} SKIP_REGULAR_EXPRESSION "TEST.SKIPPED:")  # skip.hpp
+  if(ARG_DATABASE)
+    # Catch2's script tells two lists of one program apart by their arguments.
+    list(APPEND options TEST_SUFFIX .${ARG_DATABASE} EXTRA_ARGS --name ${ARG_DATABASE})
+    list(APPEND properties ENVIRONMENT WAYBILL_TEST_DATABASE=${ARG_DATABASE})
+  endif()
+  if(ARG_QUICK)
+    list(APPEND properties LABELS quick)
+    add_dependencies(quick_tests waybill_${name}_tests)
+  elseif(ARG_DATABASE STREQUAL "mysql9")
+    list(APPEND properties LABELS mysql9)  # for --without-mysql9
+  endif()
+  if(ARG_COST)
+    list(APPEND properties COST ${ARG_COST})
+  endif()
+  if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
+    list(APPEND options DISCOVERY_MODE PRE_TEST)
+  endif()
+  catch_discover_tests(waybill_${name}_tests ${options} PROPERTIES ${properties})
+endfunction()
+
+# The program waybill_NAME_tests in build/<preset>/tests.
+function(waybill_test_program name)
+  cmake_parse_arguments(ARG "" "" "SOURCES;LIBS" ${ARGN})
   set(target waybill_${name}_tests)
   add_executable(${target} ${ARG_SOURCES})
   waybill_target(${target})
@@ -59,8 +104,7 @@ function(waybill_test name)
     target_compile_options(${target} PRIVATE -fno-sanitize=undefined -fsanitize-address-outline-instrumentation
       -fsanitize-address-use-after-return=never)
   endif()
-  # rapidcheck's templates take minutes to optimise and gain nothing: what is tested is optimised in its own library.
-  target_compile_options(${target} PRIVATE -O0)
+  waybill_test_code(${target})
   waybill_link_hot_templates(${target})
   # No try block for each assertion, and Catch2's and rapidcheck's templates once for many sources.
   target_compile_definitions(${target} PRIVATE CATCH_CONFIG_FAST_COMPILE)
@@ -68,13 +112,20 @@ function(waybill_test name)
   set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
   target_include_directories(${target} PRIVATE "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/..")
   target_link_libraries(${target} PRIVATE ${ARG_LIBS} waybill_test_main rapidcheck)
-  set(properties TIMEOUT ${ARG_TIMEOUT} SKIP_REGULAR_EXPRESSION "TEST.SKIPPED:")  # skip.hpp
-  if(ARG_COST)
-    list(APPEND properties COST ${ARG_COST})
-  endif()
-  if(Catch2_VERSION VERSION_LESS 3)
-    catch_discover_tests(${target} TEST_PREFIX "${name}." PROPERTIES ${properties})
+endfunction()
+
+# waybill_test(core QUICK SOURCES a_test.cpp … LIBS waybill::core …): a program and all its cases. With QUICK they are
+# quick, and with `QUICK_UNLESS "[slow]"` those that lack the tag. TIMEOUT and COST go to waybill_cases().
+function(waybill_test name)
+  cmake_parse_arguments(ARG "QUICK" "QUICK_UNLESS;TIMEOUT;COST" "SOURCES;LIBS" ${ARGN})
+  waybill_test_program(${name} SOURCES ${ARG_SOURCES} LIBS ${ARG_LIBS})
+  set(limits TIMEOUT ${ARG_TIMEOUT} COST ${ARG_COST})
+  if(ARG_QUICK_UNLESS)
+    waybill_cases(${name} QUICK SPEC "~${ARG_QUICK_UNLESS}" ${limits})
+    waybill_cases(${name} SPEC "${ARG_QUICK_UNLESS}" ${limits})
+  elseif(ARG_QUICK)
+    waybill_cases(${name} QUICK ${limits})
   else()
-    catch_discover_tests(${target} TEST_PREFIX "${name}." DISCOVERY_MODE PRE_TEST PROPERTIES ${properties})
+    waybill_cases(${name} ${limits})
   endif()
 endfunction()

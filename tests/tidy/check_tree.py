@@ -32,7 +32,7 @@ def root_folders(root):
 def check_format(root, sources):
     program = shutil.which("clang-format")
     if program is None:
-        yield rules.Finding(".", 1, "clang-format is missing: run tools/setup test")
+        yield rules.Finding(".", 1, "clang-format is missing: run tools/setup quick")
         return
     files = [source.path for source in sources if source.is_cpp]
     result = subprocess.run([program, "--dry-run", "-Werror", *files], cwd=root, capture_output=True, text=True,

@@ -1,4 +1,4 @@
-waybill_test(transports LIBS waybill::backends waybill::transports nlohmann_json::nlohmann_json SOURCES
+waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohmann_json::nlohmann_json SOURCES
   broker_window_test.cpp
   exec_transport_test.cpp
   handler_relay_test.cpp

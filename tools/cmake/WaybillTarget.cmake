@@ -66,6 +66,10 @@ function(waybill_cold_sources name)
     add_dependencies(${name}_hot ${prerequisites})
   endif()
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
+  # A unit should compile in half a minute, since a change to one source compiles all of it. These take less each.
+  get_target_property(batch ${name} UNITY_BUILD_BATCH_SIZE)
+  math(EXPR batch "${batch} * 5 / 2")
+  set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${batch})
   set_property(TARGET ${name} PROPERTY SOURCES $<TARGET_OBJECTS:${name}_hot> ${cold})
 endfunction()
 

@@ -1,0 +1,29 @@
+# The trial of the whole promise, with the system's Python, for which PyMySQL is installed. tools/soak runs all cases.
+foreach(part IN ITEMS audit cases)
+  add_test(NAME soak.${part} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
+  waybill_quick(soak.${part})
+endforeach()
+if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ
+   AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_POSTGRES)
+  add_executable(waybill_embedded_relay embedded_relay.cpp)
+  waybill_target(waybill_embedded_relay)
+  waybill_test_code(waybill_embedded_relay)
+  target_link_libraries(waybill_embedded_relay PRIVATE waybill::waybill)
+  set(trial /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --waybill $<TARGET_FILE:waybill_command>
+    --given-servers --lease 4 --patience 30 --pause-delay 1)
+  add_test(NAME soak.promise COMMAND ${trial} --first 24 --jobs 3)
+  set_tests_properties(soak.promise PROPERTIES TIMEOUT 1200 COST 100)
+
+  # One case for each store that Debian has.
+  add_dependencies(quick_tests waybill_embedded_relay)
+  foreach(case IN ITEMS
+      sqlite,subscriptions,own-ids,ordered,workers,many-stores,reject,stdout,restart
+      device,own-ids,west,long,ordered,partitions,write-once,embedded,zmq-pub,kill
+      mariadb,both,own-ids,east,rolled-back,ordered,overlap,partitions,two-relays,http-batch,kill
+      postgres,no-status,both,long,overlap,two-filters,two-relays,exec,failing)
+    string(REGEX MATCH "^[^,]+" store ${case})
+    add_test(NAME soak.${store} COMMAND ${trial} --case ${case})
+    set_tests_properties(soak.${store} PROPERTIES TIMEOUT 600 COST 50)
+    waybill_quick(soak.${store})
+  endforeach()
+endif()

@@ -1,0 +1,16 @@
+# The house rules over the source tree, and the rules' own test.
+add_test(NAME tidy.tree COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/check_tree.py)
+set_tests_properties(tidy.tree PROPERTIES COST 50)
+add_test(NAME tidy.rules COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/rules_test.py)
+
+# What makes a run of the suite fail.
+add_test(NAME tidy.suite
+  COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run_suite_test.py)
+waybill_quick(tidy.tree tidy.rules tidy.suite)
+if(WAYBILL_SANITIZE MATCHES "^(address|thread)")
+  add_executable(waybill_faulty faulty.cpp)
+  waybill_target(waybill_faulty)
+  set_target_properties(waybill_faulty PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+  add_test(NAME sanitizer.reports COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run_suite_test.py
+    $<TARGET_FILE:waybill_faulty> ${WAYBILL_SANITIZE})
+endif()
