@@ -84,7 +84,8 @@ def none_repeated(ledger):
 def repetitions(ledger):
     """The times of the arrivals that were acknowledged and still followed by another."""
     for event, destination, arrivals in received(ledger):
-        replays = ledger.replays_of(event, destination)
+        copies = 2 if ledger.keeps_copies and event.put_back is not None else 1  # A replay sends each of them.
+        replays = ledger.replays_of(event, destination) * copies
         for earlier, later in zip(arrivals, arrivals[1:], strict=False):
             replay = next((replay for replay in replays if replay.start < later.time), None)
             if earlier.acknowledged and replay:

@@ -2,7 +2,7 @@
 
 import unittest
 
-from audit import audit, check_tells, story
+from audit import audit, check_tells, none_repeated, story
 from gauges import MIB, Gauges
 from ledger import Arrival, Cause, Deadline, Destination, Event, Ledger, Pause, Probe, Replay
 
@@ -146,6 +146,17 @@ class Repetitions(History):
         self.expect()
         self.arrive("E1", "all", 26)
         self.expect("repeated")
+
+    def test_a_replay_sends_both_copies_of_a_row_that_was_put_back(self):
+        self.first.deleted, self.first.put_back = 22, 23
+        self.ledger.replays.append(Replay(ALL, 23, 24, 1, None))
+        self.arrive("E1", "all", 26)
+        self.arrive("E1", "all", 27)
+        self.assertEqual(len(list(none_repeated(self.ledger))), 1)
+        self.ledger.keeps_copies = True
+        self.assertEqual(list(none_repeated(self.ledger)), [])
+        self.arrive("E1", "all", 28)
+        self.assertEqual(len(list(none_repeated(self.ledger))), 1)
 
     def test_a_replay_is_a_cause_and_has_to_arrive(self):
         self.ledger.replays.append(Replay(ALL, 23, 24, 1, "E1"))
