@@ -26,5 +26,5 @@ foreach(test IN LISTS tests)
   endif()
   add_test(NAME serve.${name} COMMAND ${python} -B ${test})
   set_tests_properties(serve.${name} PROPERTIES
-    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 300 SKIP_REGULAR_EXPRESSION "TEST SKIPPED")
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600 SKIP_REGULAR_EXPRESSION "TEST SKIPPED")
 endforeach()

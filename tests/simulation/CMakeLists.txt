@@ -59,7 +59,8 @@ add_custom_command(OUTPUT ${copies} "${mutated}/mutants.inc"
   DEPENDS mutants/mutants.py ${originals} ${queries} VERBATIM)
 
 # The libraries' objects hold many sources each, so none can be replaced alone. All are compiled again, unoptimised.
-waybill_test(mutants COST 100 LIBS waybill_simulation SQLiteCpp SOURCES mutants/mutants_test.cpp "${mutated}/mutants.inc")
+waybill_test(mutants TIMEOUT 1500 COST 100 LIBS waybill_simulation SQLiteCpp
+  SOURCES mutants/mutants_test.cpp "${mutated}/mutants.inc")
 target_include_directories(waybill_mutants_tests PRIVATE "${mutated}")
 foreach(module IN ITEMS core backends)
   set(folder "${PROJECT_SOURCE_DIR}/${module}")

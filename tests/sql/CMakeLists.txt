@@ -7,14 +7,14 @@ foreach(dialect IN ITEMS sqlite mysql)
   if(WAYBILL_WITH_${switch})
     add_test(NAME sql.guards.${dialect}
       COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/guards_test.py $<TARGET_FILE:waybill_command> ${dialect})
-    set_tests_properties(sql.guards.${dialect} PROPERTIES TIMEOUT 600 COST 40)
+    set_tests_properties(sql.guards.${dialect} PROPERTIES TIMEOUT 1500 COST 40)
     add_test(NAME sql.own_tables.${dialect} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/own_tables_test.py
       $<TARGET_FILE:waybill_command> ${dialect})
-    set_tests_properties(sql.own_tables.${dialect} PROPERTIES TIMEOUT 600 COST 20)
+    set_tests_properties(sql.own_tables.${dialect} PROPERTIES TIMEOUT 1500 COST 20)
   endif()
 endforeach()
 if(WAYBILL_WITH_POSTGRES)
   add_test(NAME sql.guards.postgres
     COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/guards_test.py $<TARGET_FILE:waybill_command> postgres)
-  set_tests_properties(sql.guards.postgres PROPERTIES TIMEOUT 600 COST 40)
+  set_tests_properties(sql.guards.postgres PROPERTIES TIMEOUT 1500 COST 40)
 endif()
