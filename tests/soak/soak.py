@@ -38,7 +38,7 @@ Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong u
 
 Examples:
   tools/soak
-  tools/soak --waybill build/dev/bin/waybill --seed 4711 --only mariadb,own-ids
+  tools/soak --waybill build/release/bin/waybill --seed 4711 --only mariadb,own-ids
   tools/soak --seed 4711 --case device,both,ordered,kill --keep
   tools/soak --minutes 60
 """
