@@ -115,6 +115,15 @@ class Contract:
         self.assertEqual(message.content_type, "application/cloudevents+json")
         self.assertEqual([json.loads(message.body)[name] for name in ("id", "data")], ["E1", event(1)["event_payload"]])
 
+    def test_each_mode_of_debezium_sends_the_payload_with_its_number(self):
+        for number, (mode, unquote) in enumerate([("debezium", bytes), ("debezium-json", json.loads)]):
+            with self.subTest(mode):
+                self.put([number])
+                self.finish(self.relay(mode=mode))
+                (message,) = self.peer.read(self.topic)
+                self.assertEqual((message.headers["id"], json.loads(unquote(message.body))),
+                                 (f"E{number}", event(number)["event_payload"]))
+
     def test_bytes_go_from_store_to_store_to_a_webhook_unchanged(self):
         self.subscribe()
         chance = random.Random(1)

@@ -1,9 +1,10 @@
 """What only Kafka can do to a consumer. Beside Contract and SourceContract."""
 
+import contextlib
 import re
 
 from contract import PATIENT
-from peer import Message, eventually
+from peer import PATIENCE, Message, eventually
 from stage import stop
 
 
@@ -51,6 +52,33 @@ class KafkaSource:
                          [("3", "1"), ("7", "0")])
         self.assertEqual(sorted(self.numbers()), [0, 1, 17, 18, 19])
         self.assertNotIn("lost", self.drain())
+
+    @contextlib.contextmanager
+    def open_transaction(self, records):
+        with self.peer.client("KafkaProducer", transactional_id=self.topic, transaction_timeout_ms=900_000) as producer:
+            producer.init_transactions()
+            producer.begin_transaction()
+            for sent in [producer.send(self.topic, b"-1", partition=0) for _ in range(records)]:
+                sent.get(PATIENCE)
+            yield
+            producer.abort_transaction()
+
+    def test_aborted_records_behind_what_retention_removed_are_no_loss(self):
+        from kafka import TopicPartition
+        self.write_to(0, range(3))
+        self.drain()
+        with self.peer.client("KafkaAdminClient") as admin:
+            admin.delete_records({TopicPartition(self.topic, 0): 3})
+        with self.open_transaction(20):
+            self.write_to(0, [3])
+        eventually(lambda: self.assertNotIn("lost", self.drain()) or len(self.numbers()) == 4)
+
+    def test_records_behind_an_open_transaction_count_as_lag(self):
+        with self.open_transaction(1):
+            self.write_to(0, range(30))
+            self.stage.run("consume", self.peer.source(self.topic, group=self.topic, accept="any", **PATIENT))
+            self.stage.wait(lambda: '"lag":31' in self.stage.waybill("who", "--json").stdout)
+        self.wait_for_numbers(range(30))
 
     def test_an_operator_can_set_the_group_back(self):
         from kafka import OffsetAndMetadata, TopicPartition

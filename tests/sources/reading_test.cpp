@@ -65,6 +65,18 @@ TEST_CASE("a CloudEvent that comes again on another topic and with another key i
   CHECK(source.dead().empty());
 }
 
+TEST_CASE("a plain message that comes again with other headers is a repetition, and with another body is not") {
+  ScriptedSource source("accept=debezium");
+  const auto sent = [](const char* run, const char* body) {
+    return brokers::Message{
+        .topic = "outbox.event.Order", .key = "1", .headers = {{"id", "E1"}, {"runId", run}}, .body = body};
+  };
+  source.take({sent("1", R"({"a":1})"), sent("2", R"({"a":1})"), sent("3", R"({"a":2})")});
+  CHECK(source.numbers() == Texts{"E1"});
+  CHECK(source.status().repeated == 1);
+  CHECK(source.dead().size() == 1);
+}
+
 TEST_CASE("an event that differs from the stored one of its number is kept as dead") {
   const auto [first, second, column] = GENERATE(table<std::string, std::string, std::string>({
       {event_json("E1", "1"), event_json("E1", "2"), "event_payload"},

@@ -121,7 +121,7 @@ Reader::Reader(const std::string& url, SubscriberOptions wanted) {
   };
   callbacks.gap = [this](const Gap& gap) { gaps.push_back(gap); };
   callbacks.progress = [this](const Bookmark& bookmark) {
-    if (bookmark.epoch == bookmark_.epoch) CHECK(bookmark.position > bookmark_.position);
+    if (bookmark.epoch == bookmark_.epoch && bookmark_.position.id != 0) CHECK(bookmark.position > bookmark_.position);
     bookmark_ = bookmark;
   };
   subscriber_ = make_subscriber(url, std::move(wanted), std::move(callbacks));

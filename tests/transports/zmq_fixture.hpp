@@ -103,6 +103,8 @@ class Reader {
 
   [[nodiscard]] std::vector<std::string> numbers() const;
   [[nodiscard]] SubscriberStats stats() const { return subscriber_->stats(); }
+  /// Returns the last one that the subscriber has reported. Its epoch is empty if there was none.
+  [[nodiscard]] const Bookmark& bookmark() const { return bookmark_; }
   [[nodiscard]] Subscriber& subscriber() { return *subscriber_; }
 
   std::vector<ReceivedEvent> events;

@@ -89,6 +89,26 @@ TEST_CASE("a restarted subscriber goes on at its bookmark, without a gap and wit
   CHECK(again.numbers() == numbered("E", 31, 410));
 }
 
+TEST_CASE("a subscriber has a bookmark from its first contact, before any event") {
+  PublisherBed bed;
+  bed.publish("before", 1, 3);
+  bed.restart();
+  SubscriberOptions wanted;
+  {
+    Reader first(bed.url());
+    REQUIRE(eventually([&] {
+      first.settle();
+      return !first.bookmark().epoch.empty();
+    }));
+    wanted.bookmark = first.bookmark();
+  }
+  bed.publish("E", 1, 5);
+  if (GENERATE(false, true)) bed.restart();
+  Reader again(bed.url(), wanted);
+  REQUIRE(again.get(5));
+  CHECK(again.numbers() == numbered("E", 1, 5));
+}
+
 TEST_CASE("a restarted publisher is a new epoch: what it published before is not missed and does not come again") {
   PublisherBed bed;
   Reader reader(bed.url(), from_start());

@@ -1,5 +1,8 @@
 // `waybill subscribe`: prints what a ZeroMQ publisher sends, without gaps.
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <filesystem>
@@ -41,7 +44,14 @@ struct SubscribeOptions {
   std::size_t count{0};
 };
 
-/// The file that remembers a bookmark. A kill leaves the old or the new one, never half of it.
+[[nodiscard]] bool sync_to_disk(const std::filesystem::path& path) {
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const bool is_synced = ::fsync(file) == 0;
+  ::close(file);
+  return is_synced;
+}
+
+/// The file that remembers a bookmark. A kill or a power cut leaves the old or the new one, never half of it.
 class StateFile {
  public:
   explicit StateFile(std::string path) : path_(std::move(path)) {}
@@ -59,13 +69,12 @@ class StateFile {
   void write(const Bookmark& bookmark) const {
     if (path_.empty()) return;
     const std::string fresh = path_ + ".new";
-    {
-      std::ofstream out(fresh);
-      out << to_string(bookmark) << "\n";
-      out.close();
-      if (!out) throw std::runtime_error("can't write '" + fresh + "'");
-    }
+    std::ofstream out(fresh);
+    out << to_string(bookmark) << "\n";
+    out.close();
+    if (!out || !sync_to_disk(fresh)) throw std::runtime_error("can't write '" + fresh + "'");
     std::filesystem::rename(fresh, path_);
+    (void)sync_to_disk(std::filesystem::absolute(path_).parent_path());  // A folder need not be readable.
   }
 
  private:

@@ -129,13 +129,13 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return text;
   }
 
-  /// Counts offsets up to the end that the last fetch has named. A partition that has reported its end counts nothing,
-  /// because only the records of open transactions can lie behind that.
+  /// Counts offsets up to the end that the last fetch has named. That lies beyond the end that a partition reports
+  /// while a transaction is open, which holds back all later records, those of other producers too.
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
     if (!assigned_ || !unplaced_.empty()) return std::nullopt;
     std::uint64_t waiting = 0;
     for (const auto& [name, reader] : readers_) {
-      if (reader.at_end || reader.place().next == LogPlace::kOldest) continue;
+      if (reader.place().next == LogPlace::kOldest) continue;
       std::int64_t oldest = 0;
       std::int64_t end = 0;
       api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &oldest, &end);
@@ -310,7 +310,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     Message message = is_end ? Message{} : message_of(record);
     expect_progress();
     reader.at_end = is_end;
-    if (reader.state() == State::starting) report(reader.first_answer(record.offset, message.position));
+    if (reader.state() == State::starting)
+      report(reader.first_answer(record.offset, message.position, [&] { return log_start(one.first); }));
     if (reader.state() != State::reading || record.offset < reader.place().next) return std::nullopt;
     reader.trouble.clear();
     if (is_end) {
@@ -319,6 +320,11 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     }
     taken_.emplace_back(name, LogPlace{record.offset + 1, Landmark{record.offset, message.position}});
     return message;
+  }
+
+  [[nodiscard]] std::optional<std::int64_t> log_start(const PartitionName& name) const {
+    const PartitionPlaces starts = offsets_.edges({name}, false);
+    return starts.empty() ? std::nullopt : std::optional(starts.begin()->second.next);
   }
 
   /// The markers of transactions have offsets too. Left unread, they would count as lost when they are removed.

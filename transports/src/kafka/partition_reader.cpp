@@ -1,5 +1,6 @@
 #include "kafka/partition_reader.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace waybill::brokers {
@@ -18,21 +19,25 @@ void PartitionReader::out_of_range(std::int64_t offset) {
   state_ = State::stopped;
 }
 
-std::optional<Loss> PartitionReader::first_answer(std::int64_t offset, std::string_view position) {
+std::optional<Loss> PartitionReader::first_answer(std::int64_t offset, std::string_view position,
+                                                  const LogStart& log_start) {
   state_ = State::reading;
   moved_ = true;
-  if (from_oldest_) return meet_oldest(offset);
+  if (from_oldest_) return meet_oldest(offset, log_start);
   return place_.landmark ? meet_landmark(*place_.landmark, offset, position) : std::nullopt;
 }
 
-std::optional<Loss> PartitionReader::meet_oldest(std::int64_t offset) {
+std::optional<Loss> PartitionReader::meet_oldest(std::int64_t offset, const LogStart& log_start) {
+  // Aborted and compacted records may lie between the log's start and the first one that can be read.
+  const bool has_gap = place_.next != LogPlace::kOldest && offset > place_.next;
+  const std::int64_t start = has_gap ? std::min(offset, log_start().value_or(offset)) : offset;
   const std::int64_t next = std::exchange(place_, {offset}).next;
   // An offset that is out of range, though the log begins before it, lies beyond its end.
-  const bool shorter = refused_ && offset <= *refused_;
+  const bool shorter = refused_ && start <= *refused_;
   refused_.reset();
   if (next == LogPlace::kOldest) return std::nullopt;
-  if (shorter || (!committed_ && offset < next)) return loss_of_topic(topic_);
-  if (offset > next) return loss_to_retention(name(), next, offset);
+  if (shorter || (!committed_ && start < next)) return loss_of_topic(topic_);
+  if (start > next) return loss_to_retention(name(), next, start);
   place_.next = next;  // only the landmark is gone
   return std::nullopt;
 }

@@ -2,6 +2,7 @@
 // A PartitionReader decides where fetching a partition begins, and checks the log by the first answer. It does no I/O.
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,8 +31,11 @@ class PartitionReader {
   /// Notes that the broker has no such offset.
   void out_of_range(std::int64_t offset);
   void fail() { state_ = State::failed; }
+  /// Returns the lowest offset that the broker still has, if it tells.
+  using LogStart = std::function<std::optional<std::int64_t>()>;
   /// Takes the first record while starting. Without a `position`, `offset` is the end of the log.
-  [[nodiscard]] std::optional<Loss> first_answer(std::int64_t offset, std::string_view position);
+  [[nodiscard]] std::optional<Loss> first_answer(std::int64_t offset, std::string_view position,
+                                                 const LogStart& log_start);
   void advance(LogPlace place);
 
   /// Notes that the group has committed the place.
@@ -52,7 +56,7 @@ class PartitionReader {
   std::string trouble{};  ///< It says why nothing arrives.
 
  private:
-  [[nodiscard]] std::optional<Loss> meet_oldest(std::int64_t offset);
+  [[nodiscard]] std::optional<Loss> meet_oldest(std::int64_t offset, const LogStart& log_start);
   [[nodiscard]] std::optional<Loss> meet_landmark(Landmark& landmark, std::int64_t offset, std::string_view position);
 
   std::string topic_;

@@ -104,6 +104,7 @@ class MqttProducer final : public IProducer {
           api_.mosquitto_property_add_string_pair(&properties.list, MQTT_PROP_USER_PROPERTY, name.c_str(),
                                                   value.c_str()) != 0)
         return false;
+    if (message.content_type.empty()) return true;  // libmosquitto would send a null pointer for it.
     return api_.mosquitto_property_add_string(&properties.list, MQTT_PROP_CONTENT_TYPE, message.content_type.c_str()) ==
            0;
   }

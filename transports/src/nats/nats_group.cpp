@@ -98,8 +98,19 @@ NatsGroup::Info NatsGroup::checked(natsStatus status, jsConsumerInfo* info) cons
   require_nats(status, "group '" + name_ + "'");
   if (owned->Config == nullptr) throw TransportError("group '" + name_ + "' has no configuration");
   if (const char* filter = owned->Config->FilterSubject; filter != nullptr && *filter != 0 && filter != settings_.path)
-    throw TransportError("group '" + name_ + "' reads the subject '" + filter + "'; name another group");
+    refuse_subject(filter);
   return owned;
+}
+
+void NatsGroup::refuse_subject(const std::string& filter) const {
+  throw TransportError("group '" + name_ + "' reads the subject '" + filter + "'; name another group");
+}
+
+// The client library does not know the list that servers have since 2.10.
+void NatsGroup::require_own_subject() {
+  const std::string answer = request("$JS.API.CONSUMER.INFO." + stream_ + '.' + name_, "").value_or("");
+  for (const std::string& filter : nats_texts(nats_member(nats_member(answer, "config"), "filter_subjects")))
+    if (filter != settings_.path) refuse_subject(filter);
 }
 
 NatsGroup::Info NatsGroup::find() const {

@@ -40,6 +40,8 @@ class NatsGroup {
   [[nodiscard]] Info create(std::uint64_t start) const;
   /// Returns nullopt if the user may not ask about the stream, a right that consuming does not need.
   [[nodiscard]] std::optional<NatsStream> stream();
+  /// Throws if the consumer has a list of subjects with another one than the URL's.
+  void require_own_subject();
   /// Throws when the connection is lost or the server has complained.
   void require_health() const;
 
@@ -52,6 +54,7 @@ class NatsGroup {
   [[nodiscard]] std::optional<std::string> request(const std::string& subject, const std::string& body);
   [[nodiscard]] std::string find_stream();
   [[nodiscard]] Info checked(natsStatus status, jsConsumerInfo* info) const;
+  [[noreturn]] void refuse_subject(const std::string& filter) const;
   [[nodiscard]] std::string silence() const;
 
   const NatsApi& api_{libnats()};

@@ -15,6 +15,7 @@ NatsPlace::NatsPlace(const Settings& settings, NatsGroup& group) : settings_(set
 NatsGroup::Info NatsPlace::open() {
   stream_ = group_.stream();
   NatsGroup::Info info = group_.find();
+  if (info) group_.require_own_subject();
   // A group goes with its stream. So one that has lasted vouches for the stream, whose time a restart can change.
   const bool lasted = info && info->Delivered.Consumer >= std::max<std::uint64_t>(delivered_, 1);
   const bool comparable = stream_ && !created_.empty();
@@ -38,6 +39,7 @@ NatsGroup::Info NatsPlace::open() {
     seen_ = info->Delivered.Stream;
   else if (delivered == 0)
     seen_ = acknowledged_;
+  if (!same_stream) seen_ = std::max(seen_, last_removed());
   acknowledged_ = info->NumAckPending == 0 ? seen_ : std::max(acknowledged_, info->AckFloor.Stream);
   delivered_ = delivered;
   selective_ = info->Config->DeliverPolicy == js_DeliverLastPerSubject;
@@ -73,7 +75,10 @@ void NatsPlace::pass(std::span<const NatsNumbers> batch) {
 void NatsPlace::rest(const jsConsumerInfo& info) {
   if (owed_ > 0) close_debt(info, 0);
   const bool alone = std::exchange(delivered_, info.Delivered.Consumer) == info.Delivered.Consumer;
-  move_on(info.Delivered.Stream, 0, alone);
+  // Newer servers leave the group's place in front of removed messages until they deliver another.
+  const bool is_through = info.NumPending == 0 && behind_ && stream_ && stream_->by_limits;
+  if (is_through) stream_ = group_.stream();
+  move_on(std::max<std::uint64_t>(info.Delivered.Stream, is_through ? last_removed() : 0), 0, alone);
   behind_ = info.NumPending != 0;
   if (info.NumAckPending == 0) acknowledged_ = seen_;
   save();
@@ -111,6 +116,8 @@ void NatsPlace::move_on(std::uint64_t to, std::uint64_t fresh, bool alone) {
   }
   seen_ = std::max(seen_, to);
 }
+
+std::uint64_t NatsPlace::last_removed() const { return stream_ && stream_->first > 0 ? stream_->first - 1 : 0; }
 
 void NatsPlace::lose_to_limits(std::optional<std::uint64_t> count) {
   lose(count,

@@ -45,6 +45,8 @@ class NatsPlace {
   [[nodiscard]] const std::string& checkpoint() const noexcept { return checkpoint_; }
 
  private:
+  /// Returns the sequence number up to which the stream has nothing left, as far as that is known.
+  [[nodiscard]] std::uint64_t last_removed() const;
   void move_on(std::uint64_t to, std::uint64_t fresh, bool alone);
   void close_debt(const jsConsumerInfo& info, std::uint64_t held);
   void lose(std::optional<std::uint64_t> count, const std::string& why);

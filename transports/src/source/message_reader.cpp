@@ -10,16 +10,16 @@
 namespace waybill::input {
 namespace {
 
-void take_item(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content) {
-  bool addressed = false;
+void take_item(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content,
+               Travel travel = Travel::none) {
   if (item.is_cloudevent) {
-    addressed = brokers::add_address(item.event, message);
+    if (brokers::add_address(item.event, message)) travel = Travel::address;
     mark_received(item.event, {});
   }
   if (item.refusal.empty())
     if (auto violation = find_violation(item.event, limits)) item.refusal = std::move(violation->message);
   if (item.refusal.empty())
-    content.events.push_back({std::move(item.event), addressed});
+    content.events.push_back({std::move(item.event), travel});
   else if (content.refusal.empty())
     content.refusal = std::move(item.refusal);
 }
@@ -46,7 +46,7 @@ MessageContent MessageReader::read(const brokers::Message& message, std::string_
   // A faulty CloudEvent is a message like any other, and keeps its attributes among the headers or in the payload.
   content = {};
   try {
-    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits_, content);
+    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits_, content, Travel::headers);
   } catch (const InvalidEvent& error) {
     content.refusal = error.what();
   }

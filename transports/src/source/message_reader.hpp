@@ -10,9 +10,16 @@
 
 namespace waybill::input {
 
+/// The part of an event that tells how it travelled, and so may differ when it comes again.
+enum class Travel {
+  none,
+  address,  ///< brokers::add_address() has changed the event.
+  headers,  ///< The event is made of a plain message, whose headers may name its sender's run or try.
+};
+
 struct MessageEvent {
   NewEvent event{};
-  bool addressed{false};  ///< It is true if brokers::add_address() has changed the event.
+  Travel travel{Travel::none};
 };
 
 struct MessageContent {

@@ -68,7 +68,7 @@ void MessageSink::begin(std::span<const brokers::Message> messages) {
   refusals_.clear();
   events_.clear();
   message_of_.clear();
-  addressed_.clear();
+  travels_.clear();
   kept_ = 0;
 }
 
@@ -77,7 +77,7 @@ void MessageSink::read(const brokers::Message& message, std::string spare_number
   for (MessageEvent& one : content.events) {
     events_.push_back(std::move(one.event));
     message_of_.push_back(refusals_.size());
-    addressed_.push_back(one.addressed);
+    travels_.push_back(one.travel);
   }
   refusals_.push_back(std::move(content.refusal));
   spare_numbers_.push_back(std::move(spare_number));
@@ -99,7 +99,7 @@ void MessageSink::append(std::size_t first, std::size_t count) {
     refusals_[message_of_[first]] = error.what();
   }
   for (const AppendResult& result : results) {
-    if (result.status == AppendStatus::conflict && !came_by_another_address(first))
+    if (result.status == AppendStatus::conflict && !differs_only_by_travel(first))
       refusals_[message_of_[first]] =
           result.difference + " differs from the event that is stored as " + shown_number(events_[first].event_no);
     else
@@ -109,13 +109,17 @@ void MessageSink::append(std::size_t first, std::size_t count) {
 }
 
 /// An event is the same on whichever topic, or by whichever other way, it has come first.
-bool MessageSink::came_by_another_address(std::size_t at) {
-  const std::optional<Event> stored = addressed_[at] ? store_->find(events_[at].event_no) : std::nullopt;
+bool MessageSink::differs_only_by_travel(std::size_t at) {
+  const std::optional<Event> stored = travels_[at] != Travel::none ? store_->find(events_[at].event_no) : std::nullopt;
   if (!stored || stored->event_source != events_[at].event_source) return false;
   NewEvent event = events_[at];
-  event.topic = stored->topic;
-  event.routing_key = stored->routing_key;
-  if (event.aggregate_type == event.event_source) event.aggregate_id = stored->aggregate_id;
+  if (travels_[at] == Travel::headers) {
+    event.event_headers = stored->event_headers;
+  } else {
+    event.topic = stored->topic;
+    event.routing_key = stored->routing_key;
+    if (event.aggregate_type == event.event_source) event.aggregate_id = stored->aggregate_id;
+  }
   return store_->append({&event, 1}).front().status != AppendStatus::conflict;
 }
 

@@ -55,7 +55,7 @@ class MessageSink {
   void read(const brokers::Message& message, std::string spare_number);
   void pass_events(std::function<void(std::size_t)> on_progress);
   void append(std::size_t first, std::size_t count);
-  [[nodiscard]] bool came_by_another_address(std::size_t at);
+  [[nodiscard]] bool differs_only_by_travel(std::size_t at);
   void pass_new_events();
   void keep_dead(std::size_t end);
   void in_parts(const Writer& writer, std::size_t first, std::size_t count);
@@ -78,7 +78,7 @@ class MessageSink {
   std::vector<std::string> refusals_;       ///< It has one entry for each message.
   std::vector<NewEvent> events_;
   std::vector<std::size_t> message_of_;  ///< It has one entry for each event.
-  std::vector<bool> addressed_;          ///< It has one entry for each event.
+  std::vector<Travel> travels_;          ///< It has one entry for each event.
   std::size_t kept_{0};
 };
 

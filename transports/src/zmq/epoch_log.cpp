@@ -50,7 +50,8 @@ Position EpochLog::behind(const std::string& epoch, const Position& after) const
       std::find_if(epochs_.rbegin(), epochs_.rend(), [&](const Epoch& one) { return one.name == epoch; });
   Position from = after;
   // Those behind it; all when it is not known, since then it is older than all, or another publisher's.
-  for (auto later = known.base(); later != epochs_.end(); ++later)
+  const bool is_own_start = known != epochs_.rend() && is_start(after);
+  for (auto later = known.base() - (is_own_start ? 1 : 0); later != epochs_.end(); ++later)
     if (later->first && *later->first <= from) from = just_before(*later->first);
   return from;
 }

@@ -101,7 +101,8 @@ void PubSubscriber::on_heartbeat(const Heartbeat& beat) {
   const LiveStream::Verdict verdict = stream_.heartbeat(beat);
   if (verdict == LiveStream::Verdict::new_epoch) forget_old_epoch();
   if (verdict == LiveStream::Verdict::missing) ++stats_.losses;
-  if (!bookmark_ && beat.position) move_bookmark(beat.epoch, *beat.position);  // from now on
+  if (const auto& here = beat.position ? beat.position : beat.start; here && !bookmark_)
+    move_bookmark(beat.epoch, *here);  // from now on
   // Without a replay there is nothing to find out.
   const bool look = verdict != LiveStream::Verdict::unsure || !replay_endpoint_.empty();
   if (verdict != LiveStream::Verdict::whole && look) {
@@ -163,8 +164,7 @@ void PubSubscriber::go_live() {
 }
 
 void PubSubscriber::hand_out(const ReceivedEvent& event) {
-  const bool below =
-      bookmark_ && bookmark_->epoch == event.bookmark.epoch && event.bookmark.position <= bookmark_->position;
+  const bool below = has_passed(event.bookmark.epoch, event.bookmark.position);
   if (below || seen_.contains(event)) {
     ++stats_.duplicates;
   } else {
@@ -182,9 +182,14 @@ void PubSubscriber::hand_out(const ReceivedEvent& event) {
   if (!below) move_bookmark(event.bookmark.epoch, event.bookmark.position);
 }
 
+bool PubSubscriber::has_passed(const std::string& epoch, const Position& position) const {
+  if (!bookmark_ || bookmark_->epoch != epoch) return false;
+  return is_start(bookmark_->position) ? position == bookmark_->position : position <= bookmark_->position;
+}
+
 /// Within an epoch never back: what is published and not settled yet lies in front of where a replay ends.
 void PubSubscriber::move_bookmark(const std::string& epoch, const Position& position) {
-  if (bookmark_ && bookmark_->epoch == epoch && bookmark_->position >= position) return;
+  if (has_passed(epoch, position)) return;
   if (bookmark_ && bookmark_->epoch == epoch)
     bookmark_->position = position;
   else

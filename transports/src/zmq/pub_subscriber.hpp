@@ -47,6 +47,7 @@ class PubSubscriber final : public Subscriber {
   void go_live();
   void hold(ReceivedEvent event);
   void hand_out(const ReceivedEvent& event);
+  [[nodiscard]] bool has_passed(const std::string& epoch, const Position& position) const;
   void move_bookmark(const std::string& epoch, const Position& position);
   void learn_replay(const std::string& announced);
   void ask_when_due();

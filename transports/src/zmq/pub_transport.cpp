@@ -19,7 +19,8 @@ class ZmqPubTransport final : public ITransport {
   explicit ZmqPubTransport(const ZmqPubOptions& options) : premises_("zmq+pub", options) {
     if (!options.replay.empty()) replay_ = std::make_unique<transports::ReplayServer>(premises_, options, publication_);
     publisher_ = std::make_unique<transports::Publisher>(premises_, options, publication_.head(),
-                                                         replay_ ? replay_->endpoint() : "");
+                                                         replay_ ? replay_->endpoint() : "",
+                                                         replay_ ? transports::next_position(options) : std::nullopt);
     if (options.log)
       options.log(LogLevel::info, "publishing on " + publisher_->endpoint() +
                                       (replay_ ? ", replay on " + replay_->endpoint() : ", no replay"));

@@ -25,9 +25,11 @@ constexpr std::chrono::milliseconds kRoomLook{1};
 
 // ZeroMQ takes in subscriptions for as long as there are some, so a flood would keep it, and the relay, busy for ever:
 // with one at a time there is an end to it, and a count.
-Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head, std::string replay)
+Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head, std::string replay,
+                     std::optional<Position> start)
     : premises_(premises),
       replay_(std::move(replay)),
+      start_(start),
       heartbeat_(options.heartbeat),
       unsent_(queue_budget(options.high_water_bytes), options.high_water),
       listener_(premises, zmq::socket_type::xpub, options.endpoint,
@@ -123,6 +125,7 @@ void Publisher::send_heartbeat() {
   if (std::exchange(epoch_, head_.epoch) != head_.epoch) beat_ = 0;
   Heartbeat heartbeat{
       head_.epoch, ++beat_, head_.sequence, head_.position, replay_, {}, std::exchange(more_topics_, false)};
+  if (!head_.position) heartbeat.start = start_;
   heartbeat.topics.assign(recent_topics_.begin(), recent_topics_.end());
   recent_topics_.clear();
   Frames frames;

@@ -28,8 +28,9 @@ struct Outgoing {
 /// thread at a time.
 class Publisher {
  public:
-  /// `head` is where publication begins; `replay` is announced in heartbeats. Throws ConfigError.
-  Publisher(Premises& premises, const ZmqPubOptions& options, Head head, std::string replay);
+  /// `head` is where publication begins; `replay` and `start` are announced in heartbeats. Throws ConfigError.
+  Publisher(Premises& premises, const ZmqPubOptions& options, Head head, std::string replay,
+            std::optional<Position> start);
   ~Publisher();
   Publisher(const Publisher&) = delete;
   Publisher& operator=(const Publisher&) = delete;
@@ -67,6 +68,7 @@ class Publisher {
 
   Premises& premises_;
   std::string replay_;
+  std::optional<Position> start_;
   Duration heartbeat_;
   UnsentBytes unsent_;
   Listener listener_;

@@ -5,6 +5,7 @@
 
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/error.hpp"
 #include "waybill/memory_budget.hpp"
 
@@ -68,6 +69,16 @@ void require_replayable(const ZmqPubOptions& options) {
     if (error.code() == ErrorCode::invalid) throw ConfigError(std::string("replay=: ") + error.what());
     // The first request tries again, and says why it can't be served.
   }
+}
+
+std::optional<Position> next_position(const ZmqPubOptions& options) try {
+  const std::unique_ptr<IEventRepository> store = options.open_store();
+  IWriteOnceTable* table = store->write_once_table();
+  const Timestamp now = store->now();
+  const Timestamp last = table == nullptr ? now : table->last_position().value_or(now);
+  return Position{now < last ? last + Duration{1} : now, 0};  // Positions rise while the clock is behind.
+} catch (const StorageError&) {
+  return std::nullopt;
 }
 
 void ReplayServer::run() {

@@ -79,5 +79,7 @@ class ReplayServer {
 
 /// Throws ConfigError when there is no store, or its table can't be replayed from. The first look may make an index.
 void require_replayable(const ZmqPubOptions& options);
+/// Returns a position behind all that the store has published and before all that it will, or nullopt while it is away.
+[[nodiscard]] std::optional<Position> next_position(const ZmqPubOptions& options);
 
 }  // namespace waybill::transports

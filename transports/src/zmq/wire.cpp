@@ -8,6 +8,7 @@
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/per_thread.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -52,7 +53,9 @@ std::string dump(const Json& json) { return json.dump(-1, ' ', false, Json::erro
 
 // For each event that comes: simdjson takes a tenth of the time of the other parser.
 std::optional<Place> parse_place(std::string_view attributes) {
-  thread_local simdjson::dom::parser parser;
+  std::optional<simdjson::dom::parser> at_exit;
+  auto* kept = detail::per_thread<simdjson::dom::parser>();
+  simdjson::dom::parser& parser = kept != nullptr ? *kept : at_exit.emplace();
   simdjson::dom::object object;
   if (parser.parse(attributes.data(), attributes.size()).get(object) != simdjson::SUCCESS) return std::nullopt;
   Place place;
@@ -78,6 +81,7 @@ std::string to_text(const Heartbeat& heartbeat) {
             {"more", heartbeat.more},
             {"topics", Json::object()}};
   put_position(json, "position", heartbeat.position);
+  put_position(json, "start", heartbeat.start);
   if (!heartbeat.replay.empty()) json["replay"] = heartbeat.replay;
   for (const auto& [topic, sequence] : heartbeat.topics) json["topics"][topic] = sequence;
   return dump(json);
@@ -85,9 +89,9 @@ std::string to_text(const Heartbeat& heartbeat) {
 
 std::optional<Heartbeat> parse_heartbeat(std::string_view text) {
   const Json json = read_object(text);
-  Heartbeat heartbeat{text_at(json, "epoch"),        number_at(json, "beat"), number_at(json, "sequence"),
-                      position_at(json, "position"), text_at(json, "replay"), {},
-                      flag_at(json, "more")};
+  Heartbeat heartbeat{text_at(json, "epoch"),        number_at(json, "beat"),   number_at(json, "sequence"),
+                      position_at(json, "position"), text_at(json, "replay"),   {},
+                      flag_at(json, "more"),         position_at(json, "start")};
   if (heartbeat.epoch.empty() || heartbeat.beat <= 0) return std::nullopt;
   const auto topics = json.find("topics");
   if (topics != json.end() && topics->is_object())

@@ -42,6 +42,10 @@ struct Place {
 [[nodiscard]] std::optional<Place> parse_place(std::string_view attributes);
 
 /// Sent each second, and to a newcomer at once.
+/// Returns whether the position is a Heartbeat::start. That is a reading of a clock, which may be set back before the
+/// epoch's first event, so it vouches for no event of its epoch.
+[[nodiscard]] inline bool is_start(const Position& position) noexcept { return position.id == 0; }
+
 struct Heartbeat {
   std::string epoch;
   std::int64_t beat{0};              ///< 1, 2, 3 … within the epoch: a missing one says that something was lost
@@ -50,6 +54,8 @@ struct Heartbeat {
   std::string replay;                ///< endpoint of the replay socket; empty: no replay
   std::vector<std::pair<std::string, std::int64_t>> topics;  ///< published since the last beat, with the last sequence
   bool more{false};                                          ///< there were more topics than are listed
+  /// Stands in for a missing `position`: all that this publisher will send lies behind it.
+  std::optional<Position> start{};
 };
 [[nodiscard]] std::string to_text(const Heartbeat& heartbeat);
 [[nodiscard]] std::optional<Heartbeat> parse_heartbeat(std::string_view text);
