@@ -1,3 +1,6 @@
+# No static object may have a destructor: a service in a global of the host program would outlive it.
+add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
+
 waybill_library(backends SOURCES
   src/builtin.cpp
   src/open.cpp

@@ -129,7 +129,7 @@ void json_or_text(JsonLine& line, std::string_view key, const std::string& value
 }  // namespace
 
 std::span<const EventColumn> event_columns() {
-  static const std::vector<EventColumn> kAll(kColumns.begin(), kColumns.end());
+  static const auto& kAll = *new std::vector<EventColumn>(kColumns.begin(), kColumns.end());
   return kAll;
 }
 

@@ -14,7 +14,7 @@ std::string_view origin_of(const NewEvent& event) { return receipt_of(event).val
 
 /// Every store has the same default source, so that says nothing about the sender.
 bool has_own_source(const NewEvent& event) {
-  static const std::string kDefault = EventContent{}.event_source;
+  static const auto& kDefault = *new std::string(EventContent{}.event_source);
   return event.event_source != kDefault;
 }
 

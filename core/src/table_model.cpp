@@ -69,7 +69,8 @@ TableModel local_message_table() {
 }
 
 const std::array<TableModel, 3>& known_tables() {
-  static const std::array<TableModel, 3> tables{message_table(), domain_event_table(), local_message_table()};
+  static const auto& tables =
+      *new std::array<TableModel, 3>{message_table(), domain_event_table(), local_message_table()};
   return tables;
 }
 
@@ -249,12 +250,12 @@ bool overrides_filter(const std::string& filter, const std::string& of_layout) {
 }  // namespace
 
 const std::vector<std::string>& detail::model_fields() {
-  static const std::vector<std::string> names = [] {
+  static const auto& names = *new auto([] {
     std::vector<std::string> all = model_columns();
     for (const std::string_view name : {kContentTypeField, kKeyTypeField, kWhileDelayedField}) all.emplace_back(name);
     all.push_back(std::string(kHeaderField) + "NAME");
     return all;
-  }();
+  }());
   return names;
 }
 
@@ -314,33 +315,33 @@ std::optional<TableModel> chosen_table(std::string_view name, const std::optiona
 }
 
 const std::vector<std::string>& model_columns() {
-  static const std::vector<std::string> names{"id",
-                                              "event_no",
-                                              "aggregate_type",
-                                              "aggregate_id",
-                                              "event_type",
-                                              "event_version",
-                                              "event_source",
-                                              "publish_channel",
-                                              "topic",
-                                              "routing_key",
-                                              "event_payload",
-                                              "event_headers",
-                                              "publish_status",
-                                              "retry_count",
-                                              "max_retry_count",
-                                              "next_retry_time",
-                                              "locked_by",
-                                              "lock_until",
-                                              "last_publish_time",
-                                              "published_time",
-                                              "fail_reason",
-                                              "trace_id",
-                                              "remark",
-                                              "version",
-                                              "deleted",
-                                              "create_time",
-                                              "update_time"};
+  static const auto& names = *new std::vector<std::string>{"id",
+                                                           "event_no",
+                                                           "aggregate_type",
+                                                           "aggregate_id",
+                                                           "event_type",
+                                                           "event_version",
+                                                           "event_source",
+                                                           "publish_channel",
+                                                           "topic",
+                                                           "routing_key",
+                                                           "event_payload",
+                                                           "event_headers",
+                                                           "publish_status",
+                                                           "retry_count",
+                                                           "max_retry_count",
+                                                           "next_retry_time",
+                                                           "locked_by",
+                                                           "lock_until",
+                                                           "last_publish_time",
+                                                           "published_time",
+                                                           "fail_reason",
+                                                           "trace_id",
+                                                           "remark",
+                                                           "version",
+                                                           "deleted",
+                                                           "create_time",
+                                                           "update_time"};
   return names;
 }
 

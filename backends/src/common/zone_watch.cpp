@@ -191,7 +191,7 @@ Finding ZoneWatch::finding_of(const Shift& shift, const Sample& sample) {
 
 bool ZoneWatch::is_first_report(const Shift& shift) const {
   static std::mutex mutex;
-  static std::set<std::pair<std::string, std::optional<Duration>>> told;
+  static auto& told = *new std::set<std::pair<std::string, std::optional<Duration>>>;
   const std::lock_guard lock(mutex);
   return told.emplace(times_.place(), shift.zone).second;
 }

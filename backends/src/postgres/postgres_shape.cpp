@@ -148,7 +148,7 @@ std::vector<std::string> changes_of(const backends::ColumnDrift& column) {
 
 const backends::ShapeRules& shape_rules() {
   // The last migration has only functions and triggers.
-  static const backends::ShapeRules rules{
+  static const auto& rules = *new backends::ShapeRules{
       .script =
           render(std::string(sql::postgres::kSchema[0].text) + "\n" + std::string(sql::postgres::kSchema[2].text)),
       .escapes = false,

@@ -132,7 +132,7 @@ int BusyHandler::nap(void* self, int count) noexcept {
 
 std::shared_ptr<WriterQueue> WriterQueue::at(const std::string& path) {
   static std::mutex mutex;
-  static std::map<std::string, std::weak_ptr<WriterQueue>> queues;
+  static auto& queues = *new std::map<std::string, std::weak_ptr<WriterQueue>>;
   const std::lock_guard lock(mutex);
   std::weak_ptr<WriterQueue>& known = queues[path];
   std::shared_ptr<WriterQueue> queue = known.lock();

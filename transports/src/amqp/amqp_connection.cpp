@@ -21,7 +21,7 @@ amqp_table_entry_t amqp_capability(std::string_view name) {
 }  // namespace
 
 const RabbitApi& librabbitmq() {
-  static const RabbitApi api;
+  static const auto& api = *new RabbitApi;
   return api;
 }
 

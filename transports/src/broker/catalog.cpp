@@ -7,7 +7,7 @@
 namespace waybill::brokers {
 
 std::span<const Broker* const> builtin_brokers() {
-  static const std::vector<const Broker*> kBuilt{
+  static const auto& kBuilt = *new std::vector<const Broker*>{
 #ifdef WAYBILL_WITH_AMQP
       &amqp_broker(),
 #endif

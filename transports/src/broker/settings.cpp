@@ -84,7 +84,7 @@ std::string read_password(const Url& url, const std::string& file) {
 std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
   // Options and registries keep views of a table, so it must live as long as the program.
   static std::mutex mutex;
-  static std::map<std::pair<const Broker*, Role>, std::vector<OptionSpec>> tables;
+  static auto& tables = *new std::map<std::pair<const Broker*, Role>, std::vector<OptionSpec>>;
   const std::lock_guard lock(mutex);
   std::vector<OptionSpec>& table = tables[{&broker, role}];
   if (!table.empty()) return table;

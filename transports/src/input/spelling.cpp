@@ -75,14 +75,14 @@ std::string folded(std::string_view name) {
 }
 
 const EventColumn* column_named(std::string_view name) {
-  static const auto kByName = [] {
+  static const auto& kByName = *new auto([] {
     std::map<std::string, const EventColumn*> columns;
     for (const EventColumn& column : event_columns()) columns[folded(column.name)] = &column;
     columns["eventnumber"] = columns["eventno"];
     columns["payload"] = columns["eventpayload"];
     columns["headers"] = columns["eventheaders"];
     return columns;
-  }();
+  }());
   if (name.size() > 64) return nullptr;
   const auto found = kByName.find(folded(name));
   return found == kByName.end() ? nullptr : found->second;

@@ -93,7 +93,7 @@ struct KafkaApi {
 
 /// Throws ConfigError if the library is missing or too old.
 inline const KafkaApi& rdkafka() {
-  static const KafkaApi api;
+  static const auto& api = *new KafkaApi;
   return api;
 }
 

@@ -51,7 +51,7 @@ const char* null_if_empty(const std::string& text) { return text.empty() ? nullp
 }  // namespace
 
 const MosquittoApi& libmosquitto() {
-  static const MosquittoApi api;
+  static const auto& api = *new MosquittoApi;
   return api;
 }
 

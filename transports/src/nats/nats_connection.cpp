@@ -22,7 +22,7 @@ void secure_nats(natsOptions* options, const Tls& tls, const Host& host) {
 }  // namespace
 
 const NatsApi& libnats() {
-  static const NatsApi api;
+  static const auto& api = *new NatsApi;
   return api;
 }
 

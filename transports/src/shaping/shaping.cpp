@@ -118,7 +118,7 @@ class ShapingTransport final : public ITransport {
 /// Registries keep views of a table, so it lives as long as the program.
 std::span<const OptionSpec> with_shaping_options(std::span<const OptionSpec> own) {
   static std::mutex mutex;
-  static std::map<const OptionSpec*, std::vector<OptionSpec>> tables;
+  static auto& tables = *new std::map<const OptionSpec*, std::vector<OptionSpec>>;
   const std::lock_guard lock(mutex);
   const auto [table, is_new] = tables.try_emplace(own.data(), own.begin(), own.end());
   if (is_new) table->second.insert(table->second.end(), kShapingOptions.begin(), kShapingOptions.end());

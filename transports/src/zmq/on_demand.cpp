@@ -10,7 +10,7 @@
 namespace {
 
 const waybill::brokers::SharedLibrary& loaded_libzmq() {
-  static const waybill::brokers::SharedLibrary library("libzmq.so.5", "libzmq5");
+  static const auto& library = *new waybill::brokers::SharedLibrary("libzmq.so.5", "libzmq5");
   return library;
 }
 
