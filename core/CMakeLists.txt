@@ -1,7 +1,11 @@
+# No static object may have a destructor: a service in a global of the host program would outlive it.
+add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
+
 waybill_library(core SOURCES
   src/appender.cpp
   src/batch_scheduler.cpp
   src/binary_body.cpp
+  src/blame.cpp
   src/breaker.cpp
   src/cloudevents.cpp
   src/codec.cpp
@@ -21,9 +25,11 @@ waybill_library(core SOURCES
   src/json_grammar.cpp
   src/json_object.cpp
   src/json_path.cpp
+  src/lease.cpp
   src/lifecycle.cpp
   src/limits.cpp
   src/memory_budget.cpp
+  src/notes.cpp
   src/options.cpp
   src/origin.cpp
   src/outage_note.cpp
@@ -38,6 +44,7 @@ waybill_library(core SOURCES
   src/redaction.cpp
   src/relay.cpp
   src/relay_runner.cpp
+  src/relay_runner_leases.cpp
   src/retry_policy.cpp
   src/routing.cpp
   src/snowflake.cpp
@@ -51,8 +58,8 @@ waybill_library(core SOURCES
   src/writer_findings.cpp)
 waybill_sources_in(waybill_core src/admin cause cures failure_groups health manual_change search)
 waybill_sources_in(waybill_core src/control json_note relay_list route_commands route_history route_state source_notes)
-waybill_sources_in(waybill_core src/service background_maintenance periodic_task relay_service route_share
-  shared_destination source_threads status_writer store_plan store_service store_supervisor)
+waybill_sources_in(waybill_core src/service background_maintenance periodic_task predecessors relay_service
+  route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history queue records scans
   subscription subscription_relay subscription_runner subscriptions transaction worker)
 waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows

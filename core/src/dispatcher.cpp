@@ -12,6 +12,7 @@ namespace {
 
 // A transport holds a batch once or twice more, encoded; beyond this size batches get no quicker.
 constexpr std::size_t kRelayClaimBytes = 4U << 20;
+constexpr Duration kLongestStepBack = std::chrono::seconds{30};
 
 void require(bool condition, const char* message) {
   if (!condition) throw ConfigError(message);
@@ -60,24 +61,34 @@ std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* l
   return found != limits->most.end() && found->second == 0 ? std::optional{kShortest} : std::nullopt;
 }
 
-/// The gate of the batch that this thread is delivering. It is not an argument of ITransport::deliver(), because it has
-/// to reach through transports that wrap others, those of users too.
-thread_local const Gate* delivering_through = nullptr;
-
-class DeliveringThrough {
+/// The batch that this thread is delivering. It is not an argument of ITransport::deliver(), because it has to reach
+/// through transports that wrap others, those of users too.
+class Delivering {
  public:
-  explicit DeliveringThrough(const Gate* gate) : outer_(std::exchange(delivering_through, gate)) {}
-  ~DeliveringThrough() { delivering_through = outer_; }
-  DeliveringThrough(const DeliveringThrough&) = delete;
-  DeliveringThrough& operator=(const DeliveringThrough&) = delete;
+  Delivering(const Dispatcher& by, const Gate* ended_by)
+      : dispatcher(by), gate(ended_by), outer_(std::exchange(current, this)) {}
+  ~Delivering() { current = outer_; }
+  Delivering(const Delivering&) = delete;
+  Delivering& operator=(const Delivering&) = delete;
+
+  static inline thread_local const Delivering* current = nullptr;
+  const Dispatcher& dispatcher;
+  const Gate* const gate;  ///< If it is set, its pause ends the batch.
 
  private:
-  const Gate* outer_;
+  const Delivering* outer_;
 };
 
 }  // namespace
 
-bool is_delivery_paused() { return delivering_through != nullptr && delivering_through->is_paused(); }
+bool is_delivery_paused() {
+  const Delivering* batch = Delivering::current;
+  return batch != nullptr && (batch->dispatcher.is_stopping() || (batch->gate != nullptr && batch->gate->is_paused()));
+}
+
+bool is_delivery_interrupted() {
+  return Delivering::current != nullptr && Delivering::current->dispatcher.is_interrupted();
+}
 
 void Outcomes::add(Settlement settlement, std::size_t route, const std::string& event_type) {
   settlements.push_back(std::move(settlement));
@@ -87,8 +98,7 @@ void Outcomes::add(Settlement settlement, std::size_t route, const std::string& 
 Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random,
                        ITelemetry& telemetry, LogSink log)
     : routes_(std::move(routes)),
-      one_by_one_(routes_.size()),
-      deaths_(routes_.size()),
+      experience_(routes_.size()),
       options_(std::move(options)),
       credit_(static_cast<double>(options_.claim.limit)),
       random_(std::move(random)),
@@ -132,7 +142,9 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   request.probe = true;
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
-    if (route.transport && !stop_.load(std::memory_order_relaxed)) passes[at] = route.gate->admit(request.limit, now);
+    if (route.transport && !is_stopping())
+      passes[at] = route.gate->admit(std::min(request.limit, experience_[at].limit.most()), now);
+    if (passes[at].is_single()) request.limit = 1;
     request.routes.push_back({route.pattern, passes[at].events() > 0, passes[at].endpoints()});
     most = std::max(most, passes[at].events());
     if (passes[at].events() > 1 || (passes[at].events() == 1 && !route.gate->is_down())) request.probe = false;
@@ -176,20 +188,35 @@ void Dispatcher::deliver(std::vector<Event> claimed, Passes& passes, Clock clock
   // This relay may have stood still since the claim. If that outlasted the lease, the events belong to others now.
   const Timestamp now = read_clock();
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
+  const std::size_t count = claimed.size();
   const std::vector<std::vector<Event>>& by_route = done.events = split(std::move(claimed), done);
   for (std::size_t at = 0; at < routes_.size(); ++at) passes[at].reduce(by_route[at].size());
+  if (has_suspect_in_company(by_route, count, passes)) {
+    for (const std::vector<Event>& events : by_route)
+      for (const Event& event : events) release(event, done);
+    return;
+  }
   std::size_t blocked = 0;
   const std::size_t first = turn_++;  // a slow route must not always be the first
   for (std::size_t place = 0; place < routes_.size(); ++place) {
     const std::size_t at = (first + place) % routes_.size();
     if (by_route[at].empty()) continue;
     const Duration left = options_.delivery_budget - since(started);
-    if (stop_.load(std::memory_order_relaxed) || left <= Duration{0} || routes_[at].gate->is_paused())
+    if (is_stopping() || left <= Duration{0} || routes_[at].gate->is_paused())
       for (const Event& event : by_route[at]) release(event, done);
     else
       blocked += deliver_route(at, by_route[at], passes[at], budget_of(routes_[at], left), done);
   }
   adapt_claims(done.counts, blocked);
+}
+
+// A crash costs an attempt of all events that are claimed, also of those that nobody has begun.
+bool Dispatcher::has_suspect_in_company(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
+                                        Passes& passes) {
+  for (std::size_t at = 0; at < routes_.size(); ++at)
+    if (std::any_of(by_route[at].begin(), by_route[at].end(), is_suspect))
+      return !routes_[at].gate->isolate(passes[at], last_time_) || claimed > 1;
+  return false;
 }
 
 // An event that is released untried (for order, time or a rate limit) is written twice for nothing, and the next claim
@@ -213,20 +240,28 @@ std::size_t Dispatcher::deliver_route(std::size_t at, std::span<const Event> eve
   const Timestamp now = read_clock();
   const Attempted attempted{at, now, std::max(Duration{0}, now - started), pass.endpoints().get()};
   telemetry_.observe("delivery_seconds", {route.name}, {&attempted.took, 1});
+  const std::vector<std::size_t> stepping_back = experience_[at].doubts.judge(admitted, outcomes);
+  experience_[at].limit.learn(outcomes, attempted.took, options_.claim.limit);
   log_report(route, route.gate->report(pass, admitted, outcomes, now));
   outcomes.resize(events.size(), Outcome::not_attempted("waits until its destination takes more"));
   measure(route, events, outcomes, now);
   if (done.observer) done.observer(events, outcomes, now, attempted.took);
+  const std::size_t first = done.settlements.size();
   for (std::size_t event = 0; event < events.size(); ++event) keep(attempted, events[event], outcomes[event], done);
+  for (const std::size_t event : stepping_back) {
+    // The event is due again when the next probe has had the time to find another.
+    const Timestamp probe = route.gate->next_time_for(events[event], now);
+    std::optional<Timestamp>& due = done.settlements[first + event].next_retry_time;
+    due = std::max(due.value_or(now), probe + std::min(probe - now, kLongestStepBack));
+  }
   return scheduler.blocked();
 }
 
 void Dispatcher::run_batch(BatchScheduler& scheduler, std::size_t at, Timestamp started, Duration budget) {
-  const DeliveringThrough through(pause_ends_batch_ ? routes_[at].gate.get() : nullptr);
+  const Delivering delivering(*this, pause_ends_batch_ ? routes_[at].gate.get() : nullptr);
   std::span<const Event> events = scheduler.next();
   if (!events.empty()) scheduler.record(attempt(at, events, started, budget));
-  for (events = scheduler.next(); !events.empty() && !stop_.load(std::memory_order_relaxed);
-       events = scheduler.next()) {
+  for (events = scheduler.next(); !events.empty(); events = scheduler.next()) {
     const Duration left = budget - since(started);
     if (left <= budget / 2 || (!routes_[at].budget && left <= routes_[at].timeout) || is_delivery_paused()) return;
     const Timestamp begun = last_time_;
@@ -297,7 +332,7 @@ std::optional<std::vector<Outcome>> Dispatcher::offer(Route& route, std::span<co
 std::vector<Outcome> Dispatcher::attempt(std::size_t at, std::span<const Event> events, Timestamp started,
                                          Duration budget) {
   Route& route = routes_[at];
-  if (!one_by_one_[at])
+  if (!experience_[at].one_by_one)
     if (std::optional<std::vector<Outcome>> outcomes = offer(route, events, budget)) return std::move(*outcomes);
   Duration left = budget;
   const auto alone = [&](const Event& event) -> Outcome {
@@ -306,7 +341,7 @@ std::vector<Outcome> Dispatcher::attempt(std::size_t at, std::span<const Event> 
     return offer(route, std::span(&event, 1), left)->front();
   };
   std::vector<Outcome> outcomes = deliver_in_order(events, alone);
-  one_by_one_[at] = left <= Duration{0};
+  experience_[at].one_by_one = left <= Duration{0};
   return outcomes;
 }
 
@@ -317,7 +352,7 @@ void Dispatcher::keep(const Attempted& attempted, const Event& event, const Outc
   switch (outcome.kind) {
     case Outcome::Kind::delivered:
       ++done.counts.delivered;
-      deaths_[attempted.route].delivered(event);
+      experience_[attempted.route].deaths.delivered(event);
       break;
     case Outcome::Kind::retry:
       settlement.command = Command::fail;
@@ -338,7 +373,7 @@ void Dispatcher::keep(const Attempted& attempted, const Event& event, const Outc
       return;
   }
   if (is_fatal(event, outcome))
-    if (const std::string run = deaths_[attempted.route].died(event, outcome); !run.empty())
+    if (const std::string run = experience_[attempted.route].deaths.died(event, outcome); !run.empty())
       log(LogLevel::warning, route.name + ": " + run + (route.advice.empty() ? "" : "; " + route.advice));
   if (is_failure(settlement.command)) {
     settlement.route = route.name;

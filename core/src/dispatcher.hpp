@@ -1,14 +1,12 @@
 #pragma once
 // The dispatcher is the delivering half of a relay: it sends claimed events to their routes and returns settlements.
 
+#include "blame.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
 
 class BatchScheduler;
-
-/// This reason is recorded for the attempt that Dispatcher::expire() counts.
-inline constexpr std::string_view kLeaseExpired = "lease expired";
 
 /// Collects what has to be recorded in the store about a batch.
 struct Outcomes {
@@ -27,7 +25,8 @@ struct Outcomes {
   void add(Settlement settlement, std::size_t route, const std::string& event_type);
 };
 
-/// It never uses the store. Thread-compatible, but request_stop() and const methods may be called during deliver().
+/// A dispatcher never uses the store. Thread-compatible, but request_stop(), interrupt() and const methods may be
+/// called during deliver().
 class Dispatcher {
  public:
   using Passes = std::vector<Gate::Pass>;    ///< It has one element for each route.
@@ -52,7 +51,15 @@ class Dispatcher {
   void set_next_due(StepResult& result, Timestamp now) const;
   /// Makes a batch start no further event once its gate is paused. By default it finishes, as a route's batch does.
   void let_pause_end_batch() noexcept { pause_ends_batch_ = true; }
+  /// No further event is begun.
   void request_stop() noexcept { stop_.store(true, std::memory_order_relaxed); }
+  /// Transports are also asked to end what they have begun.
+  void interrupt() noexcept {
+    request_stop();
+    interrupted_.store(true, std::memory_order_relaxed);
+  }
+  [[nodiscard]] bool is_stopping() const noexcept { return stop_.load(std::memory_order_relaxed); }
+  [[nodiscard]] bool is_interrupted() const noexcept { return interrupted_.load(std::memory_order_relaxed); }
 
   [[nodiscard]] const std::vector<Route>& routes() const noexcept { return routes_; }
   [[nodiscard]] const RelayOptions& options() const noexcept { return options_; }
@@ -67,10 +74,21 @@ class Dispatcher {
     const EndpointLimits* limits;  ///< These are the limits of its claim, or nullptr.
   };
 
+  /// What the earlier batches of a route have taught.
+  struct Experience {
+    bool one_by_one{false};  ///< A batch has made the transport throw.
+    ConsecutiveDeadLetters deaths{};
+    DoubtfulFailures doubts{};
+    BatchLimit limit{};
+  };
+
   Timestamp read_clock() { return last_time_ = clock_(); }
   /// The result is never negative, whatever the clock does.
   [[nodiscard]] Duration since(Timestamp time) { return std::max(Duration{0}, read_clock() - time); }
   [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done) const;
+  /// Returns whether the claim must be released untried, because it has a suspect that would not go alone.
+  [[nodiscard]] bool has_suspect_in_company(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
+                                            Passes& passes);
   /// Returns BatchScheduler::blocked().
   [[nodiscard]] std::size_t deliver_route(std::size_t route, std::span<const Event> events, Gate::Pass& pass,
                                           Duration budget, Outcomes& done);
@@ -87,8 +105,7 @@ class Dispatcher {
   void log(LogLevel level, const std::string& line) const;
 
   std::vector<Route> routes_;
-  std::vector<bool> one_by_one_;  ///< It says for each route whether a batch made its transport throw.
-  std::vector<ConsecutiveDeadLetters> deaths_;
+  std::vector<Experience> experience_;  ///< There is one for each route.
   RelayOptions options_;
   double credit_;  ///< A claim takes no more events than this; see adapt_claims().
   std::function<double()> random_;
@@ -99,6 +116,7 @@ class Dispatcher {
   std::size_t turn_{0};  ///< It decides which route's batch goes first.
   bool pause_ends_batch_{false};
   std::atomic<bool> stop_{false};
+  std::atomic<bool> interrupted_{false};
 };
 
 }  // namespace waybill

@@ -161,6 +161,11 @@ void EndpointBreakers::end_pauses(Timestamp now) noexcept {
 
 bool EndpointBreakers::remembers(const Event& event) const { return entries_.contains(Endpoint::of(fields_, event)); }
 
+Timestamp EndpointBreakers::probe_time(const Event& event) const {
+  const auto found = entries_.find(Endpoint::of(fields_, event));
+  return found == entries_.end() ? Timestamp{} : found->second.breaker.probe_time();
+}
+
 std::optional<Timestamp> EndpointBreakers::next_probe(Timestamp now) const {
   std::optional<Timestamp> next;
   const auto consider = [&](const Breaker& breaker) {

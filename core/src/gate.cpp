@@ -9,6 +9,8 @@ constexpr Duration kLongestTrial = std::chrono::minutes{1};  // a worker that ha
 constexpr Duration kTrialLook = std::chrono::milliseconds{100};
 constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
 constexpr std::size_t kFailedEventsOfAnOutage = 3;
+/// Claims of one event take turns among new, delayed and failed ones, so one of these comes to the next suspect.
+constexpr unsigned kSinglePasses = 4;
 
 }  // namespace
 
@@ -22,6 +24,7 @@ struct Gate::Shared {
   EndpointBreakers endpoints;
   std::uint64_t outages{0};  ///< failed trials included; what was sent before the last one says nothing new
   Timestamp trial_until{};   ///< somebody tries whether it takes events again; others wait, but not for ever
+  unsigned single_passes{0};
   Timestamp latest{};
   DestinationState state;
   Tally tally;
@@ -42,6 +45,7 @@ Gate::Pass& Gate::Pass::operator=(Pass&& other) noexcept {
   std::swap(events_, other.events_);
   std::swap(outage_, other.outage_);
   std::swap(trial_, other.trial_);
+  std::swap(single_, other.single_);
   std::swap(endpoints_, other.endpoints_);
   return *this;
 }
@@ -58,18 +62,35 @@ Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
   if (paused_) return {};
   now = steadied(now);
   Pass pass;
-  std::size_t allowance = shared_->breaker.allowance(now);
-  if (probe_interval() > Duration{0}) allowance = std::min<std::size_t>(allowance, held_until(now) ? 0 : 1);
-  pass.trial_ = allowance != Breaker::kAll;
+  const std::size_t allowed = allowance(now);
+  pass.trial_ = allowed != Breaker::kAll;
   if (pass.trial_ && on_trial(now)) return {};
-  pass.events_ = std::min({most, allowance, shared_->rate.available(now)});
+  pass.events_ = std::min({most, allowed, shared_->rate.available(now)});
   if (pass.events_ == 0) return {};
   pass.endpoints_ = shared_->endpoints.limits(pass.events_, now);
   pass.gate_ = this;
   pass.outage_ = shared_->outages;
   shared_->rate.take(pass.events_);
   if (pass.trial_) shared_->trial_until = now + kLongestTrial;
+  pass.single_ = shared_->single_passes > 0;
+  if (pass.single_) --shared_->single_passes;
   return pass;
+}
+
+std::size_t Gate::allowance(Timestamp now) const noexcept {
+  std::size_t most = shared_->single_passes > 0 ? 1 : Breaker::kAll;
+  if (probe_interval() > Duration{0}) most = held_until(now) ? 0 : 1;
+  return std::min(most, shared_->breaker.allowance(now));
+}
+
+bool Gate::isolate(Pass& pass, Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  now = steadied(now);
+  shared_->single_passes = kSinglePasses;
+  if (pass.trial_) return true;
+  if (pass.events_ == 0 || pass.outage_ != shared_->outages || on_trial(now)) return false;
+  shared_->trial_until = now + kLongestTrial;
+  return pass.trial_ = true;
 }
 
 Gate::News Gate::report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
@@ -143,7 +164,7 @@ Gate::News Gate::conclude(Pass& pass, std::optional<Duration> down_for, Timestam
     }
     return News::none;
   }
-  if (std::exchange(pass.trial_, false)) shared_->trial_until = Timestamp{};
+  if (std::exchange(pass.trial_, false) || down_for) shared_->trial_until = Timestamp{};
   if (down_for) {
     ++shared_->outages;
     shared_->breaker.unavailable(now, *down_for);
@@ -191,9 +212,14 @@ Timestamp Gate::next_time(Timestamp now) {
   if (shared_->breaker.state(now) == Breaker::State::open)
     return std::max(shared_->breaker.probe_time(), held.value_or(now));
   if (held) return *held;
-  if (on_trial(now) && (shared_->breaker.allowance(now) != Breaker::kAll || probe_interval() > Duration{0}))
-    return now + kTrialLook;
+  if (on_trial(now) && allowance(now) != Breaker::kAll) return now + kTrialLook;
   return shared_->rate.next_time(now);
+}
+
+Timestamp Gate::next_time_for(const Event& event, Timestamp now) {
+  const Timestamp whole = next_time(now);
+  const std::lock_guard lock(shared_->mutex);
+  return std::max(whole, shared_->endpoints.probe_time(event));
 }
 
 DestinationState Gate::state() const {

@@ -5,6 +5,7 @@
 
 #include "json_object.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/new_event.hpp"
 
 namespace waybill {
@@ -118,15 +119,13 @@ void note_as_told(NotedOutages& noted, const NotedOutages& told) {
 }  // namespace
 
 NotedOutages edit_outages(IEventQueries& store, const std::function<void(NotedOutages&)>& edit) {
-  constexpr int kMostRounds = 200;  // Some process wins each of them.
-  for (int round = 0; round < kMostRounds; ++round) {
-    const std::string text = store.note(kOutagesNote).value_or("");
+  NotedOutages after;
+  edit_note(store, kOutagesNote, [&](std::string& text) {
     const NotedOutages before = outages_in(text);
-    NotedOutages after = before;
-    edit(after);
-    if (after == before || store.replace_note(kOutagesNote, text, outages_text(after))) return after;
-  }
-  throw StorageError(ErrorCode::busy, "others keep changing the note of the outages");
+    edit(after = before);
+    if (after != before) text = outages_text(after);
+  });
+  return after;
 }
 
 NotedOutage* current_outage(NotedOutages& outages, const std::string& key) {

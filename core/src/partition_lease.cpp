@@ -1,59 +1,26 @@
+// The note has a line `SINCE UNTIL BITS OWNER` for each relay, with times in microseconds. If a relay's routes differ
+// in their partitions, a tab and the bits of each route follow, after a `-` for a route that it does not want. BITS
+// then has the partitions of all routes, so that relays of earlier releases, which take the rest for the owner, keep
+// clear.
+
 #include "waybill/partition_lease.hpp"
 
 #include <bit>
 #include <map>
 #include <utility>
 
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
-#include "waybill/wait.hpp"
 
 namespace waybill {
 namespace {
 
-struct Holding {
-  std::int64_t since{0};  ///< Both times are in microseconds.
-  std::int64_t until{0};
-  std::uint64_t bits{0};
-};
-using Holdings = std::map<std::string, Holding>;  ///< by owner
-
 template <class Number>
-void read_number(std::string_view& line, Number& number) {
-  const char* end = std::from_chars(line.data(), line.data() + line.size(), number).ptr;
-  line.remove_prefix(std::min(static_cast<std::size_t>(end - line.data()) + 1, line.size()));
-}
-
-bool is_living(const Holding& one, Timestamp now) {
-  return Timestamp{Duration{one.until}} > now && !is_ahead(Timestamp{Duration{one.since}}, now);
-}
-
-/// Parses lines of the form `SINCE UNTIL BITS OWNER`, and leaves out leases that have run out or began in the future.
-/// That of the `reader` stays: whoever had taken its partitions would have removed it.
-Holdings living_in(std::string_view note, Timestamp now, std::string_view reader) {
-  Holdings holdings;
-  while (!note.empty()) {
-    std::string_view line = detail::cut_word(note, '\n');
-    Holding one;
-    read_number(line, one.since);
-    read_number(line, one.until);
-    read_number(line, one.bits);
-    if (line == reader || is_living(one, now)) holdings.emplace(line, one);
-  }
-  return holdings;
-}
-
-std::string note_of(const Holdings& holdings) {
-  std::string note;
-  for (const auto& [owner, one] : holdings)
-    note += std::to_string(one.since) + ' ' + std::to_string(one.until) + ' ' + std::to_string(one.bits) + ' ' + owner +
-            '\n';
-  return note;
-}
-
-int share_of(const Holdings& holdings, const std::string& owner) {
-  const auto place = static_cast<std::size_t>(std::distance(holdings.begin(), holdings.find(owner)));
-  return static_cast<int>(Partitions::kCount / holdings.size()) +
-         (place < Partitions::kCount % holdings.size() ? 1 : 0);
+Number cut_number(std::string_view& line) {
+  const std::string_view word = detail::cut_word(line, ' ');
+  Number number = 0;
+  std::from_chars(word.data(), word.data() + word.size(), number);
+  return number;
 }
 
 /// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible.
@@ -65,6 +32,77 @@ std::uint64_t balanced(std::uint64_t bits, std::uint64_t free, int share) {
 
 }  // namespace
 
+struct PartitionLease::Holding {
+  struct OfRoute {
+    std::uint64_t bits{0};
+    bool wanted{true};
+    bool operator==(const OfRoute&) const = default;
+  };
+  Lease lease{};
+  std::vector<OfRoute> routes{};  ///< It is never empty. The last one stands for all further routes.
+
+  [[nodiscard]] const OfRoute& of(std::size_t route) const { return routes[std::min(route, routes.size() - 1)]; }
+};
+
+struct PartitionLease::Holdings {
+  explicit Holdings(std::string_view note) : text(note) {
+    while (!note.empty()) {
+      std::string_view line = detail::cut_word(note, '\n');
+      const Timestamp since{Duration{cut_number<std::int64_t>(line)}};
+      const Timestamp until{Duration{cut_number<std::int64_t>(line)}};
+      const auto all_bits = cut_number<std::uint64_t>(line);
+      Holding& one = by_owner[std::string(detail::cut_word(line, '\t'))] = {{since, until}};
+      while (!line.empty()) {
+        const bool wanted = !line.starts_with('-');
+        line.remove_prefix(wanted ? 0 : 1);
+        one.routes.push_back({cut_number<std::uint64_t>(line), wanted});
+      }
+      if (one.routes.empty()) one.routes.push_back({all_bits});
+    }
+  }
+
+  [[nodiscard]] std::string to_text() const {
+    std::string note;
+    for (const auto& [owner, one] : by_owner) {
+      std::uint64_t all_bits = 0;
+      std::string routes;
+      for (const Holding::OfRoute& route : one.routes) {
+        all_bits |= route.bits;
+        routes += std::string(routes.empty() ? "\t" : " ") + (route.wanted ? "" : "-") + std::to_string(route.bits);
+      }
+      const bool are_alike =
+          std::count(one.routes.begin(), one.routes.end(), Holding::OfRoute{all_bits}) == std::ssize(one.routes);
+      note += std::to_string(one.lease.since.time_since_epoch().count()) + ' ' +
+              std::to_string(one.lease.until.time_since_epoch().count()) + ' ' + std::to_string(all_bits) + ' ' +
+              owner + (are_alike ? "" : routes) + '\n';
+    }
+    return note;
+  }
+
+  /// Returns how many of a route's partitions are due to an owner who wants them.
+  [[nodiscard]] int share_of(const std::string& owner, std::size_t route) const {
+    unsigned holders = 1;
+    unsigned before = 0;
+    for (const auto& [other, one] : by_owner) {
+      if (other == owner || !one.of(route).wanted) continue;
+      ++holders;
+      if (other < owner) ++before;
+    }
+    return static_cast<int>(Partitions::kCount / holders) + (before < Partitions::kCount % holders ? 1 : 0);
+  }
+
+  [[nodiscard]] std::uint64_t taken(std::size_t route) const {
+    std::uint64_t bits = 0;
+    for (const auto& [owner, one] : by_owner) bits |= one.of(route).bits;
+    return bits;
+  }
+
+  std::string text;
+  std::map<std::string, Holding> by_owner{};
+  Timestamp now{};
+  bool changed{false};
+};
+
 std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
   constexpr std::uint32_t kPolynomial = 0xEDB88320U;
   std::uint32_t crc = ~std::uint32_t{0};
@@ -75,51 +113,98 @@ std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
   return ~crc;
 }
 
-PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length)
-    : note_("partitions " + std::string(group)), owner_(std::move(owner)), length_(length) {
+PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes,
+                               std::function<Duration()> stopwatch)
+    : note_(std::string(notes::kPartitions).append(group)),
+      owner_(std::move(owner)),
+      length_(length),
+      stopwatch_(std::move(stopwatch)),
+      held_(routes),
+      shares_(routes) {
   std::replace(owner_.begin(), owner_.end(), '\n', ' ');
+  std::replace(owner_.begin(), owner_.end(), '\t', ' ');
 }
 
-bool PartitionLease::renew(IEventRepository& store, Partitions busy) {
-  for (;;) {
-    const std::string seen = store.note(note_).value_or("");
-    const Timestamp now = store.now();
-    Holdings holdings = living_in(seen, now, owner_);
-    Holding& own = holdings[owner_];
-    std::uint64_t taken = 0;
-    for (const auto& [owner, one] : holdings) taken |= one.bits;
-    const int share = share_of(holdings, owner_);
-    const std::uint64_t before = own.bits;
-    const std::uint64_t bits = balanced(before, ~taken, share);
-    const std::uint64_t kept = bits | (before & busy.bits);
-    held_ &= bits & before;  // Stop using partitions before others can see that they are free.
-    if (kept != before || !is_living(own, now) || Timestamp{Duration{own.until}} - now < length_ * 3 / 4) {
-      own = {now.time_since_epoch().count(), (now + length_).time_since_epoch().count(), kept};
-      if (!store.replace_note(note_, seen, note_of(holdings))) continue;
+void PartitionLease::edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit) {
+  edit_note(store, note_, [&](std::string& text) {
+    Holdings holdings(text);
+    // By a time from before a step, leases that others have corrected would be set back again.
+    if (!text.empty()) store.refresh_clock();
+    holdings.now = store.now();
+    const ClockReading clock = steps_.read(holdings.now, stopwatch_ ? std::optional(stopwatch_()) : std::nullopt);
+    for (auto& [owner, one] : holdings.by_owner) {
+      const std::optional<Lease> corrected = one.lease.corrected(clock);
+      one.lease = corrected.value_or(one.lease);
+      holdings.changed = holdings.changed || corrected;
     }
-    // A write whose answer was lost may have brought partitions too, so those that this object never saw count.
-    gained_ = {bits & ~(before & std::exchange(kept_, kept))};
-    held_ = bits;
-    return std::popcount(bits) == share;
-  }
+    // The owner's own lease stays: whoever had taken its partitions would have removed it.
+    std::erase_if(holdings.by_owner,
+                  [&](const auto& one) { return one.first != owner_ && !one.second.lease.holds_at(clock.now); });
+    edit(holdings);
+    if (holdings.changed) text = holdings.to_text();
+  });
+  steps_.accept();
 }
 
-Partitions PartitionLease::own_in(std::string_view note) const {
-  return {living_in(note, Timestamp::max(), owner_)[owner_].bits};
-}
-
-bool PartitionLease::has_others_in(std::string_view note, Timestamp now) const {
-  const Holdings holdings = living_in(note, now, owner_);
-  return holdings.size() > holdings.count(owner_);
+bool PartitionLease::renew(IEventRepository& store, std::span<const Demand> demands) {
+  std::vector<Share> shares(routes());
+  std::vector<std::uint64_t> held(routes());
+  edit_holdings(store, [&](Holdings& holdings) {
+    const auto found = holdings.by_owner.find(owner_);
+    const Holding before = found == holdings.by_owner.end() ? Holding{{}, {{0, false}}} : found->second;
+    Holding own{Lease::starting(holdings.now, length_)};
+    bool differs = false;
+    bool is_needed = false;
+    for (std::size_t route = 0; route < routes(); ++route) {
+      const Demand demand = demands.empty() ? Demand{} : demands[route];
+      const int due = demand.wanted ? holdings.share_of(owner_, route) : 0;
+      const std::uint64_t had = before.of(route).bits;
+      held[route] = balanced(had, ~holdings.taken(route), due);
+      held_[route] &= held[route] & had;  // Stop using partitions before others can see that they are free.
+      own.routes.push_back({held[route] | (had & demand.busy.bits), demand.wanted});
+      // A write whose answer was lost may have brought partitions too, so those that this object never saw count.
+      shares[route] = {demand.wanted, std::popcount(held[route]) == due, Partitions{own.routes.back().bits},
+                       Partitions{held[route] & ~(had & shares_[route].kept.bits)}};
+      differs = differs || own.routes.back() != before.of(route);
+      is_needed = is_needed || demand.wanted || own.routes.back().bits != 0;
+    }
+    if (!differs && (!is_needed || before.lease.holds_at(holdings.now + length_ * 3 / 4 - Duration{1}))) return;
+    holdings.changed = true;
+    if (is_needed)
+      holdings.by_owner[owner_] = std::move(own);
+    else
+      holdings.by_owner.erase(owner_);
+  });
+  shares_ = std::move(shares);
+  for (std::size_t route = 0; route < routes(); ++route) held_[route] = held[route];
+  return std::all_of(shares_.begin(), shares_.end(), [](const Share& one) { return one.is_whole; });
 }
 
 void PartitionLease::resign(IEventRepository& store) {
-  held_ = kept_ = 0;
-  for (;;) {
-    const std::string seen = store.note(note_).value_or("");
-    Holdings holdings = living_in(seen, store.now(), owner_);
-    if (holdings.erase(owner_) == 0 || store.replace_note(note_, seen, note_of(holdings))) return;
+  for (std::size_t route = 0; route < routes(); ++route) {
+    held_[route] = 0;
+    shares_[route] = {};
   }
+  edit_holdings(store, [&](Holdings& holdings) {
+    if (holdings.by_owner.erase(owner_) != 0) holdings.changed = true;
+  });
+}
+
+PartitionLease::Holders PartitionLease::look(IEventRepository& store) {
+  Holders holders;
+  edit_holdings(store, [&](Holdings& holdings) {
+    const auto own = holdings.by_owner.find(owner_);
+    holders = {holdings.changed ? holdings.to_text() : holdings.text,
+               own != holdings.by_owner.end() && own->second.lease.holds_at(holdings.now),
+               holdings.by_owner.size() > holdings.by_owner.count(owner_)};
+  });
+  return holders;
+}
+
+Partitions PartitionLease::own_in(std::string_view note, std::size_t route) const {
+  const Holdings holdings(note);
+  const auto own = holdings.by_owner.find(owner_);
+  return {own == holdings.by_owner.end() ? 0 : own->second.of(route).bits};
 }
 
 }  // namespace waybill

@@ -97,6 +97,7 @@ bool Relay::settled() const noexcept {
   return state_->unsettled.settlements.empty() && state_->locked.settlements.empty() && state_->ahead.events.empty();
 }
 void Relay::request_stop() noexcept { state_->dispatcher.request_stop(); }
+void Relay::interrupt() noexcept { state_->dispatcher.interrupt(); }
 void Relay::look_everywhere() noexcept { ++state_->full_scans; }
 
 StepResult Relay::step() {

@@ -6,9 +6,8 @@
 #include <utility>
 
 #include "lost_answers.hpp"
-#include "running.hpp"
+#include "relay_worker.hpp"
 #include "sharing.hpp"
-#include "side_thread.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill {
@@ -21,8 +20,6 @@ constexpr int kRestPerLook = 4;
 constexpr int kPollsAtRest = 5;
 constexpr int kPollsWhileShut = 2;
 constexpr Duration kLongestUnsteered = std::chrono::seconds{5};
-constexpr Duration kLongestSleep = std::chrono::hours{1};
-constexpr Duration kTimeToSettle = std::chrono::seconds{1};
 constexpr Duration kClocksDiffer = std::chrono::milliseconds{500};
 
 Duration time_until(steady_clock::time_point moment) {
@@ -31,45 +28,12 @@ Duration time_until(steady_clock::time_point moment) {
 
 Duration clock_offset(IEventRepository& store) { return store.now().time_since_epoch() - steady_time(); }
 
-RelayOptions overlapping(RelayOptions options, SideThread& side) {
-  options.side_by_side = [&side](const auto& deliver, const auto& exchange) { side.run(deliver, exchange); };
-  options.stopwatch = steady_time;
-  return options;
-}
-
 bool is_paused_by_hand(const Relay& relay) {
   return std::all_of(relay.routes().begin(), relay.routes().end(),
                      [](const Route& route) { return !route.transport || route.gate->is_paused(); });
 }
 
 }  // namespace
-
-/// One thread with its own repository, transports and relay.
-class RelayRunner::Worker {
- public:
-  Worker(std::unique_ptr<IEventRepository> store, std::vector<Route> routes, const RelayOptions& options, bool overlap,
-         ITelemetry& telemetry, const LogSink& log)
-      : repository(std::move(store)),
-        relay(*repository, std::move(routes), overlap ? overlapping(options, side) : options, random_source(),
-              telemetry, log) {}
-
-  SideThread side;
-  std::unique_ptr<IEventRepository> repository;
-  Relay relay;
-  Backoff backoff;
-  std::optional<std::uint64_t> idle_at{};  ///< drain: nothing to do, as of this progress
-  std::uint64_t full_scan_at{0};           ///< drain: the runner's, when this one last began a full scan
-  std::atomic<bool> ended{false};
-  steady_clock::time_point stepped{};  ///< when its last step ended; under the runner's mutex
-  std::string problem;                 ///< why that step failed; under the runner's mutex
-  std::uint64_t calls_seen{0};         ///< when its last step began
-  /// It has claimed, and can wait for news. A store calls every commit since the last claim news: without a claim it
-  /// would never let us rest.
-  std::atomic<bool> listens{false};
-  bool at_rest{false};  ///< no lease that runs out can bring it work
-  bool asleep{false};   ///< while another one watches; under the runner's mutex
-  std::thread thread;
-};
 
 RelayRunner::RelayRunner(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options,
                          ITelemetry& telemetry, LogSink log)
@@ -81,25 +45,24 @@ RelayRunner::RelayRunner(OpenRepository open_repository, OpenRoutes open_routes,
   const std::vector<unsigned>& workers = options_.workers;
   if (workers.empty() || std::find(workers.begin(), workers.end(), 0U) != workers.end())
     throw ConfigError("a relay needs at least one worker for each route");
-  if (!options_.partition_group.empty())
-    sharing_ = std::make_unique<Sharing>(
-        options_.partition_group, options_.relay.claim.lease, [this] { call_workers(); }, log_);
 }
 
 RelayRunner::~RelayRunner() {
   stop();
   for (const auto& worker : workers_)
     if (worker->thread.joinable()) worker->thread.join();
+  if (lingering_.joinable()) lingering_.join();
 }
 
 void RelayRunner::open() {
   const std::lock_guard lock(mutex_);
   const bool one = options_.workers.size() == 1 && options_.workers.front() == 1;
+  std::vector<std::shared_ptr<Gate>> gates(options_.workers.size());
   for (std::size_t route = 0; route < options_.workers.size(); ++route)
     for (unsigned number = 0; number < options_.workers[route]; ++number) {
       RelayOptions options = options_.relay;
       if (!one) options.claim.owner += "/" + std::to_string(workers_.size());
-      if (sharing_) options.partitions = [this] { return sharing_->held(); };
+      if (!options_.partition_group.empty()) options.partitions = [this, route] { return sharing_->held(route); };
       options.on_claim = [this, worker = workers_.size()] {
         if (options_.relay.on_claim) options_.relay.on_claim();
         try {
@@ -112,7 +75,12 @@ void RelayRunner::open() {
       };
       workers_.push_back(std::make_unique<Worker>(open_repository_(), open_routes_(route), options, options_.overlap,
                                                   telemetry_, log_));
+      const std::vector<Route>& routes = workers_.back()->relay.routes();
+      gates[route] = routes[std::min(route, routes.size() - 1)].gate;
     }
+  if (!options_.partition_group.empty())
+    sharing_ = std::make_unique<Sharing>(
+        options_, std::move(gates), [this] { call_workers(); }, log_);
   keeper_ = open_repository_();
   log_writer_findings(*keeper_, log_);
   if (shares_looks()) clock_offset_ = clock_offset(*keeper_);
@@ -127,8 +95,9 @@ RunSummary RelayRunner::run() {
     for (const auto& worker : workers_) worker->stepped = steady_clock::now();
   }
   for (const auto& worker : workers_) worker->thread = std::thread([this, &worker] { work(*worker); });
-  await_workers(*keeper_);
+  const bool have_ended = await_workers(give_up_);
   if (sharing_) sharing_->resign(*keeper_);
+  if (!have_ended) end_stuck();
   for (const auto& worker : workers_) {
     if (!worker->ended) continue;
     worker->thread.join();
@@ -142,99 +111,8 @@ RunSummary RelayRunner::run() {
   return summary_;
 }
 
-void RelayRunner::stop() noexcept { stop_within(options_.shutdown_deadline); }
-void RelayRunner::stop_now() noexcept { stop_within(kLastMoment); }
-
-void RelayRunner::stop_within(Duration deadline) noexcept {
-  const std::lock_guard lock(mutex_);
-  give_up_ = std::min<Moment>(give_up_, steady_clock::now() + deadline);
-  stopping_.store(true);
-  for (const auto& worker : workers_) {
-    worker->relay.request_stop();
-    worker->repository->wake();
-  }
-  changed_.notify_all();
-  news_came_.notify_all();
-}
-
-// Beats until all workers have ended, or until stop() and then its deadline.
-void RelayRunner::await_workers(IEventRepository& keeper) {
-  const auto interval = std::max<Duration>(options_.relay.claim.lease / 3, std::chrono::milliseconds{1});
-  constexpr Moment kNever = Moment::max();
-  Moment next_beat = kNever;
-  Moment next_share = sharing_ ? Moment{} : kNever;
-  std::unique_lock lock(mutex_);
-  while (running_ > 0) {
-    const auto now = steady_clock::now();
-    if (now >= give_up_) {
-      summary_.stuck = true;
-      lock.unlock();
-      release_stuck(keeper);
-      return;
-    }
-    if (leasing_ && next_beat == kNever) next_beat = now + interval;
-    if (now >= next_beat) {
-      leasing_ = !in_flight().empty();
-      next_beat = leasing_ ? now + interval : kNever;
-      lock.unlock();
-      if (!heartbeat(keeper)) next_beat = std::min<Moment>(next_beat, now + kLongestLockedPause);
-      lock.lock();
-    } else if (now >= next_share) {
-      lock.unlock();
-      sharing_->keep(keeper);
-      next_share = steady_clock::now() + sharing_->interval();
-      lock.lock();
-    } else {
-      changed_.wait_until(lock, std::min<Moment>({give_up_, next_beat, next_share, now + kLongestSleep}));
-    }
-  }
-}
-
 void RelayRunner::tell_of_activity() const {
   if (options_.on_activity) options_.on_activity();
-}
-
-std::vector<Token> RelayRunner::in_flight() const {
-  std::vector<Token> tokens;
-  for (const auto& worker : workers_)
-    for (Token& token : worker->relay.in_flight().tokens()) tokens.push_back(std::move(token));
-  return tokens;
-}
-
-void RelayRunner::release_stuck(IEventRepository& keeper) {
-  if (options_.on_stuck && options_.on_stuck()) {
-    std::unique_lock lock(mutex_);
-    if (changed_.wait_for(lock, kTimeToSettle, [&] { return running_ == 0; })) {
-      lock.unlock();
-      log(LogLevel::error, "a delivery did not end within the shutdown deadline; it was ended, and will be repeated");
-      return;
-    }
-  }
-  std::vector<Settlement> releases;
-  for (const Token& token : in_flight()) releases.push_back({token, Command::release, std::nullopt, {}, false});
-  for (Settlement& release : releases) release.skip_locked = true;
-  log(LogLevel::error, "a delivery did not end within the shutdown deadline; " + std::to_string(releases.size()) +
-                           " events were released");
-  try {
-    (void)keeper.settle(releases);
-  } catch (const StorageError& error) {
-    log(LogLevel::error, std::string("release: ") + error.what() + "; the leases will run out");
-  }
-}
-
-// Extends what is under way; a batch that is claimed and settled between two beats is extended once at most.
-bool RelayRunner::heartbeat(IEventRepository& keeper) {
-  const std::vector<Token> tokens = in_flight();
-  if (tokens.empty()) return true;
-  try {
-    const std::vector<SettleStatus> statuses = keeper.extend(tokens, options_.relay.claim.lease);
-    const auto extended = std::count(statuses.begin(), statuses.end(), SettleStatus::applied);
-    telemetry_.count("leases_extended_total", {}, static_cast<std::size_t>(extended));
-    return std::find(statuses.begin(), statuses.end(), SettleStatus::locked) == statuses.end();
-  } catch (const std::exception& error) {
-    log(LogLevel::warning, std::string("heartbeat: ") + error.what());
-    return true;
-  }
 }
 
 void RelayRunner::work(Worker& worker) {

@@ -11,13 +11,11 @@
 namespace waybill {
 
 inline constexpr Duration kLastMoment = std::chrono::milliseconds{200};  ///< for those that don't hang to settle
+/// What an interrupted delivery gets to end, and its worker to record it.
+inline constexpr Duration kTimeToSettle = std::chrono::seconds{1};
 /// The longest time between two tries at a row that another transaction has locked. A store leaves the holder of a
 /// lease several times as long before it lets others recover the event.
 inline constexpr Duration kLongestLockedPause = std::chrono::milliseconds{500};
-
-[[nodiscard]] inline Duration steady_time() {
-  return std::chrono::floor<Duration>(std::chrono::steady_clock::now().time_since_epoch());
-}
 
 [[nodiscard]] inline std::function<double()> random_source() {
   return [engine = std::mt19937_64(std::random_device{}())]() mutable {

@@ -9,16 +9,21 @@
 #include "running.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/partition_lease.hpp"
+#include "waybill/relay_runner.hpp"
 
 namespace waybill {
 
 /// Shares a runner's PartitionLease among its threads. Thread-safe, but only one thread may call keep().
 class Sharing {
  public:
-  /// The partition lease is shorter than the events' `lease`, so a dead relay's partitions are taken over within that.
-  Sharing(std::string_view group, Duration lease, std::function<void()> on_change, LogSink log)
-      : length_(lease * 2 / 3),
-        lease_(group, unique_owner(), length_),
+  /// The partition lease is shorter than the events', so a dead relay's partitions are taken over within that. There is
+  /// one of the `gates` for each route.
+  Sharing(const RunnerOptions& options, std::vector<std::shared_ptr<Gate>> gates, std::function<void()> on_change,
+          LogSink log)
+      : length_(options.relay.claim.lease * 2 / 3),
+        gates_(std::move(gates)),
+        lease_(options.partition_group, options.partition_owner.empty() ? unique_owner() : options.partition_owner,
+               length_, gates_.size(), steady_time),
         on_change_(std::move(on_change)),
         log_(std::move(log)) {}
 
@@ -26,20 +31,25 @@ class Sharing {
   [[nodiscard]] Duration interval() const noexcept {
     return std::min<Duration>(length_ / 8, std::chrono::milliseconds{250});
   }
-  [[nodiscard]] Partitions held() const { return steady_time() < good_until_.load() ? lease_.held() : Partitions{0}; }
+  [[nodiscard]] Partitions held(std::size_t route) const {
+    return steady_time() < good_until_.load() ? lease_.held(route) : Partitions{0};
+  }
 
   /// Returns true if the relay holds its whole share and nothing has changed. Throws StorageError.
   bool renew(IEventRepository& store) {
     const std::lock_guard lock(mutex_);
-    const Partitions before = held();
+    const std::vector<int> before = counts();
     const Duration begun = steady_time();
-    const bool whole = lease_.renew(store);
+    std::vector<PartitionLease::Demand> demands;
+    for (const auto& gate : gates_) demands.push_back({gate->may_deliver(store.now())});
+    const bool whole = lease_.renew(store, demands);
     good_until_ = begun + length_ / 2;
-    const Partitions after = held();
+    const std::vector<int> after = counts();
     if (after == before) return whole;
+    const auto [fewest, most] = std::minmax_element(after.begin(), after.end());
     if (log_)
-      log_(LogLevel::info, "holds " + std::to_string(std::popcount(after.bits)) + " of " +
-                               std::to_string(Partitions::kCount) + " partitions");
+      log_(LogLevel::info, "holds " + (*fewest == *most ? "" : std::to_string(*fewest) + " to ") +
+                               std::to_string(*most) + " of " + std::to_string(Partitions::kCount) + " partitions");
     on_change_();
     return false;
   }
@@ -65,7 +75,15 @@ class Sharing {
   }
 
  private:
+  /// Returns how many partitions of each route the relay holds.
+  [[nodiscard]] std::vector<int> counts() const {
+    std::vector<int> all;
+    for (std::size_t route = 0; route < gates_.size(); ++route) all.push_back(std::popcount(held(route).bits));
+    return all;
+  }
+
   Duration length_;
+  std::vector<std::shared_ptr<Gate>> gates_;
   PartitionLease lease_;
   std::function<void()> on_change_;
   LogSink log_;

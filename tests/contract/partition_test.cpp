@@ -73,11 +73,13 @@ TEST_CASE_METHOD(Contract, "relays share the partitions evenly, and take over th
   CHECK(shares_after_renewals(1) == std::vector{64});
 }
 
-TEST_CASE_METHOD(Contract, "a lease on partitions that was taken before the clock was set back is not honoured") {
+TEST_CASE_METHOD(Contract, "a lease on partitions that was taken before the clock was set back lasts its length") {
   PartitionLease gone("g", "a", 20s);
   REQUIRE(gone.renew(*store));
   clock().advance(-1h);
   PartitionLease next("g", "b", 20s);
+  CHECK_FALSE(next.renew(*store));
+  clock().advance(20s);
   CHECK(next.renew(*store));
   CHECK(next.held().all());
 }

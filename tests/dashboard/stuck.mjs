@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
+import { setTimeout } from "node:timers/promises";
 import { close, event, folder, inspect, open, picture, run, see, Server } from "./world.mjs";
 
 const kDestinations = { gone: "exec:./missing", held: "exec:true", bad: "exec:false?other=reject", good: "exec:true" };
@@ -89,6 +90,10 @@ export async function writeOnce(context) {
   await server.start();
   context.after(() => server.stop());
   const page = await open("", { server });
+  // Only relays of earlier releases conflict, and they lack a member of this list.
+  while (JSON.parse(waybill(["who", "--json"])).relays.length < 2) await setTimeout(50);
+  const dateBack = "UPDATE waybill_note SET value = replace(value, 'partition_owner', 'unknown')";
+  run("sqlite3", ["-cmd", ".timeout 20000", "once.db", dateBack]);
   await see(page, ".problems li", /The relays .*once.* may deliver events twice/);
   await picture(page, "conflict");
   await page.getByRole("link", { name: "Relays", exact: true }).click();

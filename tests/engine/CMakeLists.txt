@@ -2,12 +2,14 @@
 waybill_test(engine QUICK LIBS waybill::backends SOURCES
   ../support/process.cpp
   appender_test.cpp
+  blame_test.cpp
   breaker_test.cpp
   claim_cost_test.cpp
   endpoint_test.cpp
   engine_fixture.cpp
   error_code_test.cpp
   gate_test.cpp
+  lease_test.cpp
   locked_outcome_test.cpp
   order_property_test.cpp
   outage_test.cpp
@@ -22,6 +24,7 @@ waybill_test(engine QUICK LIBS waybill::backends SOURCES
   step_cost_test.cpp
   subscription_answers_test.cpp
   subscription_cost_test.cpp
+  subscription_lease_test.cpp
   subscription_meddling_test.cpp
   subscription_runner_test.cpp
   telemetry_test.cpp

@@ -98,6 +98,7 @@ TEST_CASE_METHOD(Running, "a store that is broken at the end is not waited for: 
 
 TEST_CASE_METHOD(Running, "a store that is away when a stuck delivery's events go back leaves them their lease") {
   append(1);
+  options.on_stuck = [] { return false; };
   options.shutdown_deadline = 50ms;
   open = [this] {
     return std::make_unique<ForgetfulRepository>(make_memory_repository(database), ErrorCode::unavailable, 1);

@@ -56,8 +56,22 @@ TEST_CASE_METHOD(Running, "a stop lets the delivery under way end and settles it
   REQUIRE(stats().of(Status::in_progress) == 0);
 }
 
-TEST_CASE_METHOD(Running, "a delivery that does not end gives its events back after the deadline") {
+TEST_CASE_METHOD(Running, "a delivery that does not end keeps its lease beyond the deadline") {
   append(1);
+  options.shutdown_deadline = 0s;
+  options.relay.claim.lease = 60ms;
+  options.relay.delivery_budget = 50ms;
+  RelayRunner runner = make_runner();
+  CHECK(stop_stuck(runner).stuck);
+  const auto store = make_memory_repository(database);
+  const Timestamp ended = store->now();
+  CHECK(eventually([&] { return store->find("e0")->lock_until > ended + 100ms; }));
+  sink.open();
+}
+
+TEST_CASE_METHOD(Running, "a delivery that does not end gives its events back if its process is about to end") {
+  append(1);
+  options.on_stuck = [] { return false; };
   options.shutdown_deadline = 50ms;
   RelayRunner runner = make_runner();
   REQUIRE(stop_stuck(runner).stuck);

@@ -114,6 +114,7 @@ TEST_CASE_METHOD(Steered, "workers that sleep take over a lease that runs out") 
 }
 
 TEST_CASE_METHOD(Steered, "stop_now cuts the shutdown deadline short, and gives back what hangs") {
+  options.on_stuck = [] { return false; };
   options.shutdown_deadline = 1h;
   append(3);
   sink.close();

@@ -280,7 +280,7 @@ TEST_CASE_METHOD(WithoutClaims, "the log tells of delivered events that others h
   cancel("e1");
   CHECK(worker->settle(successes(taken)) == Statuses(2, SettleStatus::applied));
   CHECK(deliver_all(*worker).empty());
-  CHECK(log == Names{"others have cancelled, claimed or removed 1 delivered event before the delivery was written"});
+  CHECK(log == Names{"others have changed, claimed or removed 1 delivered event before the delivery was written"});
 }
 
 TEST_CASE_METHOD(WithoutClaims, "a relay that falls back to usual claims repeats nothing under way or recorded") {

@@ -39,7 +39,7 @@ class WriteOnceTest(unittest.TestCase):
 
 class Relays(WriteOnceTest):
     def start(self, owner, patterns, *words, **environment):
-        routes = [word for pattern in patterns.split() for word in ("--to", f"{pattern}=exec:true")]
+        routes = [word for pattern in patterns.split() for word in ("--to", f"{pattern}=exec:tee -a sent")]
         with (self.world.folder / owner).open("w") as log:
             relay = self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db", "--owner", owner, *routes, *words,
                                      stderr=log, env={**os.environ, **environment})
@@ -65,12 +65,25 @@ class Relays(WriteOnceTest):
             stop(relay)
             self.assertEqual(self.warnings(owner), [])
 
-    def test_both_relays_warn_once_and_every_view_names_the_conflict(self):
+    def date_back(self):
+        """Makes the listed relays look like those of an earlier release, which yield to nobody."""
+        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as database, database:
+            database.execute("UPDATE waybill_note SET value = replace(value, 'partition_owner', 'unknown')")
+
+    def test_relays_of_this_release_that_differ_in_the_flag_repeat_nothing_and_are_no_problem(self):
+        self.start("once", "order.*", "--write-once", "--batch", "10")
+        self.world.put([event(number, topic="order.paid") for number in range(100)])
+        self.start("usual", "*.paid")
+        self.world.put([event(number, topic="order.paid") for number in range(100, 200)])
+        eventually(lambda: self.world.stats()["by_status"]["succeeded"] == 200)
+        self.assertEqual((self.problems(), self.warnings("once"), self.warnings("usual")), ([], [], []))
+        self.assertEqual(len((self.world.folder / "sent").read_text().splitlines()), 200)
+
+    def test_a_relay_warns_once_of_an_earlier_release_and_every_view_names_the_conflict(self):
         usual = self.start("usual", "*.paid")
+        self.date_back()
         once = self.start("once", "order.*", "--write-once")
         eventually(lambda: self.warnings("once"))
-        self.world.put([event(1, topic="bill.paid")])  # An idle relay on SQLite does not read the list.
-        eventually(lambda: self.warnings("usual"))
         self.assertEqual(self.problems(), [("relay_conflict", "usual, once")])
         told = "may deliver events twice: only once has --write-once"
         self.assertIn(told, self.say("check"))
@@ -78,11 +91,11 @@ class Relays(WriteOnceTest):
         self.assertIn(told, self.say("doctor", "--strict", status=1))
         stop(usual)
         self.assertEqual(self.problems(), [])
+        self.date_back()
         self.start("other", "order.p?id", "--write-once")
         self.assertIn("their route patterns differ and overlap", self.say("stats"))
         stop(once)
-        for owner in ("usual", "once"):
-            self.assertEqual(sum(told in line for line in self.warnings(owner)), 1)
+        self.assertEqual(sum(told in line for line in self.warnings("once")), 1)
 
 
 class Unwritten(WriteOnceTest):

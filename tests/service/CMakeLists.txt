@@ -16,6 +16,7 @@ waybill_test(service QUICK LIBS waybill::backends SOURCES
   search_test.cpp
   service_fixture.cpp
   status_test.cpp
+  succession_test.cpp
   text_test.cpp
   wait_test.cpp
   watched_store.cpp)

@@ -45,7 +45,8 @@ void RelayProcess::join_program() {
                           .owner = name,
                           .lease = scenario.lease,
                           .most_unwritten = scenario.most_unwritten,
-                          .purge = scenario.purge_at_once});
+                          .purge = scenario.purge_at_once,
+                          .stopwatch = [&world = world_] { return world.timeline.now().time_since_epoch(); }});
     world_.program = std::make_shared<Program>(Program{name, std::move(write_once)});
   }
   process_.program = world_.program;

@@ -34,8 +34,10 @@ bool is_new(const Account& account) { return account.status == Status::pending &
 }  // namespace
 
 void Auditor::read_leases(std::string_view note, const Caller& caller, Timestamp now) {
+  // A lease that began in the future holds, unless the reader's own clock is wrong.
+  const bool clocks_differ = scenario_.faults.clock_skews != 0;
   for (const LeaseLine& line : lease_lines(note))
-    if (line.program != caller.program && (line.until <= now || line.since > now))
+    if (line.program != caller.program && (line.until <= now || (clocks_differ && line.since > now)))
       leases_[line.program].doubtful_until = kNever;
 }
 
@@ -100,7 +102,7 @@ void Auditor::handed_out(const ClaimRequest& request, const ClaimResult& result,
   }
   const auto in_hand = std::count_if(unclaimed_.begin(), unclaimed_.end(),
                                      [&](const auto& one) { return one.second.caller.life == caller.life; });
-  demand(static_cast<std::size_t>(in_hand) <= request.limit * (scenario_.overlap ? 2 : 1), "repeated",
+  demand(static_cast<std::size_t>(in_hand) <= scenario_.batch * (scenario_.overlap ? 2 : 1), "repeated",
          [] { return "a crash would now repeat more than a batch, or two with overlap"; });
 }
 
@@ -167,7 +169,8 @@ void Auditor::completed(std::span<const Completion> events, std::span<const Sett
   for (std::size_t at = 0; at < events.size(); ++at) {
     if (written.contains(events[at].id)) continue;  // Two records may name one event.
     Account* account = accounts_.find(events[at].id);
-    const bool is_open = account != nullptr && is_new(*account);
+    const bool is_open = account != nullptr && is_new(*account) &&
+                         events[at].fingerprint == fingerprint_of_number(account->given.event_no, account->claims);
     const bool is_done = account != nullptr && account->status == Status::succeeded && !account->archived;
     demand((is_open || is_done) == (statuses[at] == SettleStatus::applied), "fencing",
            [&] { return name_of(events[at].id) + ": the wrong answer to its completion"; });

@@ -1,6 +1,7 @@
 // A relay as a program of a user's would have it: a RelayService and a signal handler. It takes the trial's settings as
 // arguments of the form KEY=VALUE, with the keys of `waybill relay`. A `name` belongs to the next `store`.
 
+#include <csignal>
 #include <cstdio>
 #include <functional>
 #include <map>
@@ -30,6 +31,7 @@ void set(Settings& settings, const std::string& key, const std::string& value) {
       {"name", [&] { settings.name = value; }},
       {"store", add_store},
       {"to", [&] { settings.routes.push_back({.url = value}); }},
+      {"match", [&] { settings.routes.back().pattern = waybill::RoutePattern::parse(value); }},
       {"breaker", [&] { settings.routes.back().policy.breaker = value; }},
       {"allow-destination", [&] { settings.allowed.push_back(value); }},
       {"order", [&] { options.ordering = value == "none" ? waybill::Ordering::none : waybill::Ordering::aggregate; }},
@@ -51,6 +53,7 @@ void set(Settings& settings, const std::string& key, const std::string& value) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  std::signal(SIGCHLD, SIG_IGN);  // Many daemons do so, and the system then keeps no child's exit status.
   try {
     Settings settings;
     for (const std::string& argument : std::vector<std::string>(argv + 1, argv + argc))

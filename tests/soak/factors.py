@@ -24,8 +24,8 @@ FACTORS = {
     "relays": "one-relay two-relays unlike-relays",
     "program": "command embedded",
     "transport": "http http-batch exec stdout zmq-ack zmq-pub",
-    "incident": "calm kill freeze restart reload failing pause cancel replay backup clock-back clock-forward "
-                "locked-row disconnect",
+    "incident": "calm kill freeze restart reroute reload failing pause cancel replay backup clock-back "
+                "clock-forward locked-row disconnect",
 }
 
 # Where the coverage of pairs leaves a choice, these are taken, because they put most of the promise to the test.
@@ -47,6 +47,7 @@ INFEASIBLE = [
     ("deleted-at-once", "put-back key-reused locked-row", "no row outlives its transaction"),
     ("east-untold", "delayed", "nobody can know the zone of a due time without being told"),
     ("replay", "route", "only a subscription can be replayed"),
+    ("reroute", "subscriptions", "a relay with a route for some events no longer finishes the others"),
     ("failing", "stdout", "a file as standard output does not fail and recover"),
     ("zmq-ack zmq-pub", "subscriptions", "a ZeroMQ endpoint belongs to a route"),
     ("zmq-ack zmq-pub", "two-relays unlike-relays workers", "one relay with one worker binds a ZeroMQ endpoint"),

@@ -48,6 +48,17 @@ def restart(trial):
         trial.start_relays([relay])
 
 
+def reroute(trial):
+    """A rolling restart adds a route, so that for a while the relays have different ones."""
+    for relay in trial.relays:
+        trial.at_next_arrival(lambda _: None)
+        trial.note(f"{relay.name} is restarted with other routes")
+        relay.stop()
+        relay.has_idle_route = not relay.has_idle_route
+        relay.set_up()
+        trial.start_relays([relay])
+
+
 def reload(trial):
     for _ in range(2):
         relay = trial.victim()
@@ -218,9 +229,9 @@ def disconnect(trial):
 
 # These are the values of the factor "incident".
 INCIDENTS = {incident.__name__.replace("_", "-"): incident for incident in (
-    calm, kill, freeze, restart, reload, failing, pause, cancel, replay, backup, clock_back, clock_forward, locked_row,
-    disconnect)}
+    calm, kill, freeze, restart, reroute, reload, failing, pause, cancel, replay, backup, clock_back, clock_forward,
+    locked_row, disconnect)}
 # After these, events wait for a lease. All other cases have one so long that nothing may wait for it.
 LOSE_LEASES = {"kill", "freeze", "backup", "clock-back", "clock-forward", "locked-row", "disconnect"}
 # A long run leaves out what ends its first relay, needs a clock of its own, or excuses the repetition of all events.
-NOT_IN_LONG_RUNS = {"backup", "clock-back", "clock-forward", "replay"}
+NOT_IN_LONG_RUNS = {"backup", "clock-back", "clock-forward", "replay", "reroute"}

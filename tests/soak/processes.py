@@ -77,11 +77,17 @@ class Relay(Process):
     def __init__(self, trial, name, is_unlike):
         super().__init__(trial, name, ["relay", "--config", f"{name}.toml"], trial.folder / "stdout.ndjson")
         self.is_unlike = is_unlike
-        self.batch, self.old_threads = BATCH, set()
-        if "embedded" in trial.case and not trial.relays:
-            self.program, self.words = Path(self.program).with_name(EMBEDDED), self.arguments()
+        self.batch, self.old_threads, self.has_idle_route = BATCH, set(), False
+        self.is_embedded = "embedded" in trial.case and not trial.relays
+        if self.is_embedded:
+            self.program = Path(self.program).with_name(EMBEDDED)
+        self.set_up()
+
+    def set_up(self):
+        if self.is_embedded:
+            self.words = self.arguments()
         else:
-            self.configure(BATCH)
+            self.configure(self.batch)
 
     def has(self, value):
         return (value in self.trial.case) != self.is_unlike
@@ -94,7 +100,7 @@ class Relay(Process):
                     "workers": WORKERS if self.has("workers") else 1, "lease": f"{trial.lease * 1000:.0f}ms",
                     "poll": "200ms", "recovery": "200ms",
                     "allow-destination": [receiver.allowed for receiver in trial.receivers.values()]}
-        # A relay that claims beside one that writes once repeats its events, so the two never differ in that.
+        # A write-once relay claims as usual beside one that claims, so the two differ only in the incident `reroute`.
         if "write-once" in trial.case:
             settings["write-once"] = True
         if {"retention", "write-once"} <= trial.case and not self.is_unlike:
@@ -113,6 +119,8 @@ class Relay(Process):
             pairs += [("name", store.name if len(stores) > 1 else ""), ("store", store.url)]
         if "route" in receivers:
             pairs += [("to", receivers["route"].url), ("breaker", BREAKER)]
+        if self.has_idle_route:
+            pairs += [("to", "exec:true"), ("match", "idle.*")]
         return [f"{key}={value}" for key, value in pairs]
 
     def configure(self, batch):
@@ -124,6 +132,8 @@ class Relay(Process):
         text += "[relay]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in self.settings(batch).items())
         if "route" in receivers:
             text += f'[[route]]\nto = {json.dumps(receivers["route"].url)}\nbreaker = "{BREAKER}"\n'
+        if self.has_idle_route:
+            text += '[[route]]\nmatch = "idle.*"\nto = "exec:true"\n'
         path = self.trial.folder / f"{self.name}.toml"
         path.touch(mode=0o600)
         path.write_text(text)

@@ -46,7 +46,8 @@ for aggregate_id in "ab":
 for name in ("read_unclaimed", "offered_keys"):
     case(name, rows(lambda e: e.id in SOME), sqlite=[SOME_JSON], mysql=[])
 case("present_rows", rows(lambda e: e.id in SOME), sqlite=[SOME_JSON])
-case("lock_unclaimed", rows(lambda e: e.id in SOME, lambda e: (e.id, e.event_no, e.publish_status, int(new(e)))),
+case("lock_unclaimed", rows(lambda e: e.id in SOME,
+     lambda e: (e.id, e.event_no, e.publish_status, int(new(e)), e.version)),
      sqlite=[SOME_JSON], mysql=[], columns=4)
 case("complete_rows",
      rows(lambda e: e.id in SOME and e.publish_status == PENDING,

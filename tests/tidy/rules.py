@@ -46,8 +46,9 @@ TOO_NEW = ("std::format", "std::expected", "std::views", "std::ranges::views", "
 TOO_NEW_HEADERS = ("format", "expected", "source_location")
 
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
-SUPPLIERS = ("time.cpp", "relay_runner.cpp", "relay_runner.hpp", "stop_on_signals.cpp", "appender.cpp", "appender.hpp",
-             "owner.cpp", "running.hpp", "side_thread.hpp", "subscription_runner.cpp")
+SUPPLIERS = ("time.cpp", "relay_runner.cpp", "relay_runner_leases.cpp", "relay_worker.hpp", "relay_runner.hpp",
+             "stop_on_signals.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "side_thread.hpp",
+             "subscription_runner.cpp")
 SUPPLIER_FOLDERS = ("core/src/service/", "core/src/control/", "core/include/waybill/detail/periodic_task.hpp")
 AMBIENT = re.compile(
     r"\b(system_clock|steady_clock|high_resolution_clock)::now\b|\bsleep_(for|until)\b|\b(u|nano)?sleep\s*\("

@@ -1,5 +1,7 @@
 // Programs as destinations: every way a run can end, and what the relay is told.
 
+#include <sys/wait.h>
+
 #include <csignal>
 #include <fstream>
 
@@ -43,6 +45,19 @@ TEST_CASE("exec: the exit status says what became of the event") {
   strict.command.back() = "exit 75";
   CHECK(run(strict).kind == Kind::retry);
   CHECK(run(shell("kill -TERM $$")).kind == Kind::retry);
+}
+
+TEST_CASE("exec: a host that ignores SIGCHLD or reaps all children learns how its programs have ended") {
+  const auto reap_all = [](int) {
+    while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
+  };
+  const auto before = std::signal(SIGCHLD, GENERATE(false, true) ? +reap_all : SIG_IGN);
+  CHECK(run(shell("cat >/dev/null")).kind == Kind::delivered);
+  CHECK(run(shell("echo refused; exit 3")).reason == "sh ended with status 3: refused");
+  CHECK_THAT(run(shell("kill -KILL $$")).reason, Contains("ended by signal 9"));
+  CHECK(run(shell("kill -KILL $PPID")).kind == Kind::retry);
+  CHECK(run({.command = {"/nowhere/at-all"}}).kind == Kind::unavailable);
+  std::signal(SIGCHLD, before);
 }
 
 TEST_CASE("exec: the reason has the status and the end of what the program said") {

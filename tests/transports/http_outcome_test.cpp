@@ -162,7 +162,7 @@ TEST_CASE("http: a receiver that limits its rate costs no attempt, also between 
   CHECK(taken == 6);
 }
 
-TEST_CASE("http: a receiver that says when to come back costs no attempt, but to an event that fails alone for ever") {
+TEST_CASE("http: a receiver that says when to come back costs no attempt, and leaves a lone event in doubt") {
   HttpServer server([](const HttpRequest& request) {
     return request.body.find("E3") == std::string::npos ? http_reply(204) : http_reply(503, {}, retry_after("1"));
   });
@@ -172,8 +172,10 @@ TEST_CASE("http: a receiver that says when to come back costs no attempt, but to
   CHECK(kinds(outcomes) ==
         std::vector{Kind::delivered, Kind::delivered, Kind::delivered, Kind::unavailable, Kind::delivered});
   CHECK(outcomes[3].retry_after == Duration{1s});
-  const auto alone = [&] { return transport->deliver({&events[3], 1}, kBudget).front().kind; };
-  CHECK(std::vector{alone(), alone(), alone()} == std::vector{Kind::unavailable, Kind::unavailable, Kind::retry});
+  CHECK_FALSE(outcomes[3].in_doubt);
+  const Outcome alone = transport->deliver({&events[3], 1}, kBudget).front();
+  CHECK(alone.kind == Kind::unavailable);
+  CHECK(alone.in_doubt);
 }
 
 TEST_CASE("http: what an address of its own answers is said of it alone, and costs no attempt") {
@@ -277,24 +279,13 @@ TEST_CASE("http: silence on one event of a destination that answers others is th
   CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::retry, Kind::delivered});
 }
 
-TEST_CASE("http: an event that fails alone again and again pays for it, ever more rarely while nobody is answered") {
-  std::atomic<bool> down{true};
-  HttpServer server([&](const HttpRequest& request) {
-    const bool taken = !down && request.headers.at("ce-id") != "E1";
-    return taken ? http_reply(204) : HttpReply{"", HttpReply::Then::close};
-  });
+TEST_CASE("http: an event whose connection breaks when it is alone is left to the relay's judgement") {
+  HttpServer server([&](const HttpRequest&) { return HttpReply{"", HttpReply::Then::close}; });
   const auto transport = open_http(server.url());
-  const auto tries_until_it_pays = [&](const std::string& number) {
-    int tries = 1;
-    while (deliver_one(*transport, number).kind == Kind::unavailable) ++tries;
-    return tries;
-  };
-  CHECK(tries_until_it_pays("E1") == 3);
-  CHECK(tries_until_it_pays("E2") == 6);
-  CHECK(tries_until_it_pays("E1") == 12);
-  down = false;
-  CHECK(deliver_one(*transport, "E2").kind == Kind::delivered);
-  CHECK(tries_until_it_pays("E1") == 3);
+  for (int time = 0; time < 10; ++time) {
+    const Outcome outcome = deliver_one(*transport);
+    CHECK((outcome.kind == Kind::unavailable && outcome.in_doubt));
+  }
 }
 
 TEST_CASE("http: an answer's body is read up to a limit, and its head is in the reason") {

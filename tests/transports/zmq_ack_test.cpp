@@ -120,6 +120,14 @@ TEST_CASE("a subscriber that takes its time is not away") {
   CHECK(a.numbers().size() == 61);
 }
 
+TEST_CASE("a subscriber that is too slow for the batch's time, but goes on, costs no attempt") {
+  AckBed bed({"a"});
+  Member a(bed.url(), "a", [](const ReceivedEvent&) { std::this_thread::sleep_for(Duration{brief_patience()} / 100); });
+  bed.wait_for_members();
+  const std::vector<Outcome::Kind> all = kinds(bed.transport->deliver(sample_events(200), brief_patience()));
+  CHECK(std::set(all.begin(), all.end()) == std::set{kDelivered, kNotAttempted});
+}
+
 TEST_CASE("a subscriber says when nobody answers, or its name is not wanted") {
   const TempDir dir;
   AckBed bed({"a"});

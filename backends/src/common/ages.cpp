@@ -4,6 +4,7 @@
 #include <sstream>
 #include <string>
 
+#include "waybill/detail/notes.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::backends {
@@ -50,13 +51,11 @@ std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilt
 void WrongTimesLog::learn(std::optional<Timestamp> time) { known_ = std::max(known_, time.value_or(known_)); }
 
 void WrongTimesLog::edit(const std::function<void(std::vector<WrongTimes>&)>& change) {
-  for (;;) {
-    const std::string before = store_.note(kWrongTimesNote).value_or("");
-    std::vector<WrongTimes> all = wrong_times_in(before);
+  edit_note(store_, kWrongTimesNote, [&](std::string& text) {
+    std::vector<WrongTimes> all = wrong_times_in(text);
     change(all);
-    const std::string after = wrong_times_note(all);
-    if (after == before || store_.replace_note(kWrongTimesNote, before, after)) return;
-  }
+    text = wrong_times_note(all);
+  });
 }
 
 void WrongTimesLog::note(Timestamp now) {

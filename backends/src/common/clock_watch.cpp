@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "waybill/detail/periodic_task.hpp"
+
 namespace waybill::backends {
 namespace {
 
@@ -54,16 +56,13 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
   // The leases are read before the clock, so that a step that ended them is seen.
   std::vector<ExpiredLease> leases = rows.run_out(limit);
   const Timestamp now = rows.now();
-  const auto at = std::chrono::steady_clock::now();
-  const Duration passed = real_time_ ? std::chrono::duration_cast<Duration>(at - last_at_) : Duration{0};
-  const Timestamp unstepped = last_ ? *last_ + passed : now;
+  const ClockReading clock = steps_.read(now, real_time_ ? std::optional(steady_time()) : std::nullopt);
   // Two passes are needed: the caller may hold outcomes from before the step, and settle them after this check.
-  if (is_ahead(unstepped, now))
+  if (clock.has_stepped_back())
     for (Round& round : rounds_) round = {round.status, {}, 2};
   try {
-    if (real_time_ && is_ahead(now, unstepped) && keep_leases(rows, unstepped, now)) leases = rows.run_out(limit);
-    last_ = now;
-    last_at_ = at;
+    if (clock.has_stepped_forward() && keep_leases(rows, clock)) leases = rows.run_out(limit);
+    steps_.accept();
     // While many leases are recovered, checks follow each other closely, and each patrol could read all of them.
     const bool is_full = leases.size() == limit;
     const bool recovers_many = std::exchange(was_full_, is_full) && is_full && real_time_;
@@ -75,16 +74,18 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
   return leases;
 }
 
-// A step forward ends all leases while their owners are still delivering, so each gets its remaining time back.
-bool ClockWatch::keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now) {
+// A step forward would end all leases while their owners are still delivering.
+bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
   bool any = false;
   WaitPlace place;
-  (void)each_page_of_waits(rows, Status::in_progress, unstepped, place, [&](std::span<const StoredWait> page) {
+  (void)each_page_of_waits(rows, Status::in_progress, clock.unstepped, place, [&](std::span<const StoredWait> page) {
     any = true;  // This holds even if another worker has extended them already.
     std::vector<WaitRows::Restart> restarts;
-    for (const StoredWait& row : page)
-      if (!is_ahead(row.wait.changed, unstepped) && row.wait.end < WaitPlace{}.end - (now - unstepped))
-        restarts.push_back(restart_of(row, now, row.wait.end - unstepped));
+    for (const StoredWait& row : page) {
+      const std::optional<Lease> lease = Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
+      if (lease && lease->until > row.wait.end && lease->until < WaitPlace{}.end)
+        restarts.push_back(restart_of(row, lease->since, lease->until - lease->since));
+    }
     if (!restarts.empty()) (void)rows.restart(restarts);
   });
   return any;

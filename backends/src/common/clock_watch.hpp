@@ -8,9 +8,9 @@
 #include <span>
 #include <vector>
 
+#include "waybill/detail/lease.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/telemetry.hpp"
-#include "waybill/wait.hpp"
 
 namespace waybill::backends {
 
@@ -74,7 +74,7 @@ class ClockWatch {
     int passes{1};  ///< The number of full passes that are still due.
   };
 
-  bool keep_leases(WaitRows& rows, Timestamp unstepped, Timestamp now);
+  static bool keep_leases(WaitRows& rows, const ClockReading& clock);
   void restart_waits(WaitRows& rows, Timestamp now, bool patrols);
   static std::size_t pass(WaitRows& rows, Round& round, Timestamp now);
   static std::size_t patrol(WaitRows& rows, Round& round, Timestamp now);
@@ -82,8 +82,7 @@ class ClockWatch {
   bool real_time_;  ///< False for a clock supplied by the caller, which may run at any speed.
   LogSink log_;
   std::array<Round, 3> rounds_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
-  std::optional<Timestamp> last_;
-  std::chrono::steady_clock::time_point last_at_{};
+  StepDetector steps_;
   bool was_full_{false};  ///< The last check found as many expired leases as its limit allowed.
 };
 

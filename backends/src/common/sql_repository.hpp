@@ -70,6 +70,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     return refused_.expired(limit, [&](std::size_t most) { return clock_watch_.expired(*waits_, most); });
   }
   Timestamp now() override { return store_.now(); }
+  void refresh_clock() override { (void)waits_->now(); }
   bool wait_for_work(Duration timeout) override { return store_.wait_for_work(timeout); }
   void wake() noexcept override { store_.wake(); }
 

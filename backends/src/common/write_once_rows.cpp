@@ -76,11 +76,12 @@ std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Compl
     bool is_new = row.integer(3) != 0;
     bool has_succeeded = row.integer(2) == static_cast<std::int64_t>(Status::succeeded);
     set_status(row.integer(0), [&](const Completion& event) {
-      if (event.fingerprint != fingerprint_of_number(row.text(1)) || !(is_new || has_succeeded))
-        return SettleStatus::fenced;
-      if (std::exchange(is_new, false)) open.push_back(&event);
-      has_succeeded = true;
-      return SettleStatus::applied;
+      if (is_new && event.fingerprint == fingerprint_of_number(row.text(1), row.integer(4))) {
+        open.push_back(&event);
+        is_new = false;
+        has_succeeded = true;
+      }
+      return has_succeeded ? SettleStatus::applied : SettleStatus::fenced;
     });
   });
   // SKIP LOCKED does not tell a row that is locked from one that is gone.

@@ -75,12 +75,13 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
  private:
   bool complete_one(const Completion& event, bool purges) {
     const auto row = db_.table.rows().find(event.id);
-    if (row == db_.table.rows().end() || fingerprint_of_number(row->second.event_no) != event.fingerprint) return false;
+    if (row == db_.table.rows().end()) return false;
+    const bool is_as_read = fingerprint_of_number(row->second.event_no, row->second.version) == event.fingerprint;
     CommandInput input;
     input.command = Command::complete;
     input.now = event.delivered;
     input.sent = event.sent;
-    if (!is_new_event(row->second) || !db_.table.run(event.id, input))
+    if (!is_as_read || !is_new_event(row->second) || !db_.table.run(event.id, input))
       return row->second.publish_status == Status::succeeded;
     db_.table.set_update_time(event.id, db_.options.clock->now());
     db_.last_claim = std::max(db_.last_claim, event.sent);

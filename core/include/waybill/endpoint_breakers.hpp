@@ -65,6 +65,8 @@ class EndpointBreakers {
   void end_pauses(Timestamp now) noexcept;
 
   [[nodiscard]] bool remembers(const Event& event) const;
+  /// Returns when the last pause of the event's endpoint ends, or a time long ago if it has had none.
+  [[nodiscard]] Timestamp probe_time(const Event& event) const;
   /// Returns when the next pause ends, or nullopt if there is none.
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
   void describe(DestinationState& state) const;

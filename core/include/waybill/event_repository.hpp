@@ -156,6 +156,8 @@ class IDeliveryStore {
 
   /// The store's clock: leases and due times come from here and nowhere else.
   [[nodiscard]] virtual Timestamp now() = 0;
+  /// A store on a server reckons now() from a reading of the last second. This takes a new one.
+  virtual void refresh_clock() {}
   /// Blocks until there may be new work, wake() is called or `timeout` has passed. A hint: true says "look", false
   /// promises nothing. A commit of anybody since the last claim counts as new work.
   virtual bool wait_for_work(Duration timeout) = 0;

@@ -29,6 +29,7 @@ class ForwardingRepository : public IEventRepository {
   std::vector<ExpiredLease> expired(std::size_t limit) override { return inner_->expired(limit); }
   bool write_deferred() override { return inner_->write_deferred(); }
   Timestamp now() override { return inner_->now(); }
+  void refresh_clock() override { inner_->refresh_clock(); }
   bool wait_for_work(Duration timeout) override { return inner_->wait_for_work(timeout); }
   void wake() noexcept override { inner_->wake(); }
   std::optional<Event> find(std::string_view event_no) override { return inner_->find(event_no); }

@@ -30,6 +30,8 @@ class Gate {
     Pass& operator=(Pass&& other) noexcept;
     ~Pass() { reduce(0); }
     [[nodiscard]] std::size_t events() const noexcept { return events_; }
+    /// The gate has let a suspect through lately, so the claim must bring one event at most, of all its routes.
+    [[nodiscard]] bool is_single() const noexcept { return single_; }
     /// For the claim; empty when all endpoints are up.
     [[nodiscard]] const std::shared_ptr<const EndpointLimits>& endpoints() const noexcept { return endpoints_; }
     /// No more than so many will go: the rest is given back now.
@@ -41,6 +43,7 @@ class Gate {
     std::size_t events_{0};
     std::uint64_t outage_{0};  ///< the gate's count when it was given
     bool trial_{false};
+    bool single_{false};
     std::shared_ptr<const EndpointLimits> endpoints_;
   };
   /// What a report changed.
@@ -71,6 +74,10 @@ class Gate {
   /// The same for a destination with one endpoint.
   News report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
 
+  /// For an event that may crash the relay: the next few passes are for one event, and one worker at a time. Returns
+  /// whether this pass has the gate to itself.
+  [[nodiscard]] bool isolate(Pass& pass, Timestamp now);
+
   /// By an operator: nothing is admitted until it is taken back. Passes that were given stay good.
   void set_paused(bool paused);
   [[nodiscard]] bool is_paused() const;
@@ -87,6 +94,10 @@ class Gate {
   [[nodiscard]] DestinationState state() const;
   /// As a whole, whatever its endpoints are; also while it has a probe interval.
   [[nodiscard]] bool is_down() const;
+  /// Returns whether the destination is up, or waits for a probe.
+  [[nodiscard]] bool may_deliver(Timestamp now) { return !is_down() || next_time(now) <= now; }
+  /// Returns when the destination, and the event's endpoint, may be probed.
+  [[nodiscard]] Timestamp next_time_for(const Event& event, Timestamp now);
 
   // As in EndpointBreakers.
   [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
@@ -101,6 +112,8 @@ class Gate {
   void give_back(const Pass& pass, std::size_t events) noexcept;
   /// Workers read the clock before they get here: a time just before the latest is no clock that was set back.
   [[nodiscard]] Timestamp steadied(Timestamp now) noexcept;
+  /// Returns how many events a pass may be for. Unless that is Breaker::kAll, one worker at a time gets one.
+  [[nodiscard]] std::size_t allowance(Timestamp now) const noexcept;
   [[nodiscard]] bool on_trial(Timestamp now) const noexcept;
 
   struct Shared;

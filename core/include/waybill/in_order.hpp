@@ -27,7 +27,7 @@ template <class DeliverOne>
   outcomes.reserve(events.size());
   StoppedAggregates stopped;
   for (const Event& event : events)
-    outcomes.push_back(is_delivery_paused() ? Outcome::not_attempted("its destination was paused")
+    outcomes.push_back(is_delivery_paused() ? Outcome::not_attempted("the relay stops, or its destination was paused")
                                             : deliver_in_turn(stopped, event, deliver_one));
   return outcomes;
 }

@@ -2,48 +2,77 @@
 // Relays divide the partitions among themselves (docs/scale.md). This header is internal and not meant for users.
 
 #include <atomic>
+#include <functional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "waybill/detail/lease.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill {
 
-/// Keeps one relay's lease on its share of the partitions in a note of the store. It has no clock or thread of its own.
-/// Thread-compatible, but any thread may call held().
+/// Keeps one relay's lease on its share of each route's partitions in a note of the store. It has no clock or thread of
+/// its own. Thread-compatible, but any thread may call held() and own_in().
 ///
-/// A relay takes only partitions that their holder has given up or whose lease has run out. So no partition has two
-/// holders, and a new relay waits until the others have renewed.
+/// A relay takes only partitions that their holder has given up or whose lease has run out. So no partition of a route
+/// has two holders, and a new relay waits until the others have renewed.
 class PartitionLease {
  public:
-  /// All relays of one `group` must deliver the same events, and each must have its own `owner`.
-  PartitionLease(std::string_view group, std::string owner, Duration length);
+  /// What a relay asks for one route.
+  struct Demand {
+    bool wanted{true};  ///< A relay that can't deliver leaves the route's partitions to the others.
+    /// These leave held() like others, but no other relay gets them until a later renewal.
+    Partitions busy{0};
+  };
+  /// What the last renewal has brought for one route.
+  struct Share {
+    bool wanted{true};
+    bool is_whole{false};  ///< The relay holds as many partitions as are its due.
+    Partitions kept{0};    ///< These are the partitions of held() and the busy ones.
+    Partitions gained{0};  ///< Others may have held these since this relay did.
+  };
+  /// Who holds a lease at the moment.
+  struct Holders {
+    std::string note{};  ///< The text that says so.
+    bool owner{false};
+    bool others{false};
+  };
 
-  /// Call it several times per `length`; it writes only if needed. Returns whether the relay holds its whole share.
-  /// Partitions that are `busy` leave held() like others, but no other relay gets them until a later call.
-  bool renew(IEventRepository& store, Partitions busy = Partitions{0});
+  /// All relays of one `group` must have the same routes, and each its own `owner`. Without a `stopwatch`, which
+  /// returns the time since any moment, a step of the clock forward looks like elapsed time.
+  PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes = 1,
+                 std::function<Duration()> stopwatch = {});
+
+  /// Call it several times per `length`; it writes only if needed. Pass one demand for each route, or none to want all.
+  /// Returns whether the relay holds its whole share of each.
+  bool renew(IEventRepository& store, std::span<const Demand> demands = {});
   void resign(IEventRepository& store);
+  /// Takes nothing, and writes only to correct the leases after a step of the clock.
+  [[nodiscard]] Holders look(IEventRepository& store);
 
-  /// Returns the partitions that the last renew() has taken and that others may have held since this relay did.
-  [[nodiscard]] Partitions gained() const noexcept { return gained_; }
-  /// Returns held() and the busy partitions that it has kept.
-  [[nodiscard]] Partitions kept() const noexcept { return {kept_}; }
-  /// Returns the name of the note. The next two functions interpret its text.
+  [[nodiscard]] std::size_t routes() const noexcept { return shares_.size(); }
+  [[nodiscard]] const Share& share(std::size_t route) const { return shares_[route]; }
+  /// The result is valid for half of `length` from the start of the last renew() that succeeded.
+  [[nodiscard]] Partitions held(std::size_t route = 0) const noexcept { return {held_[route].load()}; }
   [[nodiscard]] const std::string& note_name() const noexcept { return note_; }
   /// Returns the partitions that no other relay has taken from this one, even if the lease has run out.
-  [[nodiscard]] Partitions own_in(std::string_view note) const;
-  [[nodiscard]] bool has_others_in(std::string_view note, Timestamp now) const;
-
-  /// The result is valid for half of `length` from the start of the last renew() that succeeded.
-  [[nodiscard]] Partitions held() const noexcept { return {held_.load()}; }
+  [[nodiscard]] Partitions own_in(std::string_view note, std::size_t route) const;
 
  private:
+  struct Holding;
+  struct Holdings;
+  /// Reads the leases, corrects them for a step of the clock, and stores them if that or `edit` has changed any.
+  void edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit);
+
   std::string note_;
   std::string owner_;
   Duration length_;
-  std::atomic<std::uint64_t> held_{0};
-  std::uint64_t kept_{0};  ///< The partitions in the note after the last renew().
-  Partitions gained_{0};
+  std::function<Duration()> stopwatch_;
+  StepDetector steps_;
+  std::vector<std::atomic<std::uint64_t>> held_;
+  std::vector<Share> shares_;
 };
 
 }  // namespace waybill

@@ -111,8 +111,10 @@ class Relay {
   [[nodiscard]] const std::vector<Route>& routes() const noexcept;
   /// True when nothing claimed or delivered waits to be settled.
   [[nodiscard]] bool settled() const noexcept;
-  /// Stops the delivery of further routes' batches within the running step; the rest is released. Thread-safe.
+  /// No further event is begun, not even of the running step's batch; the rest is released. Thread-safe.
   void request_stop() noexcept;
+  /// As request_stop(), and asks the transports to end what they have begun: is_delivery_interrupted(). Thread-safe.
+  void interrupt() noexcept;
 
  private:
   struct State;

@@ -39,10 +39,11 @@ struct RunnerOptions {
   bool overlap{false};
   /// Not empty: shares the aggregates with the store's other relays that say the same. They must have the same routes.
   std::string partition_group{};
-  /// Called when deliveries have outlasted the shutdown deadline, before their events are released to other relays: the
-  /// place to end what would go on beside their next try. True: it has ended some, and their workers get a moment to
-  /// record what they had delivered before. Must not throw.
+  /// For a process that ends when run() returns `stuck`. It is called at the shutdown deadline, and the events of
+  /// deliveries that still hang a moment later are then released, since they will end with the process. Without it
+  /// they stay leased until they have ended and are recorded. Its result is not used. Must not throw.
   std::function<bool()> on_stuck{};
+  std::string partition_owner{};  ///< The runner's name in the lease on partitions; by default a unique one.
 };
 
 /// The sums over all workers' steps.
@@ -51,11 +52,11 @@ struct RunSummary {
   std::string finished;      ///< why a destination is gone for good; empty otherwise
   bool breaker_open{false};  ///< drained, but a destination or one of its endpoints was down
   std::string store_error;   ///< drain only: the store error that ended the run; empty otherwise
-  bool stuck{false};         ///< a delivery did not end within the shutdown deadline; its events were released
+  bool stuck{false};         ///< a delivery did not end within the shutdown deadline, and was interrupted
 };
 
 /// Owns its workers. run() blocks; stop() may come from any thread. After a run that is `stuck` the destructor waits
-/// for the delivery; a process that wants to end at once calls std::quick_exit instead.
+/// for the delivery and records it; a process that wants to end at once sets `on_stuck`, and calls std::quick_exit.
 class RelayRunner {
  public:
   using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
@@ -79,10 +80,12 @@ class RelayRunner {
   /// Why the relay does not do its work: it has not begun, its store is away, or a worker has ended no step for longer
   /// than a wait, a lease and its route's timeout take. Empty: it does, whatever its destinations do. Thread-safe.
   [[nodiscard]] std::string problem() const;
-  /// Stop claiming, finish what is under way within the deadline, release the rest. Thread-safe.
+  /// Begins no further event, records those that end within the deadline, and releases the untried. Thread-safe.
   void stop() noexcept;
   /// As stop(), but deliveries under way get a moment only, whatever is left of the deadline. Thread-safe.
   void stop_now() noexcept;
+  /// After run(): whether deliveries go on, whose leases the runner keeps until they have ended.
+  [[nodiscard]] bool lingers() const noexcept { return lingering_.joinable(); }
   /// The sum of all steps so far. Thread-safe.
   [[nodiscard]] StepResult total() const;
 
@@ -103,11 +106,13 @@ class RelayRunner {
   void stop_within(Duration deadline) noexcept;
   void tell_of_activity() const;
   [[nodiscard]] std::vector<Token> in_flight() const;
-  void release_stuck(IEventRepository& keeper);
+  void end_stuck();
+  void release_in_flight();
   void finish(Worker& worker);
   /// False: a row was locked, so its lease is still to be extended.
-  [[nodiscard]] bool heartbeat(IEventRepository& repository);
-  void await_workers(IEventRepository& keeper);
+  [[nodiscard]] bool heartbeat();
+  /// Extends the leases until all workers have ended. False: the deadline has come first.
+  [[nodiscard]] bool await_workers(const Moment& deadline);
   void merge(const StepResult& step);
   void note_step(Worker& worker, std::string problem);
   [[nodiscard]] std::uint64_t progress();
@@ -139,6 +144,7 @@ class RelayRunner {
   std::unique_ptr<Sharing> sharing_;      ///< of partitions; empty: it has all
   std::vector<std::unique_ptr<Worker>> workers_;
   std::unique_ptr<IEventRepository> keeper_;  ///< extends the leases of all workers
+  std::thread lingering_;                     ///< does so after a run that was stuck
 };
 
 /// While it lives, SIGINT, SIGTERM and those named besides call `on_signal` (on a thread of its own) instead of ending

@@ -165,7 +165,8 @@ class RelayService {
   /// As run(), but on a thread of its own. Throws as open(); a later error ends the service and is logged.
   void start();
 
-  /// Claims no more, lets deliveries end within the shutdown deadline and gives the rest back. It does not wait.
+  /// Begins no further event, records those that end within the shutdown deadline, and gives the untried back. At the
+  /// deadline, requests and programs are ended; a handler that still runs keeps its lease. The call does not wait.
   void stop();
   /// As stop(), but deliveries under way get a moment only.
   void stop_now();
@@ -173,7 +174,7 @@ class RelayService {
   /// `store` is a position in ServiceOptions::stores.
   [[nodiscard]] StoreStatus status(std::size_t store = 0) const;
   /// After run(): whether the destructor would wait for a delivery or a store that hangs. A process that wants to end
-  /// at once calls std::quick_exit instead.
+  /// at once sets ServiceOptions::on_stuck, and calls std::quick_exit instead.
   [[nodiscard]] bool hangs() const;
   /// Instead of a run: opens and closes the destinations, so that it throws what a start would throw for them. The
   /// workers get connections to `stand_in`, which may be a store in memory.

@@ -19,6 +19,9 @@ struct SubscriptionOptions {
   /// Opens a subscription's destination, usually on a delivering thread. An exception counts as an outage. Trust one
   /// that is not `configured` no further than whoever can write to the store, since they have chosen it.
   std::function<std::unique_ptr<ITransport>(const Subscription&, Timestamp now)> open{};
+  /// Returns Route::timeout for a subscription's URL. A batch may then outlast its lease, which step() and finish()
+  /// extend if they are called by StepResult::next_due. It may be empty.
+  std::function<Duration(std::string_view url)> timeout_of{};
 };
 
 /// Serves all subscriptions of a store over one connection. A step queues new events, records outcomes and claims more,
@@ -46,6 +49,10 @@ class SubscriptionRelay {
   [[nodiscard]] Step step(std::size_t room);
   /// Records outcomes and claims nothing.
   StepResult finish();
+  /// The deliveries under way begin no further event.
+  void request_stop() noexcept;
+  /// As request_stop(), and asks their transports to end what they have begun.
+  void interrupt() noexcept;
   /// Makes the next steps search everywhere for overlooked events, and report `more` until done. Use it to drain.
   void look_everywhere();
 

@@ -32,7 +32,7 @@ class SubscriptionRunner {
   [[nodiscard]] RunSummary run();
   /// Makes run() return once nothing is due any more.
   void drain() noexcept;
-  /// Makes run() claim no more, record the deliveries that end within `shutdown_deadline`, and return.
+  /// Makes run() begin no further event, record the deliveries that end within `shutdown_deadline`, and return.
   void stop() noexcept;
   /// Works like stop(), but gives the deliveries under way only a moment.
   void stop_now() noexcept;

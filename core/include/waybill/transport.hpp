@@ -33,6 +33,9 @@ struct Outcome {
   /// With `endpoint`: it gave no answer of its own, so all of them may be down. Pauses it also with `retry`.
   bool maybe_all{false};
   bool claim_again{false};  ///< not_attempted: must not be offered again under this claim
+  /// With `unavailable`: the event was alone, and may be one that the destination can't take. The relay then probes
+  /// with others too, and counts an attempt if those arrive while this one keeps failing.
+  bool in_doubt{false};
 
   [[nodiscard]] static Outcome delivered() { return {Kind::delivered, {}, {}}; }
   [[nodiscard]] static Outcome retry(std::string why, std::optional<Duration> after = {}) {
@@ -60,9 +63,15 @@ class ITransport {
   [[nodiscard]] virtual std::string finished() const { return {}; }
 };
 
-/// Within ITransport::deliver(), on the thread that a relay has called it on: whether the batch's subscription has been
-/// paused, changed or removed. A transport should then begin no further event, and answer not_attempted for those.
+/// Within ITransport::deliver(), on the thread that a relay has called it on: whether the relay stops, or the batch's
+/// subscription has been paused, changed or removed. A transport should then begin no further event, and answer
+/// not_attempted for those.
 [[nodiscard]] bool is_delivery_paused();
+/// In the same place: whether the relay's stop has reached its deadline. A transport should then end what it has begun
+/// and return, with not_attempted for the events whose fate it does not know.
+[[nodiscard]] bool is_delivery_interrupted();
+/// A transport that waits should ask is_delivery_interrupted() so often.
+inline constexpr std::chrono::milliseconds kInterruptLook{100};
 
 /// Remembers which aggregates of a batch have stopped; for implementing ITransport's ordering rule. The events must
 /// outlive it.

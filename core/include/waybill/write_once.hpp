@@ -8,8 +8,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "waybill/event_repository.hpp"
+#include "waybill/gate.hpp"
 #include "waybill/telemetry.hpp"
 
 namespace waybill {
@@ -23,6 +25,14 @@ struct WriteOnceOptions {
   std::optional<std::size_t> most_unwritten{};
   bool purge{false};  ///< A delivered event is purged at once, unless a subscription may need it.
   LogSink log{};
+  /// With the gates of all routes, each route has partitions of its own, which the relay leaves to others while it
+  /// can't deliver there. Each Relay must then have a transport for one route only.
+  std::vector<std::shared_ptr<Gate>> gates{};
+  /// Returns the time since any moment. Without it, a step of the clock forward ends the other relays' leases.
+  std::function<Duration()> stopwatch{};
+  /// Returns whether a relay runs that takes the same events and is not of the group. While one does, events are
+  /// claimed as usual. It is asked after each renewal of the lease, and may throw StorageError.
+  std::function<bool(IEventRepository&)> has_rival{};
 };
 
 /// What the connections of one relay share: its partitions, the events in flight, and the rows still to be written.

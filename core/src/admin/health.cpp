@@ -217,7 +217,7 @@ bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
 
 void count_backlog(IEventRepository& store, StoreCounts& counts) {
   // The records are read first, so that rows which are written meanwhile do not show as a backlog.
-  const std::vector<write_once::RecordName> records = write_once::record_names(store);
+  const std::vector<write_once::RecordName> records = write_once::pending_record_names(store);
   Backlog& backlog = counts.backlog = aged_backlog(store);
   counts.by_channel = store.backlog_by_channel();
   counts.unwritten = 0;

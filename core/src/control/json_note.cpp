@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "waybill/detail/notes.hpp"
+
 namespace waybill {
 namespace {
 
@@ -18,20 +20,15 @@ nlohmann::json read_json_note(IEventQueries& store, std::string_view name) {
 }
 
 void edit_json_note(IEventQueries& store, std::string_view name, const std::function<void(nlohmann::json&)>& edit) {
-  constexpr int kMostRounds = 200;  // Some writer succeeds in each round.
-  for (int round = 0; round < kMostRounds; ++round) {
-    const std::string before = store.note(name).value_or("");
-    nlohmann::json value = parse_note(before);
+  edit_note(store, name, [&](std::string& text) {
+    nlohmann::json value = parse_note(text);
     edit(value);
-    if (value.is_null()) return;
-    const std::string after = value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-    if (after == before || store.replace_note(name, before, after)) return;
-  }
-  throw StorageError(ErrorCode::busy, "others keep changing the note '" + std::string{name} + "'");
+    if (!value.is_null()) text = value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  });
 }
 
 const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key) {
-  static const nlohmann::json none;
+  static const auto& none = *new nlohmann::json;
   const auto found = object.find(std::string{key});
   return found == object.end() ? none : *found;
 }

@@ -15,7 +15,7 @@ namespace waybill {
 
 /// Returns null when the note does not exist.
 [[nodiscard]] nlohmann::json read_json_note(IEventQueries& store, std::string_view name);
-/// Changes a note atomically: `edit` runs again when somebody else was faster. Writes nothing when nothing changes.
+/// Works as edit_note(), and writes nothing if `edit` leaves null.
 void edit_json_note(IEventQueries& store, std::string_view name, const std::function<void(nlohmann::json&)>& edit);
 
 /// Returns null when the member does not exist.

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <array>
+#include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <random>
@@ -13,6 +15,7 @@
 
 #include "control/json_note.hpp"
 #include "control/relay_registration.hpp"
+#include "waybill/detail/hash.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill {
@@ -38,13 +41,36 @@ struct flock byte_lock(short type, std::uint64_t id) {
   return lock;
 }
 
-/// Returns true also when that can't be found out, as when the directory can't be opened and fcntl() fails.
-bool holds_its_lock(std::uint64_t id, const std::string& file) {
+/// Returns nullopt when that can't be found out, as when the directory can't be opened.
+std::optional<bool> is_locked(std::uint64_t byte, const std::string& file) {
   const int directory = open_directory_of(file);
-  struct flock lock = byte_lock(F_WRLCK, id);
-  const bool is_free = ::fcntl(directory, F_OFD_GETLK, &lock) == 0 && lock.l_type == F_UNLCK;
+  struct flock lock = byte_lock(F_WRLCK, byte);
+  const bool is_known = ::fcntl(directory, F_OFD_GETLK, &lock) == 0;
   ::close(directory);
-  return !is_free;
+  return is_known ? std::optional(lock.l_type != F_UNLCK) : std::nullopt;
+}
+
+/// Returns the byte that relays lock while they claim without being listed. It is beyond all ids, and fits 31 bits.
+std::uint64_t byte_of_unlisted(const std::string& file) {
+  std::error_code error;
+  return (1U << 30U) + 1 + detail::fnv1a(std::filesystem::canonical(file, error).filename().string()) % (1U << 29U);
+}
+
+/// Returns a name that two processes share only if a process id means the same to both, or "" if there is none.
+std::string space_of_process_ids() {
+  std::array<char, 256> host{};
+  std::string boot;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
+  std::error_code error;
+  const std::string space = std::filesystem::read_symlink("/proc/self/ns/pid", error).string();
+  if (boot.empty() || error || ::gethostname(host.data(), host.size() - 1) != 0) return {};
+  return detail::hex_digits(detail::fnv1a(boot + space + host.data()));
+}
+
+bool has_no_process(const nlohmann::json& entry) {
+  const std::string space = text_at(entry, "pid_space");
+  return !space.empty() && ::kill(static_cast<pid_t>(count_at(entry, "pid")), 0) != 0 && errno == ESRCH &&
+         space == space_of_process_ids();
 }
 
 ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Timestamp now) {
@@ -64,7 +90,10 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
   relay.serves_subscriptions = !entry.contains("routes_only");
   relay.write_once = entry.contains("write_once");
   const std::optional<Timestamp> renewed = time_at(entry, "renewed");
-  relay.running = renewed ? std::chrono::abs(now - *renewed) < kLostAfter : holds_its_lock(relay.id, file);
+  relay.partition_group = text_at(entry, "partition_group");
+  relay.partition_owner = text_at(entry, "partition_owner");
+  relay.is_dead = renewed ? has_no_process(entry) : !is_locked(relay.id, file).value_or(true);
+  relay.running = !relay.is_dead && (!renewed || std::chrono::abs(now - *renewed) < kLostAfter);
   relay.seen = renewed.value_or(relay.running ? now : relay.started);
   return relay;
 }
@@ -77,6 +106,8 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
                        {"version", relay.version},
                        {"started", format_time(relay.started)},
                        {"lease", format_duration(relay.lease)},
+                       {"partition_group", relay.partition_group},
+                       {"partition_owner", relay.partition_owner},
                        {"routes", nlohmann::json::array()}};
   for (const ListedRoute& route : relay.routes)
     entry["routes"].push_back({{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
@@ -140,13 +171,19 @@ bool routes_overlap(const ListedRelay& one, const ListedRelay& other) {
 
 }  // namespace
 
+bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
+  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) { return a.pattern == b.pattern; };
+  const bool share_partitions =
+      one.write_once && other.write_once &&
+      std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same);
+  return (one.write_once || other.write_once) && !share_partitions && routes_overlap(one, other);
+}
+
 std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
-  if ((!one.write_once && !other.write_once) || !routes_overlap(one, other)) return {};
+  if ((!one.partition_owner.empty() && !other.partition_owner.empty()) || !are_rivals(one, other)) return {};
   const std::string text = "the relays " + one.owner + " and " + other.owner + " may deliver events twice: ";
   if (one.write_once != other.write_once)
     return text + "only " + (one.write_once ? one : other).owner + " has --write-once";
-  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) { return a.pattern == b.pattern; };
-  if (std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same)) return {};
   return text + "both have --write-once, but their route patterns differ and overlap";
 }
 
@@ -190,8 +227,11 @@ RelayList read_relay_list(IEventRepository& store) {
   return list;
 }
 
-RelayRegistration::RelayRegistration(ListedRelay relay, std::string file)
-    : relay_(std::move(relay)), file_(std::move(file)), directory_(open_directory_of(file_)) {
+RelayRegistration::RelayRegistration(ListedRelay relay, std::string file, bool may_have_rivals)
+    : relay_(std::move(relay)),
+      file_(std::move(file)),
+      directory_(open_directory_of(file_)),
+      may_have_rivals_(may_have_rivals) {
   std::array<char, 256> host{};
   if (::gethostname(host.data(), host.size() - 1) == 0) relay_.host = host.data();
   relay_.id = 1 + (std::random_device{}() >> 2);  // It must fit a 32-bit file offset.
@@ -199,6 +239,23 @@ RelayRegistration::RelayRegistration(ListedRelay relay, std::string file)
   relay_.version = WAYBILL_VERSION;
   struct flock lock = byte_lock(F_RDLCK, relay_.id);
   if (directory_ >= 0 && ::fcntl(directory_, F_OFD_SETLK, &lock) != 0) ::close(std::exchange(directory_, -1));
+  if (may_have_rivals_ && !must_be_listed()) lock_as_unlisted(F_RDLCK);
+  self_ = relay_;
+}
+
+void RelayRegistration::lock_as_unlisted(short type) const {
+  struct flock lock = byte_lock(type, byte_of_unlisted(file_));
+  ::fcntl(directory_, F_OFD_SETLK, &lock);
+}
+
+std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) const {
+  // A relay unlocks that byte only when it is listed, so in this order it can't be missed.
+  const bool has_unlisted = self_.write_once && directory_ >= 0 && is_locked(byte_of_unlisted(file_), file_) == true;
+  std::vector<ListedRelay> relays = listed_relays(store);
+  std::erase_if(relays,
+                [&](const ListedRelay& one) { return !one.running || one.id == self_.id || !are_rivals(self_, one); });
+  if (has_unlisted) relays.push_back({.owner = "a relay that is not listed"});
+  return relays;
 }
 
 RelayRegistration::~RelayRegistration() {
@@ -211,7 +268,10 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   const bool joins = !relay_.running;
   if (joins) relay_.started = now;
   nlohmann::json own = relay_entry(relay_);
-  if (must_renew()) own["renewed"] = format_time(now);
+  if (must_renew()) {
+    own["renewed"] = format_time(now);
+    own["pid_space"] = space_of_process_ids();
+  }
   bool was_listed = false;
   edit_json_note(store, kRelaysNote, [&](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
@@ -228,6 +288,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
     if (!was_listed) kept.push_back(own);
     entries = std::move(kept);
   });
+  if (joins && may_have_rivals_ && !must_be_listed()) lock_as_unlisted(F_UNLCK);
   relay_.running = true;
   return !was_listed;
 }

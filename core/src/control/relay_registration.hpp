@@ -3,6 +3,9 @@
 //
 // A relay on SQLite shows that it lives by a lock on one byte of the file's directory. That writes nothing, is seen
 // from other containers, and ends with the process. On any other store a relay renews its entry.
+//
+// A write-once relay must know of every relay that claims the same events. One that is not listed, to spare the disk,
+// locks a further byte instead.
 
 #include <cstdint>
 #include <string>
@@ -17,8 +20,9 @@ class RelayRegistration {
  public:
   static constexpr Duration kRenewEvery = std::chrono::seconds{15};
 
-  /// Of `relay`, only the members before `id` are used. `file` is StoreTraits::file.
-  RelayRegistration(ListedRelay relay, std::string file);
+  /// Of `relay`, the members from `id` to `is_dead` are not used. `file` is StoreTraits::file. A relay may have rivals
+  /// if it has routes on a table that can be written once.
+  RelayRegistration(ListedRelay relay, std::string file, bool may_have_rivals);
   ~RelayRegistration();
   RelayRegistration(const RelayRegistration&) = delete;
   RelayRegistration& operator=(const RelayRegistration&) = delete;
@@ -26,6 +30,10 @@ class RelayRegistration {
   /// Writes or renews the entry. Returns true when it was not listed before.
   bool sign(IEventRepository& store, std::vector<ListedSource> sources);
   [[nodiscard]] bool must_renew() const noexcept { return directory_ < 0; }
+  /// Returns whether the relay must sign before its first claim, even for a short drain.
+  [[nodiscard]] bool must_be_listed() const noexcept { return may_have_rivals_ && (relay_.write_once || must_renew()); }
+  /// Returns the running relays that are its rivals. Unlike the other methods, it is thread-safe.
+  [[nodiscard]] std::vector<ListedRelay> rivals(IEventRepository& store) const;
   void leave(IEventRepository& store) const;
   /// Returns 0 until the first sign().
   [[nodiscard]] std::uint64_t id() const noexcept { return relay_.running ? relay_.id : 0; }
@@ -36,9 +44,13 @@ class RelayRegistration {
   [[nodiscard]] bool writes_once() const noexcept { return relay_.write_once; }
 
  private:
+  void lock_as_unlisted(short type) const;
+
   ListedRelay relay_;
+  ListedRelay self_;  ///< The relay as it began, which other threads may read.
   std::string file_;
-  int directory_{-1};                ///< The descriptor that holds the lock.
+  int directory_{-1};  ///< The descriptor that holds the lock.
+  bool may_have_rivals_;
   std::vector<ListedRelay> others_;  ///< The list as last read, until new_conflicts() has looked at it.
   std::vector<std::uint64_t> told_;  ///< The ids of the relays whose conflicts have been returned.
 };

@@ -28,6 +28,7 @@ StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
   if (!parts_.drains) return;
   // Most drains are over before anybody could ask.
   for (ThrottledTask* task : {&signing_, &counting_, &history_}) task->want_in(std::chrono::seconds{2});
+  if (parts_.registration.must_be_listed()) signing_.want_in(Duration{0});
 }
 
 void StatusWriter::open(IEventRepository& store) noexcept {
@@ -78,7 +79,7 @@ void StatusWriter::attempt(ThrottledTask& task, const std::function<void()>& wor
 }
 
 void StatusWriter::sign(IEventRepository& store) noexcept {
-  if (parts_.spares_flash) return;
+  if (parts_.spares_flash && !parts_.registration.writes_once()) return;
   attempt(signing_, [&] {
     signed_ = parts_.sources.status();
     if (!parts_.registration.sign(store, listed_sources(signed_, store))) return;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "service/subscription_service.hpp"
+#include "waybill/detail/periodic_task.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
@@ -84,12 +85,6 @@ void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestin
   }
 }
 
-std::string partition_group(const ServedStore& served) {
-  std::string patterns;
-  for (const RouteOptions& route : served.routes) patterns += route.pattern.to_string() + '\n';
-  return std::to_string(Partitions::hash_of(patterns));
-}
-
 void require_distinct_names(const std::vector<ServedStore>& stores) {
   if (stores.empty()) throw ConfigError("a service needs a store");
   for (auto one = stores.begin(); one != stores.end(); ++one)
@@ -104,14 +99,21 @@ bool StorePlan::shares_a_route() const {
   return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
 }
 
-RunnerOptions StorePlan::runner_options(bool writes_once) const {
+// Relays that claim have a group of their own, since write-once relays do not share partitions with them but yield.
+std::string StorePlan::partition_group(bool writes_once) const {
+  if (!writes_once && !options.partitions) return {};
+  std::string patterns;
+  for (const RouteOptions& route : served.routes) patterns += route.pattern.to_string() + '\n';
+  return std::to_string(Partitions::hash_of(patterns)) + (writes_once ? "" : " claims");
+}
+
+RunnerOptions StorePlan::runner_options() const {
   RunnerOptions runner;
   runner.workers = workers;
   runner.poll = options.poll;
   runner.shutdown_deadline = options.shutdown_deadline;
   runner.overlap = options.overlap;
   runner.on_stuck = options.on_stuck;
-  if (options.partitions && !writes_once) runner.partition_group = partition_group(served);
   RelayOptions& relay = runner.relay;
   relay.claim.owner = options.owner.empty() ? unique_owner() : options.owner;
   relay.claim.limit = options.batch;
@@ -139,11 +141,15 @@ std::unique_ptr<ITransport> StorePlan::wrapped(const std::string& name, std::uni
   return options.wrap_transport ? options.wrap_transport(name, std::move(inner)) : std::move(inner);
 }
 
-std::optional<WriteOnce> StorePlan::write_once() const {
-  if (!options.write_once || served.routes.empty()) return std::nullopt;
+WriteOnceOptions StorePlan::write_once_options() const {
   const auto [archive_after, purge_after] = options.maintenance.retention;
   const bool purges = !archive_after && purge_after && *purge_after <= std::chrono::seconds{1};
-  return WriteOnce({.group = partition_group(served), .lease = options.lease, .purge = purges, .log = log});
+  return {.group = partition_group(true),
+          .lease = options.lease,
+          .purge = purges,
+          .log = log,
+          .gates = gates,
+          .stopwatch = steady_time};
 }
 
 std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<WriteOnce>& write_once) const {

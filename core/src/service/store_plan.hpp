@@ -26,7 +26,9 @@ struct StorePlan {
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
   /// Whether another store has one of its destinations too.
   [[nodiscard]] bool shares_a_route() const;
-  [[nodiscard]] RunnerOptions runner_options(bool writes_once = false) const;
+  [[nodiscard]] RunnerOptions runner_options() const;
+  /// Returns the name under which relays with these routes share partitions, or "" if this one does not.
+  [[nodiscard]] std::string partition_group(bool writes_once) const;
   /// Returns what the transports of this store are opened with.
   [[nodiscard]] OpenContext transport_context() const;
   /// Adds the debug log and ServiceOptions::wrap_transport.
@@ -34,7 +36,8 @@ struct StorePlan {
   /// Serves as RelayRunner::OpenRoutes.
   /// Transports that read the store do so through `write_once`, if it is given.
   [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const std::optional<WriteOnce>& write_once = {}) const;
-  [[nodiscard]] std::optional<WriteOnce> write_once() const;
+  /// Returns them without an owner and without `has_rival`.
+  [[nodiscard]] WriteOnceOptions write_once_options() const;
 };
 
 /// Both arguments must outlive the plans. Throws ConfigError.

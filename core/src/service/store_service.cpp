@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "running.hpp"
+#include "service/predecessors.hpp"
 #include "waybill/detail/wording.hpp"
+#include "waybill/owner.hpp"
 
 namespace waybill {
 namespace {
@@ -25,6 +27,8 @@ std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
 ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool writes_once) {
   ListedRelay relay{owner, plan.options.lease};
   relay.write_once = writes_once;
+  relay.partition_group = plan.partition_group(writes_once);
+  relay.partition_owner = unique_owner();
   relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
   for (const RouteOptions& route : plan.served.routes)
     relay.routes.push_back({route.name(), route.pattern.to_string(), plan.workers[relay.routes.size()]});
@@ -38,14 +42,16 @@ StoreService::StoreService(const StorePlan& plan, bool drain)
       drain_(drain),
       store_(plan.served.store.connect()),
       traits_(store_->store_traits()),
-      write_once_(store_->write_once_table() != nullptr ? plan.write_once() : std::nullopt),
-      options_(plan.runner_options(write_once_.has_value())),
+      may_write_once_(store_->write_once_table() != nullptr && !plan.served.routes.empty()),
+      options_(plan.runner_options()),
+      listed_(listed_relay(plan, options_.relay.claim.owner, may_write_once_ && plan.options.write_once)),
+      write_once_(open_write_once()),
       routes_(states_of(plan.served.routes)),
       sampler_(routes_, *plan.served.telemetry),
       commands_(routes_, plan.gates, plan.log),
       outages_(watched_routes(plan), plan.log),
       share_(plan),
-      registration_(listed_relay(plan, options_.relay.claim.owner, write_once_.has_value()), traits_.file),
+      registration_(listed_, traits_.file, may_write_once_),
       sources_(plan, drain),
       writer_({plan, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
@@ -54,16 +60,37 @@ StoreService::StoreService(const StorePlan& plan, bool drain)
   if (plan.options.write_once && runner_ && !write_once_)
     plan.log(LogLevel::warning,
              "write-once works on Waybill's own table only; the events of this one are claimed as usual");
-  has_left_records_ = runner_ && !write_once_ && count_unwritten(*store_).events != 0;
   maintenance_.emplace(plan.options.maintenance, plan.served.store, traits_, plan.log, drain);
-  writer_.open(*store_);  // It comes last, so that a service that can't begin writes nothing.
+  // These two come last, so that a service that can't begin writes nothing.
+  if (runner_) free_partitions_of_dead_relays(*store_, plan.log);
+  writer_.open(*store_);
+  follows_write_once_ = may_write_once_ && finds_write_once_relays();
   writing_.start([this](bool woken) { return writer_.look(*store_, woken); });
+}
+
+std::optional<WriteOnce> StoreService::open_write_once() {
+  if (!listed_.write_once) return std::nullopt;
+  WriteOnceOptions options = plan_.write_once_options();
+  options.owner = listed_.partition_owner;
+  options.has_rival = [this](IEventRepository& store) { return has_rival(store); };
+  return WriteOnce(std::move(options));
+}
+
+bool StoreService::has_rival(IEventRepository& store) {
+  const std::vector<ListedRelay> rivals = registration_.rivals(store);
+  const std::string rival = rivals.empty() ? "" : rivals.front().owner;
+  if (std::exchange(rival_, rival) != rival && !rival.empty())
+    plan_.log(LogLevel::warning, "claims events as usual while " + rival +
+                                     " runs, which takes them too and lacks --write-once or has other route patterns");
+  return !rivals.empty();
 }
 
 std::unique_ptr<RelayRunner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
   RunnerOptions options = options_;
   options.drain = drain_;
+  if (!write_once_) options.partition_group = listed_.partition_group;
+  options.partition_owner = listed_.partition_owner;
   options.trust_wakeups = traits_.wakes_for_all_work;
   options.steer = [this](IEventRepository& own) {
     subscriptions_->notice(own);
@@ -95,11 +122,22 @@ void StoreService::warn_of_clock() {
                   "; the rates and breakers that it shares with other stores need clocks that agree");
 }
 
-// Usual claims go by the rows, and would repeat the events that a write-once relay has only recorded.
-void StoreService::write_left_records() {
+bool StoreService::finds_write_once_relays() {
   try {
+    return !registration_.rivals(*store_).empty() || (!write_once_ && count_unwritten(*store_).events != 0);
+  } catch (const std::exception&) {
+    return false;  // A relay that can't read notes goes by the rows.
+  }
+}
+
+// Usual claims go by the rows, and would repeat the events that a write-once relay has in hand or has only recorded.
+void StoreService::follow_write_once_relays() {
+  try {
+    const std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
+    await_rivals(*store, registration_, stop_, plan_.log);
+    if (count_unwritten(*store).events == 0) return;
     plan_.log(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");
-    write_recorded(*plan_.served.store.connect(), [this] { return !stopped_; });
+    write_recorded(*store, [this] { return !stop_.is_stopped(); });
   } catch (const StorageError& error) {
     plan_.log(LogLevel::warning, std::string(error.what()) + "; events in delivery records may be delivered again");
   }
@@ -110,7 +148,7 @@ void StoreService::end_write_once() {
   constexpr Duration kLongest = std::chrono::seconds{3};
   const Duration until = steady_time() + std::min(kLongest, plan_.options.shutdown_deadline);
   try {
-    write_once_->resign(*store_);
+    if (!runner_->lingers()) write_once_->resign(*store_);
     if (write_recorded(*store_, [&] { return steady_time() < until; }) == 0) return;
     plan_.log(LogLevel::info,
               "the next relay will write the rows of " + counted(count_unwritten(*store_).events, "delivered event"));
@@ -127,7 +165,7 @@ StoreReport StoreService::run() {
   });
   if (drain_ || !runner_) sources_.wait();
   if (runner_) {
-    if (has_left_records_) write_left_records();
+    if (follows_write_once_) follow_write_once_relays();
     subscriptions_->begin();
     report.summary = runner_->run();
     report.dead_deliveries = subscriptions_->end(report.summary, drain_);
@@ -155,7 +193,7 @@ std::optional<std::uint64_t> StoreService::close() {
 }
 
 void StoreService::stop(bool now) {
-  stopped_ = true;
+  stop_.stop();
   maintenance_->stop();  // It comes first, or a drain that is stopped might still begin its pass.
   sources_.stop();
   subscriptions_->stop(now);

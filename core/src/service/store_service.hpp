@@ -1,7 +1,6 @@
 #pragma once
 // The work on one store: the runner of its routes, and all that goes on beside it.
 
-#include <atomic>
 #include <exception>
 #include <memory>
 #include <optional>
@@ -37,16 +36,23 @@ class StoreService {
 
  private:
   [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
+  [[nodiscard]] std::optional<WriteOnce> open_write_once();
+  [[nodiscard]] bool has_rival(IEventRepository& store);
   void warn_of_clock();
-  void write_left_records();
+  /// Returns whether rivals run, or have left delivery records.
+  [[nodiscard]] bool finds_write_once_relays();
+  void follow_write_once_relays();
   void end_write_once();
 
   const StorePlan& plan_;
   const bool drain_;
   const std::unique_ptr<IEventRepository> store_;  ///< The connection of the status writer.
   const StoreTraits traits_;
-  const std::optional<WriteOnce> write_once_;
+  const bool may_write_once_;  ///< The relay has routes, on a table that it or another relay could write once.
   const RunnerOptions options_;
+  const ListedRelay listed_;
+  std::string rival_;  ///< The relay that it last yielded to. The lock of `write_once_` guards it.
+  const std::optional<WriteOnce> write_once_;
   const std::vector<RouteState> routes_;
   RouteSampler sampler_;
   CommandFollower commands_;
@@ -60,8 +66,8 @@ class StoreService {
   std::unique_ptr<RelayRunner> runner_;  ///< It is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
   std::exception_ptr error_;
-  bool has_left_records_{false};
-  std::atomic<bool> stopped_{false};
+  bool follows_write_once_{false};
+  StopFlag stop_;
 };
 
 }  // namespace waybill

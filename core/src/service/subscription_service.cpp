@@ -80,7 +80,8 @@ class SubscriptionThread final : public SubscriptionService {
       return plan.wrapped("subscription:" + one.name,
                           plan.connectors.open_subscription(one, now, plan.transport_context()));
     };
-    options.subscriptions = {plan_.runner_options().relay, plan_.options.retry, plan_.served.subscriptions, open};
+    options.subscriptions = {plan_.runner_options().relay, plan_.options.retry, plan_.served.subscriptions, open,
+                             plan_.connectors.timeout_of};
     return std::make_unique<SubscriptionRunner>(plan_.served.store.connect(), options, telemetry_, plan_.log);
   }
 

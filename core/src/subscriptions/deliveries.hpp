@@ -1,5 +1,5 @@
 #pragma once
-// These functions show what became of events for a subscription. Only follow_step_forward() writes.
+// These functions show what became of events for a subscription. Only the last two write.
 
 #include "fan_out_record.hpp"
 #include "transaction.hpp"
@@ -35,5 +35,7 @@ struct Found {
 /// Call it when the store's clock has jumped from `before` to the transaction's time. Leases keep the time that they
 /// had left, and the jump adds to no delivery's age.
 void follow_step_forward(Transaction& txn, Timestamp before);
+/// Applies Lease::corrected() to the subscription's lease. Without a step forward, `unstepped` is the present.
+void correct_lease(Transaction& txn, Id subscription, Timestamp unstepped);
 
 }  // namespace waybill::subscribed

@@ -48,15 +48,15 @@ std::size_t expire_some(Transaction& txn, Id subscription, Duration max_age, con
 
 }  // namespace
 
+void correct_lease(Transaction& txn, Id subscription, Timestamp unstepped) {
+  const Progress* known = txn.progress(subscription);
+  if (known == nullptr || known->owner.empty()) return;
+  if (const std::optional<Lease> corrected = known->lease().corrected({txn.now, unstepped}))
+    txn.change_progress(subscription).set_lease(*corrected);
+}
+
 void follow_step_forward(Transaction& txn, Timestamp before) {
-  for (const Definition& one : txn.catalog.all()) {
-    const Progress* known = txn.progress(one.id);
-    // Another relay may have seen the step first, and moved the lease already.
-    if (known == nullptr || !known->is_leased(before) || is_ahead(known->leased, before)) continue;
-    Progress& progress = txn.change_progress(one.id);
-    progress.leased += txn.now - before;
-    progress.lease_end += txn.now - before;
-  }
+  for (const Definition& one : txn.catalog.all()) correct_lease(txn, one.id, before);
   txn.changed = txn.head.see_step(before, txn.now) || txn.changed;
 }
 

@@ -77,6 +77,7 @@ class FanOut {
     Ids takers{};                  ///< These subscriptions get the event now.
     Ids losers{};                  ///< These may still wait for an event that had this id and is gone.
     Ids cancellers{};              ///< These may still wait for this event, though it was withdrawn.
+    Ids waiters{};                 ///< These may wait for a time that the event no longer has.
     bool has_old_mark{false};      ///< The mark is that of an event that is gone.
     bool is_new{false};
     bool is_restored{false};
@@ -106,7 +107,7 @@ class FanOut {
       const std::size_t part = txn_.catalog.looks_into_events() ? kFirstPart : std::max(kFirstPart, 4 * count);
       if (!items_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
       const Item& item = items_.at(ids_[count]);
-      deliveries += item.takers.size() + item.losers.size() + item.cancellers.size();
+      deliveries += item.takers.size() + item.losers.size() + item.cancellers.size() + item.waiters.size();
       bytes += item.bytes;
     }
     return count;
@@ -147,6 +148,7 @@ class FanOut {
       item.takers = Takers(item.mark).restore();
     }
     if (is_withdrawn(event)) item.cancellers = item.is_new ? item.takers : Takers(*mark).given();
+    if (!item.is_new && !item.is_restored && asked_.contains(event.id)) item.waiters = Takers(*mark).given();
     item.bytes = event.event_payload.size();
     std::string().swap(event.event_payload);
     item.event = std::move(event);
@@ -170,12 +172,14 @@ class FanOut {
     Ids old_marks;
     std::map<Id, Ids> lost;  // by subscription
     std::map<Id, Ids> withdrawn;
+    std::map<Id, std::vector<const Event*>> awaited;
     Offer offer(txn_);
     for (const Id id : ids) {
       Item& item = items_.at(id);
       if (item.has_old_mark) old_marks.push_back(id);
       for (const Id subscription : item.losers) lost[subscription].push_back(id);
       for (const Id subscription : item.cancellers) withdrawn[subscription].push_back(id);
+      for (const Id subscription : item.waiters) awaited[subscription].push_back(&*item.event);
       if (item.is_new || item.is_restored) offer.mark(id, std::move(item.mark));
       if (item.is_new && item.takers.empty()) ++txn_.unwanted;
       for (const Id subscription : item.takers) {
@@ -187,6 +191,7 @@ class FanOut {
     tables_.erase_marks(old_marks);
     offer.save();
     for (const auto& [subscription, events] : withdrawn) Queue(txn_, subscription).withdraw(events);
+    for (const auto& [subscription, events] : awaited) Queue(txn_, subscription).reschedule(events);
     txn_.changed = txn_.changed || !old_marks.empty();
   }
 
@@ -209,7 +214,8 @@ class FanOut {
 
   Transaction& txn_;
   Tables& tables_;
-  Ids& ids_;  ///< They are sorted and unique.
+  Ids& ids_;                                                      ///< They are sorted and unique.
+  const std::unordered_set<Id> asked_{ids_.begin(), ids_.end()};  ///< The caller has found these.
   bool with_time_{tables_.has_fixed_create_time()};
   Ids changed_;
   std::unordered_map<Id, Event> read_;

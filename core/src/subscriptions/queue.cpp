@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "../dispatcher.hpp"
 #include "fan_out.hpp"
 #include "waybill/byte_budget.hpp"
 
@@ -23,18 +22,13 @@ void take(Claim& claim, Id subscription, const Event& stored, Held row, bool hel
   state.retry_count = row.attempts;
   state.max_retry_count = attempts.value_or(stored.max_retry_count);
   state.last_publish_time = claim.time;
+  if (!row.reason.empty()) state.fail_reason = row.reason;
   // This lets a broker tell a repeated attempt from another subscription's copy and from a replay.
   state.locked_by =
       "subscription " + std::to_string(subscription) + '-' + std::to_string(row.queued.time_since_epoch().count());
   static_cast<DeliveryState&>(claim.events.emplace_back(stored)) = std::move(state);
   claim.rows.push_back(std::move(row));
   claim.held.push_back(held);
-}
-
-/// Returns whether one more crash of its relay would make the delivery dead. It then goes in a batch of its own, so
-/// that an event which crashes relays takes no other with it.
-bool is_suspect(const Held& row, std::int32_t most_attempts) {
-  return row.reason == kLeaseExpired && row.attempts > 0 && row.attempts + 1 >= most_attempts;
 }
 
 }  // namespace
@@ -215,14 +209,13 @@ Claim Queue::claim(const ClaimRequest& request, const Subscription& subscription
     const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
     if (behind || scheduled) {
       one.row.due = behind ? Held::kNever : scheduled.value_or(txn_.now);
+      if (!behind) one.row.queued = one.row.due;  // A delayed delivery ages from its time.
       if (ordered) stopped.insert(one.row.aggregate);
       if (!one.held) leaving.push_back(one.row.event);
       waiting.push_back(std::move(one.row));
       continue;
     }
-    const bool alone = is_suspect(one.row, attempts.value_or(events[at]->max_retry_count));
-    if (!alone || claim.events.empty()) take(claim, id_, *events[at], std::move(one.row), one.held, attempts);
-    if (alone) break;
+    take(claim, id_, *events[at], std::move(one.row), one.held, attempts);
   }
   hold(waiting, leaving);
   claim.more = claim.more || claim.events.size() < candidates.size();
@@ -329,6 +322,19 @@ void Queue::withdraw(const Ids& events) {
   std::vector<Held> held = tables_.held_among(id_, events);
   std::erase_if(held, has_begun);
   give_up(tables_.queued_among(id_, events), held, Takers::Fate::withdrawn);
+}
+
+void Queue::reschedule(const std::vector<const Event*>& events) {
+  std::unordered_map<Id, const Event*> by_id;
+  Ids ids;
+  for (const Event* event : events) by_id.emplace(ids.emplace_back(event->id), event);
+  std::vector<Held> rows = tables_.held_among(id_, ids);
+  std::erase_if(rows, [&](const Held& row) { return !is_rescheduled(row, *by_id.at(row.event), txn_.now); });
+  for (Held& row : rows) {
+    row.due = row.queued = scheduled_for(*by_id.at(row.event), txn_.now).value_or(txn_.now);
+    row.changed = txn_.now;
+  }
+  hold(rows, {});
 }
 
 void Queue::lose(const Ids& events) {

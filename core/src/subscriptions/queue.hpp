@@ -11,6 +11,7 @@
 
 #include "fan_out_record.hpp"
 #include "transaction.hpp"
+#include "waybill/event_repository.hpp"
 
 namespace waybill::subscribed {
 
@@ -65,6 +66,8 @@ class Queue {
   void give_up(const Ids& queued, const std::vector<Held>& held, Takers::Fate fate, std::string_view reason = {});
   /// Cancels the deliveries of these events that have not begun.
   void withdraw(const Ids& events);
+  /// Gives the deliveries that wait for these delayed events the times that the events have now.
+  void reschedule(const std::vector<const Event*>& events);
   /// Removes the unfinished deliveries of these events, and counts them as lost.
   void lose(const Ids& events);
 

@@ -4,8 +4,10 @@
 #include <array>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
+#include "waybill/detail/lease.hpp"
 #include "waybill/subscription.hpp"
 #include "waybill/subscription_tables.hpp"
 
@@ -88,7 +90,9 @@ struct Progress {
   std::string error{};
   std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.
 
-  [[nodiscard]] bool is_leased(Timestamp now) const noexcept { return !owner.empty() && now < lease_end; }
+  [[nodiscard]] bool is_leased(Timestamp now) const noexcept { return !owner.empty() && lease().holds_at(now); }
+  [[nodiscard]] Lease lease() const noexcept { return {leased, lease_end}; }
+  void set_lease(const Lease& lease) noexcept { std::tie(leased, lease_end) = std::tie(lease.since, lease.until); }
   void end_lease() noexcept;
   /// Returns how many deliveries have ended without arriving.
   [[nodiscard]] std::uint64_t given_up() const noexcept { return cancelled + expired + lost; }
@@ -126,6 +130,11 @@ template <class Row>
 [[nodiscard]] inline bool has_begun(const Held& row) noexcept { return row.attempts > 0 || !row.reason.empty(); }
 /// Returns the time for which the producer has scheduled the event, if that is yet to come.
 [[nodiscard]] std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept;
+
+/// Returns whether the delivery waits for a time that its event no longer has, because plain SQL has changed that.
+[[nodiscard]] inline bool is_rescheduled(const Held& row, const Event& event, Timestamp now) noexcept {
+  return !has_begun(row) && row.due > now && row.due == row.queued && scheduled_for(event, now) != row.due;
+}
 
 /// A webhook has these retry delays by default, which give twelve attempts in about five days.
 inline constexpr std::string_view kWebhookRetry = "5s,1m,5m,30m,2h,5h,10h,24h";

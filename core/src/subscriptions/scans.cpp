@@ -66,7 +66,7 @@ bool DeliveryScan::step(Transaction& txn, Ids& found) {
   std::vector<const Event*> events = cache.read(ids, 0);
   forget_replaced(txn.tables, events);
   for (std::size_t at = 0; at < events.size(); ++at)
-    if (has_changed(events[at], rows[at])) found.push_back(ids[at]);
+    if (has_changed(events[at], rows[at]) || is_rescheduled(rows[at], *events[at], txn.now)) found.push_back(ids[at]);
   if (subscription_ < all.size()) return true;
   *this = {};
   return false;

@@ -18,8 +18,8 @@ class PendingScan {
   std::optional<Tables::PendingPlace> place_;
 };
 
-/// Finds the deliveries that no claim comes across, and whose events were deleted, replaced or cancelled with plain
-/// SQL. Those are the held ones, and all of a subscription that is paused or down.
+/// Finds the deliveries that no claim comes across, and whose events were deleted, replaced, cancelled or given another
+/// time with plain SQL. Those are the held ones, and all of a subscription that is paused or down.
 class DeliveryScan {
  public:
   bool step(Transaction& txn, Ids& found);

@@ -30,6 +30,7 @@ struct Batch {
   Claim claim{};
   Outcomes done{};
   BatchHistory history{};
+  Timer heartbeat{};  ///< It is confined to the relay's thread.
 };
 using Batches = std::vector<std::shared_ptr<Batch>>;
 
@@ -76,7 +77,10 @@ class SubscriptionRelay::Impl {
     for_each_scan([](auto& scan) { scan.hurry(); });
     refresh_timer_.expire();
   }
-  [[nodiscard]] std::size_t under_way() const noexcept { return under_way_; }
+  [[nodiscard]] std::size_t under_way() const noexcept { return under_way_.size(); }
+  void tell_dispatchers(void (Dispatcher::*tell)() noexcept) {
+    for (const auto& batch : under_way_) (batch->dispatcher.get()->*tell)();
+  }
   [[nodiscard]] bool is_any_down() const {
     return std::any_of(workers_.begin(), workers_.end(),
                        [](const auto& one) { return one.second.has_work() && one.second.gate().is_down(); });
@@ -84,6 +88,9 @@ class SubscriptionRelay::Impl {
 
  private:
   [[nodiscard]] Duration time() const { return context_.options.relay.stopwatch(); }
+  [[nodiscard]] bool is_ours(const subscribed::Progress* leased, const Batch& batch) const {
+    return leased != nullptr && leased->version == batch.version && leased->owner == context_.options.relay.claim.owner;
+  }
   template <class Visit>
   void for_each_scan(Visit visit) {
     visit(pending_scan_);
@@ -91,6 +98,7 @@ class SubscriptionRelay::Impl {
     visit(table_scan_);
   }
   void follow_clock();
+  void extend_leases();
   void update_watch();
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
@@ -114,7 +122,7 @@ class SubscriptionRelay::Impl {
   std::optional<std::int64_t> followed_;  ///< The workers were made from this revision.
   std::map<Id, Worker> workers_;
   Id last_served_{0};
-  std::size_t under_way_{0};
+  std::set<std::shared_ptr<Batch>> under_way_;
   std::mutex mutex_;
   subscribed::Batches returned_;  ///< Deliveries add to it under the mutex.
   subscribed::Batches unsettled_;
@@ -129,8 +137,7 @@ class SubscriptionRelay::Impl {
   subscribed::Paced<subscribed::TableScan> table_scan_{std::chrono::milliseconds{1500}, 50};
   subscribed::Timer refresh_timer_;
   subscribed::Timer periodic_timer_;
-  Timestamp last_time_{};
-  std::optional<Duration> last_time_at_;  ///< It is the stopwatch's time.
+  StepDetector steps_;
 };
 
 void SubscriptionRelay::Impl::open() {
@@ -145,17 +152,28 @@ void SubscriptionRelay::Impl::open() {
 // The rules are those of docs/clocks.md. After a step back the periodic tasks restart the waits that began in the
 // future.
 void SubscriptionRelay::Impl::follow_clock() {
-  const Timestamp now = store_.now();
-  const Duration at = time();
-  const Timestamp expected = last_time_ + (at - last_time_at_.value_or(at));
-  if (is_ahead(last_time_, now)) {
+  const ClockReading clock = steps_.read(store_.now(), time());
+  if (clock.has_stepped_back()) {
     periodic_timer_.expire();
     for (auto& [id, worker] : workers_) worker.work_at = Timestamp{};
-  } else if (has_any_ && last_time_at_ && is_ahead(now, expected)) {
-    write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::follow_step_forward(txn, expected); });
+  } else if (has_any_ && clock.has_stepped_forward()) {
+    write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::follow_step_forward(txn, clock.unstepped); });
   }
-  last_time_ = now;
-  last_time_at_ = at;
+  steps_.accept();
+}
+
+// All leases are extended when the first is due, so that hundreds of slow batches share one transaction.
+void SubscriptionRelay::Impl::extend_leases() {
+  const Duration begun = time();
+  const auto is_due = [&](const auto& batch) { return batch->heartbeat.is_due(begun); };
+  if (std::none_of(under_way_.begin(), under_way_.end(), is_due)) return;
+  const Duration length = context_.options.relay.claim.lease;
+  write_txn(store_, catalog_, [&](Transaction& txn) {
+    for (const auto& batch : under_way_)
+      if (is_ours(txn.progress(batch->subscription), *batch))
+        txn.change_progress(batch->subscription).set_lease(Lease::starting(txn.now, length));
+  });
+  for (const auto& batch : under_way_) batch->heartbeat.set(begun + Lease::heartbeat_interval(length));
 }
 
 void SubscriptionRelay::Impl::follow(Transaction& txn) {
@@ -213,6 +231,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
     returned_.clear();
   }
   follow_clock();
+  extend_leases();
   // This precedes recording the outcomes, or a crash could leave a destination paused with no event left to probe it.
   if (has_any_ && works) outages_.look(store_, time());
   if (has_any_ && !works) outages_.last_look(store_);
@@ -273,7 +292,7 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, Exchange& done, std::si
 void SubscriptionRelay::Impl::settle(Transaction& txn, const Batch& batch, Exchange& done) {
   const subscribed::Progress* leased = txn.progress(batch.subscription);
   if (leased == nullptr) return;
-  if (leased->version != batch.version || leased->owner != context_.options.relay.claim.owner) {
+  if (!is_ours(leased, batch)) {
     done.fenced.push_back(&batch);
     return;
   }
@@ -299,11 +318,7 @@ bool SubscriptionRelay::Impl::take_over(Transaction& txn, Id id, Worker& worker,
   }
   // If this relay holds the lease but has no batch for it, the answer to its COMMIT was lost.
   if (known->owner.empty() || known->owner == context_.options.relay.claim.owner) return true;
-  if (const auto length = length_if_ahead(Wait{Status::in_progress, known->lease_end, known->leased, {}}, txn.now)) {
-    subscribed::Progress& progress = txn.change_progress(id);
-    progress.leased = txn.now;
-    progress.lease_end = txn.now + *length;
-  }
+  subscribed::correct_lease(txn, id, txn.now);
   if (known->is_leased(txn.now)) {
     done.work_at.emplace_back(id, known->lease_end);
     return false;
@@ -340,8 +355,8 @@ void SubscriptionRelay::Impl::claim(Transaction& txn, Id id, Worker& worker, sub
   progress.version = batch->version;
   progress.owner = own.owner;
   progress.batch = subscribed::events_of(batch->claim.rows);
-  progress.leased = txn.now;
-  progress.lease_end = txn.now + own.lease;
+  progress.set_lease(Lease::starting(txn.now, own.lease));
+  batch->heartbeat.set(time() + Lease::heartbeat_interval(own.lease));
   batch->done.observer =
       [&history = batch->history, lease = batch->version, with_time = txn.tables.has_fixed_create_time()](
           std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp ended, Duration took) {
@@ -374,14 +389,14 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   for (const auto& batch : std::exchange(unsettled_, {})) {
     add(result, batch->done.counts);
     result.settled += batch->done.settlements.size();
-    --under_way_;
+    under_way_.erase(batch);
     if (const auto worker = workers_.find(batch->subscription); worker != workers_.end()) worker->second.busy = false;
   }
   for (const auto& [id, when] : done.work_at) workers_.at(id).work_at = when;
   for (std::shared_ptr<Batch>& batch : done.claimed) {
     workers_.at(batch->subscription).busy = true;
     result.claimed += batch->claim.events.size();
-    ++under_way_;
+    under_way_.insert(batch);
     step.deliveries.push_back(delivery_of(std::move(batch)));
   }
   turn_ = done.turn;
@@ -407,7 +422,7 @@ void SubscriptionRelay::Impl::scan() {
   commits_ = subscribed::tables_of(store_).commits();
   for_each_scan([&](auto& scan) {
     if (found_.empty())
-      scan.step_if_due(store_, catalog_, commits_, under_way_ > 0, context_.options.relay.stopwatch, found_);
+      scan.step_if_due(store_, catalog_, commits_, !under_way_.empty(), context_.options.relay.stopwatch, found_);
   });
 }
 
@@ -434,6 +449,7 @@ void SubscriptionRelay::Impl::set_next_due(StepResult& result, std::size_t room)
   Timestamp next = now + periodic_timer_.left(at);
   if (is_stale_) next = std::min(next, now + refresh_timer_.left(time()));
   if (const auto look = outages_.next_look()) next = std::min(next, now + (std::max(*look, at) - at));
+  for (const auto& batch : under_way_) next = std::min(next, now + batch->heartbeat.left(at));
   result.more = more_events_;
   for_each_scan([&](const auto& scan) {
     const std::optional<Duration> left = scan.left(commits_, time());
@@ -470,6 +486,8 @@ SubscriptionRelay::~SubscriptionRelay() = default;
 void SubscriptionRelay::open() { impl_->open(); }
 SubscriptionRelay::Step SubscriptionRelay::step(std::size_t room) { return impl_->step(room, true); }
 StepResult SubscriptionRelay::finish() { return impl_->step(0, false).result; }
+void SubscriptionRelay::request_stop() noexcept { impl_->tell_dispatchers(&Dispatcher::request_stop); }
+void SubscriptionRelay::interrupt() noexcept { impl_->tell_dispatchers(&Dispatcher::interrupt); }
 void SubscriptionRelay::look_everywhere() { impl_->look_everywhere(); }
 std::size_t SubscriptionRelay::under_way() const noexcept { return impl_->under_way(); }
 bool SubscriptionRelay::is_any_down() const { return impl_->is_any_down(); }

@@ -25,6 +25,7 @@ class SubscriptionRunner::Impl {
     relay_.open();
   }
   ~Impl() {
+    if (summary_.stuck) (void)record_until([] { return false; });
     {
       const std::lock_guard lock(mutex_);
       closing_ = true;
@@ -154,23 +155,36 @@ class SubscriptionRunner::Impl {
     }
   }
 
-  // What has ended is recorded at once, whatever else hangs.
-  void finish() {
-    stop_within(std::nullopt);
-    for (bool last = false; relay_.under_way() > 0 && !last;) {
+  /// Records each delivery as it ends, and keeps the leases of the others. Returns false if `is_over` came first.
+  bool record_until(const std::function<bool()>& is_over) {
+    for (bool last = false; relay_.under_way() > 0;) {
+      if (last) return false;
       std::unique_lock lock(mutex_);
       changed_.wait_for(lock, Backoff::kFirst, [&] { return ended_ > 0; });
-      last = Clock::now() >= give_up_;
+      last = is_over();
       ended_ = 0;
-      summary_.stuck = last && running_ > 0;
+      const bool is_all_ended = running_ == 0 && Clock::now() >= give_up_;
       lock.unlock();
       try {
         const StepResult result = relay_.finish();
         lock.lock();
         add(summary_.total, result);
       } catch (const StorageError& error) {
-        last = last || !waiting_helps(error.code());
+        if (is_all_ended || !waiting_helps(error.code())) return true;
       }
+    }
+    return true;
+  }
+
+  void finish() {
+    stop_within(std::nullopt);
+    relay_.request_stop();
+    if (!record_until([&] { return Clock::now() >= give_up_; })) {
+      std::unique_lock lock(mutex_);
+      summary_.stuck = running_ > 0;
+      lock.unlock();
+      relay_.interrupt();
+      (void)record_until([end = Clock::now() + kTimeToSettle] { return Clock::now() >= end; });
     }
     if (relay_.under_way() > 0 && log_)
       log_(LogLevel::error, std::to_string(relay_.under_way()) +

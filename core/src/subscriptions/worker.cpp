@@ -126,6 +126,7 @@ void Worker::make_dispatcher(std::unique_ptr<ITransport> transport, Timestamp no
                                    : context_.options.retry;
   route.gate = gate_;
   if (one.deadline) route.budget = std::min(*one.deadline, options.delivery_budget);
+  if (context_.options.timeout_of) route.timeout = context_.options.timeout_of(one.to);
   route.cancel_dead = one.cancel_dead;
   route.advice = "`waybill retry --subscription " + one.name + " --status dead` gives dead deliveries a fresh start";
   secrets_ = one.secrets(now).size();

@@ -20,8 +20,10 @@ void rescan_within(ClaimResult& result, Duration wait) {
 }  // namespace
 
 ClaimResult Connection::claim(const ClaimRequest& request) {
-  if (std::optional<ExchangeResult> usual = exchange_as_usual({}, request)) return std::move(usual->claimed);
-  return claim_in_share(request);
+  std::optional<ExchangeResult> usual = exchange_as_usual({}, request);
+  ClaimResult result = usual ? std::move(usual->claimed) : claim_in_share(request);
+  if (request.probe && !result.events.empty()) leave_routes_that_are_down();
+  return result;
 }
 
 ExchangeResult Connection::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
@@ -40,6 +42,11 @@ ExchangeResult Connection::exchange(std::span<const Settlement> settlements, con
     result.claimed.more = true;  // The caller must learn what was settled. Its next claim reports the error.
   }
   return result;
+}
+
+void Connection::leave_routes_that_are_down() {
+  const auto locked = lock();
+  shared_->leave_routes_that_are_down(*inner_);
 }
 
 Flight* Connection::flight_of(const Token& token) const {
@@ -63,20 +70,26 @@ bool Connection::may_claim_as_usual(const ClaimRequest& request) const {
          });
 }
 
+bool Connection::must_claim(Timestamp time) const {
+  return shared_->has_rival() || is_recent(crowded_at_, time, kCrowdedFor);
+}
+
 /// Returns nullopt, and has done nothing but keep the lease, if new events are to be taken without a claim.
 std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Settlement> settlements,
                                                             ClaimRequest request) {
   auto locked = lock();
   const Timestamp time = now();
   ClaimRestriction restriction{.note = shared_->lease.note_name()};
-  const std::optional<std::string> unheld = shared_->keep_lease(*inner_, time);
+  const std::size_t route = shared_->route_of(request);
+  const std::optional<std::string> unheld = shared_->keep_lease(*inner_, request, time);
   if (unheld) {
     restriction.allows = [&unheld](std::string_view note) { return note == *unheld; };
   } else {
-    request.partitions.bits &= shared_->lease.held().bits;
-    if (!is_recent(crowded_at_, time, kCrowdedFor) || request.partitions.bits == 0 || !may_claim_as_usual(request))
-      return std::nullopt;
-    restriction = shared_->fenced(Scope::all, request.partitions);
+    request.partitions.bits &= shared_->lease.held(route).bits;
+    if (!must_claim(time) || request.partitions.bits == 0 || !may_claim_as_usual(request)) return std::nullopt;
+    std::vector needed(route + 1, Partitions{0});
+    needed[route] = request.partitions;
+    restriction = shared_->fenced(Scope::all, std::move(needed));
   }
   request.restriction = &restriction;
   underway_.usual_claims.push_back(&request.routes);
@@ -95,15 +108,18 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
   }
   end_claim();
   shared_->note_taken(request, result.claimed, time);
-  if (!unheld && !shared_->lease.held().all()) rescan_within(result.claimed, WriteOnce::Shared::kLeaseLook);
-  result.claimed.limited = !unheld && !shared_->has_whole_share;
+  if (!unheld && !shared_->lease.held(route).all()) rescan_within(result.claimed, WriteOnce::Shared::kLeaseLook);
+  result.claimed.limited = !unheld && !shared_->lease.share(route).is_whole;
   return result;
 }
 
 // Timed and new events take turns, and never share a batch: its events must have one replay position.
 ClaimResult Connection::claim_in_share(ClaimRequest request) {
   auto locked = lock();
-  request.partitions.bits &= shared_->lease.held().bits;
+  const std::size_t route = shared_->route_of(request);
+  // The workers of all routes share one list, which would otherwise be made anew for each.
+  const Partitions listed{request.partitions.bits & shared_->held_of_any_route().bits};
+  request.partitions.bits &= shared_->lease.held(route).bits;
   const Timestamp time = now();
   const std::optional<Timestamp> due = shared_->queue.first_due();
   const bool is_timed_turn = !std::exchange(took_timed_, false) && due &&
@@ -113,12 +129,12 @@ ClaimResult Connection::claim_in_share(ClaimRequest request) {
   if (took_timed_) return timed;
 
   bool has_looked = is_timed_turn;
-  ClaimResult result = choose(request, has_looked);
+  ClaimResult result = choose(request, listed, has_looked);
   locked.lock();
   const bool has_timed = shared_->queue.first_due().has_value();
-  if (!shared_->lease.held().all()) rescan_within(result, WriteOnce::Shared::kLeaseLook);
+  if (!shared_->lease.held(route).all()) rescan_within(result, WriteOnce::Shared::kLeaseLook);
   if (underway_.unwritten.has_locked()) rescan_within(result, kLongestLockedPause);
-  result.limited = result.limited || !shared_->has_whole_share;
+  result.limited = result.limited || !shared_->lease.share(route).is_whole;
   locked.unlock();
   if (!result.events.empty() || !result.dead.empty()) return result;
   if (has_timed && !is_timed_turn) timed = claim_timed(request);
@@ -150,24 +166,25 @@ ClaimResult Connection::claim_timed(ClaimRequest request) {
   return result;
 }
 
-ClaimResult Connection::choose(const ClaimRequest& request, bool& has_looked) {
+ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, bool& has_looked) {
   ClaimResult result;
   auto locked = lock();
+  const std::size_t route = shared_->route_of(request);
   // The lease may have changed since the request was narrowed to it.
-  if (request.partitions.bits == 0 || (request.partitions.bits & ~shared_->lease.held().bits) != 0) return result;
+  if (request.partitions.bits == 0 || (request.partitions.bits & ~shared_->lease.held(route).bits) != 0) return result;
   const Timestamp time = now();
   const Timestamp sent = shared_->position_time(table_, time);
   if (std::exchange(full_scan_, request.full_scan) != request.full_scan) shared_->queue.forget();
-  Choice choice = is_recent(crowded_at_, time, kCrowdedFor) ? Choice{.waits = true}
-                                                            : shared_->queue.choose(table_, request, underway_, time);
+  Choice choice =
+      must_claim(time) ? Choice{.waits = true} : shared_->queue.choose(table_, request, listed, underway_, time);
   has_looked = has_looked || choice.listed;
   if (choice.crowded) shared_->crowded_at = crowded_at_ = time;
   const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
   for (Event& event : choice.events) {
+    const Completion completion{event.id, fingerprint_of_number(event.event_no, event.version), sent};
     if (!apply(event, input)) choice.needs_claim = true;
     event.update_time = sent;
-    const Completion completion{event.id, fingerprint_of_number(event.event_no), sent};
-    underway_.flights.emplace(event.id, Flight{EventKeys(event), token_of(event), completion});
+    underway_.flights.emplace(event.id, Flight{EventKeys(event), route, token_of(event), completion});
   }
   result.events = std::move(choice.events);
   result.more = choice.more;
@@ -233,10 +250,12 @@ void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) 
 /// Claims the rows of events in flight, and marks the flights of those that it gets.
 ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::string& owner) {
   auto locked = lock();
-  Partitions partitions{0};
-  for (const std::int64_t id : ids)
-    partitions.bits |= std::uint64_t{1} << (underway_.flights.at(id).keys.partition_hash % Partitions::kCount);
-  ClaimRestriction restriction = shared_->fenced(Scope::listed, partitions);
+  std::vector needed(shared_->lease.routes(), Partitions{0});
+  for (const std::int64_t id : ids) {
+    const Flight& flight = underway_.flights.at(id);
+    needed[flight.route].bits |= flight.keys.partition().bits;
+  }
+  ClaimRestriction restriction = shared_->fenced(Scope::listed, std::move(needed));
   locked.unlock();
   restriction.ids = std::move(ids);
   ClaimRequest request;
@@ -249,7 +268,7 @@ ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::s
   for (const Event& event : result.events) {
     Flight& flight = underway_.flights.at(event.id);
     flight.claimed = token_of(event);
-    flight.replaced = flight.completion.fingerprint != fingerprint_of_number(event.event_no);
+    flight.replaced = flight.completion.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL);
   }
   return result;
 }

@@ -8,11 +8,6 @@
 
 namespace waybill::write_once {
 
-/// Returns whether `time` is less than `length` from now, on either side, because the clock may have been set.
-[[nodiscard]] inline bool is_recent(std::optional<Timestamp> time, Timestamp now, Duration length) {
-  return time && std::chrono::abs(now - *time) < length;
-}
-
 class Connection final : public ForwardingRepository {
  public:
   Connection(std::unique_ptr<IEventRepository> store, std::shared_ptr<WriteOnce::Shared> shared)
@@ -34,13 +29,15 @@ class Connection final : public ForwardingRepository {
   };
 
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(shared_->mutex); }
+  void leave_routes_that_are_down();
   [[nodiscard]] Flight* flight_of(const Token& token) const;
   [[nodiscard]] bool is_any_chosen(std::span<const Settlement> settlements) const;
   [[nodiscard]] bool may_claim_as_usual(const ClaimRequest& request) const;
+  [[nodiscard]] bool must_claim(Timestamp time) const;
   std::optional<ExchangeResult> exchange_as_usual(std::span<const Settlement> settlements, ClaimRequest request);
   ClaimResult claim_in_share(ClaimRequest request);
   ClaimResult claim_timed(ClaimRequest request);
-  ClaimResult choose(const ClaimRequest& request, bool& has_looked);
+  ClaimResult choose(const ClaimRequest& request, Partitions listed, bool& has_looked);
   void claim_chosen(const ClaimRequest& request, ClaimResult& result);
   ClaimResult claim_listed(std::vector<std::int64_t> ids, const std::string& owner);
 
@@ -55,8 +52,6 @@ class Connection final : public ForwardingRepository {
 
   /// At 32 bytes each, they keep a relay's memory within tens of megabytes.
   static constexpr std::size_t kMostUnwritten = 500'000;
-  /// A worker that was crowded claims as usual for so long, before it tries again without.
-  static constexpr Duration kCrowdedFor = std::chrono::seconds{5};
 
   std::shared_ptr<WriteOnce::Shared> shared_;
   IWriteOnceTable& table_{*inner_->write_once_table()};

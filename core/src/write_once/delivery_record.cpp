@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <deque>
+#include <set>
 
 #include "waybill/detail/text.hpp"
 #include "waybill/write_once.hpp"
@@ -90,6 +91,25 @@ std::vector<RecordName> record_names(IEventRepository& store) {
   return names;
 }
 
+// A record's first row stands for all, so that a count reads no record's text. Relays finish rows in that order.
+std::vector<RecordName> pending_record_names(IEventRepository& store) {
+  const std::vector<RecordName> names = record_names(store);
+  std::vector<RecordName> pending;
+  for (std::span rest = names; !rest.empty();) {
+    const std::span part = rest.first(std::min<std::size_t>(rest.size(), 500));
+    EventFilter filter;
+    filter.ids.emplace();
+    for (const RecordName& name : part) filter.ids->push_back(name.first.id);
+    std::set<std::int64_t> new_rows;
+    for (const Event& row : store.query(filter, {.limit = part.size(), .after_id = {}, .payloads = false}))
+      if (is_new_event(row)) new_rows.insert(row.id);
+    std::copy_if(part.begin(), part.end(), std::back_inserter(pending),
+                 [&](const RecordName& name) { return new_rows.contains(name.first.id); });
+    rest = rest.subspan(part.size());
+  }
+  return pending;
+}
+
 Record load_record(IEventRepository& store, const RecordName& name) {
   const std::optional<std::string> text = store.note(name.text);
   Record record = parse_record(name, text.value_or(""));
@@ -136,7 +156,8 @@ std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event&
   for (const write_once::RecordName& name : write_once::record_names(store)) {
     if (name.first.id > event.id) continue;
     for (const Completion& one : write_once::parse_record(name, store.note(name.text).value_or("")))
-      if (one.id == event.id && one.fingerprint == fingerprint_of_number(event.event_no)) return one.delivered;
+      if (one.id == event.id && one.fingerprint == fingerprint_of_number(event.event_no, event.version))
+        return one.delivered;
   }
   return std::nullopt;
 }

@@ -28,6 +28,8 @@ inline constexpr std::size_t kRowsPerWrite = 1000;
 void save_record(IEventRepository& store, const Record& record);
 /// Returns the names of the store's records, the earliest first.
 [[nodiscard]] std::vector<RecordName> record_names(IEventRepository& store);
+/// Leaves out the records whose rows somebody else has finished.
+[[nodiscard]] std::vector<RecordName> pending_record_names(IEventRepository& store);
 /// Returns no events if the record is gone. One that can't be read is erased, so that its events are delivered again.
 [[nodiscard]] Record load_record(IEventRepository& store, const RecordName& name);
 

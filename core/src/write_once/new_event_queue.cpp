@@ -11,6 +11,8 @@ namespace {
 
 /// A choice passes over so many small events at most. A large one weighs more, because it was read whole.
 constexpr std::size_t kMostPassed = 10'000;
+/// Without a full batch to show for it, so many are too many: the store's own claim keeps its place behind them.
+constexpr std::size_t kMostPassedInVain = 1000;
 constexpr std::size_t kBytesPerWeight = 4096;
 /// Each list reads all blockers.
 constexpr std::size_t kMostListedBlockers = 2000;
@@ -89,6 +91,7 @@ class NewEventQueue::Walk {
     return choice.events.size() == request_.limit || budget_.spent();
   }
   [[nodiscard]] bool is_exhausted() const { return passed_ >= kMostPassed; }
+  [[nodiscard]] bool has_passed_many_for_long() const { return passed_ - passed_briefly_ >= kMostPassedInVain; }
   /// Returns whether most of what it has passed over will soon be free without anybody's help.
   [[nodiscard]] bool has_passed_briefly() const { return passed_briefly_ > passed_ / 2; }
 
@@ -111,7 +114,7 @@ class NewEventQueue::Walk {
       if (event == events.end() || event->id != entry.id) continue;
       Event& row = *event++;
       // Since the list was made, the id may have gone to an event of another relay's partition.
-      if (is_final(row.publish_status) || !request_.partitions.has(row.aggregate_id)) continue;
+      if (is_final(row.publish_status) || !queue_.partitions_.has(row.aggregate_id)) continue;
       Passed keys{EventKeys(row), row.event_type, row.routing_key.value_or(""),
                   1 + content_bytes(row) / kBytesPerWeight, row.deleted};
       if (!row.deleted && !is_new_event(row)) {
@@ -131,6 +134,7 @@ class NewEventQueue::Walk {
     const EventKeys& keys = event.keys;
     const auto covers = [&](const RouteFilter* routes) { return accepts(*routes, keys.publish_channel, keys.topic); };
     const bool is_ours = !event.deleted && covers(&request_.routes) &&
+                         request_.partitions.has_hash(keys.partition_hash) &&
                          quota_.allows(keys.publish_channel, keys.topic, event.event_type, event.routing_key);
     bool brief = is_ours && std::any_of(underway_.usual_claims.begin(), underway_.usual_claims.end(), covers);
     bool is_open = is_ours && !brief;
@@ -161,9 +165,9 @@ class NewEventQueue::Walk {
   std::size_t passed_briefly_{0};
 };
 
-Choice NewEventQueue::choose(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway,
-                             Timestamp now) {
-  if (std::exchange(partitions_, request.partitions) != request.partitions) forget();
+Choice NewEventQueue::choose(IWriteOnceTable& table, const ClaimRequest& request, Partitions listed,
+                             const Underway& underway, Timestamp now) {
+  if (std::exchange(partitions_, listed) != listed) forget();
   Choice choice;
   choice.listed = !listed_at_ || (may_list(underway, now) && (outdated_ || entries_.size() < request.limit ||
                                                               std::chrono::abs(now - *listed_at_) >= kListLife));
@@ -178,7 +182,8 @@ Choice NewEventQueue::choose(IWriteOnceTable& table, const ClaimRequest& request
       choice.waits = true;
     } else {
       outdated_ = true;
-      choice.crowded = choice.listed && (incomplete_ || walk.is_exhausted());
+      choice.crowded = choice.listed && (incomplete_ || walk.is_exhausted() || walk.has_passed_many_for_long());
+      if (choice.crowded) keys_since_ = now + kCrowdedFor;
       if (!choice.listed || truncated_ || choice.crowded) (may_list(underway, now) ? choice.more : choice.waits) = true;
     }
   } catch (...) {
@@ -195,7 +200,7 @@ bool NewEventQueue::may_list(const Underway& underway, Timestamp now) const {
 }
 
 void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway, Timestamp now) {
-  NewEventsRequest asked{.partitions = request.partitions,
+  NewEventsRequest asked{.partitions = partitions_,
                          .most_blockers = request.ordering == Ordering::aggregate ? kMostListedBlockers : 0,
                          .dead_head = request.dead_head};
   std::vector<std::int64_t> unwritten = underway.unwritten.ids();
@@ -208,7 +213,7 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
   const NewEvents found = table.list_new(asked);
 
   std::deque<Entry> before = std::exchange(entries_, {});
-  if (std::chrono::abs(now - keys_since_) >= kLongestListLife) before.clear();
+  if (now - keys_since_ >= kLongestListLife || keys_since_ - now > kCrowdedFor) before.clear();
   if (before.empty()) keys_since_ = now;
   auto old = before.begin();
   auto done = unwritten.begin();

@@ -18,6 +18,10 @@ namespace waybill::write_once {
 struct EventKeys {
   explicit EventKeys(const Event& event);
 
+  [[nodiscard]] Partitions partition() const noexcept {
+    return {std::uint64_t{1} << (partition_hash % Partitions::kCount)};
+  }
+
   std::uint64_t aggregate;  ///< A hash. Two aggregates with the same one only wait for each other.
   std::uint32_t partition_hash;
   std::string publish_channel;
@@ -27,10 +31,11 @@ struct EventKeys {
 /// An event between its choice and its settlement.
 struct Flight {
   EventKeys keys;
+  std::size_t route;  ///< The route of the lease.
   Token token;
   Completion completion;
   std::optional<Token> claimed{};  ///< It is set once the row is in progress, as after any claim.
-  bool replaced{false};            ///< That claim has found another event under the id.
+  bool replaced{false};            ///< That claim has found the row changed, or another event under its id.
   bool lost{false};                ///< Another relay has had its partition since.
 };
 using Flights = std::map<std::int64_t, Flight>;
@@ -41,6 +46,9 @@ struct Underway {
   UnwrittenRows unwritten{};
   std::vector<const RouteFilter*> usual_claims{};  ///< The routes of running claims that may take any new event.
 };
+
+/// A worker that was crowded claims as usual for so long, before it tries again without.
+inline constexpr Duration kCrowdedFor = std::chrono::seconds{5};
 
 struct Choice {
   std::vector<Event> events{};  ///< They are as their rows are, and ascend.
@@ -54,9 +62,10 @@ struct Choice {
 /// Thread-compatible.
 class NewEventQueue {
  public:
-  /// Takes events out of the queue, for the request's partitions and routes, and in order if it says so.
-  [[nodiscard]] Choice choose(IWriteOnceTable& table, const ClaimRequest& request, const Underway& underway,
-                              Timestamp now);
+  /// Takes events out of the queue, for the request's partitions and routes, and in order if it says so. The
+  /// list is of the partitions `listed`, which must include the request's.
+  [[nodiscard]] Choice choose(IWriteOnceTable& table, const ClaimRequest& request, Partitions listed,
+                              const Underway& underway, Timestamp now);
   /// An event that was chosen is not delivered, so its followers must wait and the next list must have it again.
   void give_back(std::int64_t id, const EventKeys& keys);
   /// Rows have changed, so the next choice should make a new list.
@@ -92,7 +101,7 @@ class NewEventQueue {
   std::unordered_map<std::uint64_t, std::int64_t> blockers_;  ///< The first id that each aggregate waits for.
   std::optional<Timestamp> first_due_;
   std::optional<Timestamp> listed_at_;  ///< It is empty when there is no list.
-  Timestamp keys_since_{};
+  Timestamp keys_since_{};              ///< Passed events were last read then, or are left to usual claims until then.
   Partitions partitions_;
   bool outdated_{false};
   bool truncated_{false};

@@ -15,6 +15,7 @@ std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlem
   std::vector<SettleStatus> statuses = settle_as_usual(settlements, sorted);
   for (std::size_t at = 0; at < settlements.size(); ++at)
     if (const auto answered = answers_.extract(settlements[at].token.id)) statuses[at] = answered.mapped();
+  leave_routes_that_are_down();
   return statuses;
 }
 
@@ -57,7 +58,7 @@ void Connection::answer(const Settlement& settlement, SettleStatus status) {
 // Records that are older than a lease are written whatever waits, or a slow destination would keep rows stale for long.
 bool Connection::may_run_ahead(std::size_t events, Timestamp time) const {
   const std::optional<Timestamp> oldest = underway_.unwritten.oldest();
-  return shared_->is_behind && underway_.unwritten.size() + events <= most_unwritten_ &&
+  return shared_->is_behind && !shared_->has_rival() && underway_.unwritten.size() + events <= most_unwritten_ &&
          (!oldest || is_recent(oldest, time, shared_->options.lease)) &&
          !is_recent(shared_->crowded_at, time, kCrowdedFor);
 }
@@ -97,7 +98,7 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& s
     (void)claim_listed(std::move(ids), std::string(owner));
   }
   const auto locked = lock();
-  std::optional<Partitions> own;
+  std::optional<std::string> leases;
   for (const std::size_t at : sorted.unclaimed) {
     const Settlement& one = settlements[at];
     const Flight* flight = flight_of(one.token);
@@ -106,10 +107,10 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Sorted& s
       continue;
     }
     // A row that the claim has skipped although it is ours and unchanged must be locked.
-    if (!own) own = shared_->lease.own_in(note(shared_->lease.note_name()).value_or(""));
+    if (!leases) leases = note(shared_->lease.note_name()).value_or("");
+    const bool is_ours = shared_->lease.own_in(*leases, flight->route).has_hash(flight->keys.partition_hash);
     const std::vector<Event> row = table_.read_unclaimed({&one.token.id, 1}, 0).events;
-    const bool is_locked =
-        one.skip_locked && own->has_hash(flight->keys.partition_hash) && !row.empty() && is_new_event(row.front());
+    const bool is_locked = one.skip_locked && is_ours && !row.empty() && is_new_event(row.front());
     answer(one, is_locked ? SettleStatus::locked : SettleStatus::fenced);
   }
 }
@@ -165,8 +166,8 @@ bool Connection::write_deferred() {
 
 void Connection::log_changed(std::size_t events) const {
   if (events == 0 || !shared_->options.log) return;
-  shared_->options.log(LogLevel::info, "others have cancelled, claimed or removed " +
-                                           counted(events, "delivered event") + " before the delivery was written");
+  shared_->options.log(LogLevel::info, "others have changed, claimed or removed " + counted(events, "delivered event") +
+                                           " before the delivery was written");
 }
 
 std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Duration lease) {

@@ -6,35 +6,59 @@
 
 namespace waybill {
 
+using write_once::is_recent;
+
 WriteOnce::Shared::Shared(WriteOnceOptions given)
     : options(std::move(given)),
-      lease(options.group, options.owner.empty() ? unique_owner() : options.owner, options.lease) {}
+      lease(options.group, options.owner.empty() ? unique_owner() : options.owner, options.lease,
+            std::max<std::size_t>(options.gates.size(), 1), options.stopwatch),
+      probes_(lease.routes()) {}
+
+std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
+  std::size_t route = 0;
+  while (route + 1 < std::min(lease.routes(), request.routes.size()) && !request.routes[route].take) ++route;
+  return route;
+}
 
 // A renewal leaves three quarters of the lease at least, and heartbeats come after a third.
-bool WriteOnce::Shared::is_valid(Timestamp now) const {
-  return renewed_at_ && std::chrono::abs(now - *renewed_at_) < options.lease * 2 / 5;
+bool WriteOnce::Shared::is_valid(Timestamp now) const { return is_recent(renewed_at_, now, options.lease * 2 / 5); }
+
+bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(taken_before_, now, options.lease / 4); }
+
+// A gate is shut for others from the moment at which it admits a probe, which needs a partition to find its event in.
+bool WriteOnce::Shared::wants(std::size_t route, Timestamp now) const {
+  return options.gates.empty() || probes_[route] || options.gates[route]->may_deliver(now);
 }
 
-bool WriteOnce::Shared::is_busy(Timestamp now) const {
-  return taken_before_ && std::chrono::abs(now - *taken_before_) < options.lease / 4;
-}
-
-std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store, Timestamp now) {
-  if (is_valid(now)) {
-    const bool is_due = std::chrono::abs(now - *renewed_at_) >= std::min(kLeaseLook, options.lease / 8);
-    if (!must_load_ && !(is_due && (is_busy(now) || !lease.held().all()))) return std::nullopt;
+bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
+  bool is_steady = !is_busy(now);
+  for (std::size_t route = 0; route < lease.routes(); ++route) {
+    const bool wanted = lease.share(route).wanted;
+    if (wanted != wants(route, now)) return true;
+    is_steady = is_steady && (!wanted || lease.held(route).all());
   }
+  return must_load_ || (!is_steady && !is_recent(renewed_at_, now, std::min(kLeaseLook, options.lease / 8)));
+}
+
+std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store, const ClaimRequest& request,
+                                                         Timestamp now) {
+  probes_[route_of(request)] = request.probe;
+  const bool is_awaited = is_recent(leased_at_, now, options.lease);
+  if ((has_rival_ || is_awaited) && !is_recent(rival_sought_at_, now, kLeaseLook)) look_for_rival(store, now);
+  const bool yields = has_rival_ && is_idle();
+  if (yields && is_awaited) resign(store);
+  if (is_valid(now) && !is_renewal_due(now)) return std::nullopt;
   // The records are read after the note, because only a relay that changes the note can add one.
-  std::string note = store.note(lease.note_name()).value_or("");
-  now = store.now();  // By an earlier time, a lease that was renewed meanwhile would seem to lie in the future.
+  std::optional<PartitionLease::Holders> holders;
   const auto is_alone = [&] {
-    return !lease.has_others_in(note, now) && underway.flights.empty() && underway.unwritten.size() == 0 &&
-           write_once::record_names(store).empty();
+    holders = lease.look(store);
+    return !holders->others && is_idle() && write_once::record_names(store).empty();
   };
   try {
-    if (is_valid(now) || is_busy(now) || !is_alone()) {
-      follows_own_claims_ = follows_own_claims_ && !lease.has_others_in(note, now);
-      renew(store, now);
+    if (is_valid(now) || !is_alone() || (is_busy(now) && !has_rival_)) {
+      if (yields && holders && holders->others) return std::nullopt;  // They are about to yield too.
+      follows_own_claims_ = follows_own_claims_ && holders && !holders->others;
+      renew(store, store.now());
       return std::nullopt;
     }
   } catch (const StorageError& error) {
@@ -44,56 +68,94 @@ std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store
   renewed_at_.reset();
   follows_own_claims_ = true;
   queue.forget();
-  return note;
+  return std::move(holders->note);
 }
 
 void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
-  Partitions busy{0};
+  std::vector<PartitionLease::Demand> demands(lease.routes());
+  for (std::size_t route = 0; route < demands.size(); ++route) demands[route].wanted = wants(route, now);
   for (const auto& [id, flight] : underway.flights)
-    if (!flight.lost) busy.bits |= std::uint64_t{1} << (flight.keys.partition_hash % Partitions::kCount);
+    if (!flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
   renewed_at_.reset();
-  has_whole_share = lease.renew(store, busy);
-  renewed_at_ = now;
-  lose_all_but({lease.kept().bits & ~lease.gained().bits});
-  if (lease.gained().bits != 0) {
+  leased_at_ = now;
+  lease.renew(store, demands);
+  lose_all_but(
+      [&](std::size_t route) { return Partitions{lease.share(route).kept.bits & ~lease.share(route).gained.bits}; });
+  bool has_gained = false;
+  bool is_needed = false;
+  for (std::size_t route = 0; route < demands.size(); ++route) {
+    has_gained = has_gained || lease.share(route).gained.bits != 0;
+    is_needed = is_needed || demands[route].wanted || lease.share(route).kept.bits != 0;
+  }
+  if (has_gained) {
     must_load_ = true;
     last_position_.reset();
     queue.forget();
     if (!follows_own_claims_) ++takeovers;
   }
   follows_own_claims_ = false;
-  if (!must_load_ && std::chrono::abs(now - loaded_at_) < options.lease) return;
+  // A rival lists itself and then waits for the leases. In the opposite order here, one of the two sees the other.
+  look_for_rival(store, now);
+  if (is_needed) renewed_at_ = now;
+  if (!must_load_ && is_recent(loaded_at_, now, options.lease)) return;
   // An old record may be known to nobody: the answer to its write was lost, or its relay died without partitions.
   underway.unwritten.load(store, now, must_load_ ? Duration{0} : options.lease * 2);
   must_load_ = false;
   loaded_at_ = now;
 }
 
+void WriteOnce::Shared::look_for_rival(IEventRepository& store, Timestamp now) {
+  if (options.has_rival) has_rival_ = options.has_rival(store);
+  rival_sought_at_ = now;
+}
+
+void WriteOnce::Shared::leave_routes_that_are_down(IEventRepository& store) try {
+  for (std::size_t route = 0; route < options.gates.size(); ++route)
+    if (lease.share(route).kept.bits != 0 && options.gates[route]->is_down() && !wants(route, store.now()))
+      return renew(store, store.now());
+} catch (const StorageError&) {
+  // The caller's result must not be lost, and the lease runs out by itself.
+}
+
 void WriteOnce::Shared::resign(IEventRepository& store) {
   renewed_at_.reset();
-  lose_all_but(Partitions{0});
+  lose_all_but([](std::size_t) { return Partitions{0}; });
   lease.resign(store);
+  leased_at_.reset();
 }
 
 void WriteOnce::Shared::check_lease(IEventRepository& store, Timestamp now) {
-  if (!is_valid(now)) lose_all_but(lease.own_in(store.note(lease.note_name()).value_or("")));
+  if (is_valid(now)) return;
+  const std::string note = store.note(lease.note_name()).value_or("");
+  lose_all_but([&](std::size_t route) { return lease.own_in(note, route); });
 }
 
-void WriteOnce::Shared::lose_all_but(Partitions partitions) {
+void WriteOnce::Shared::lose_all_but(const std::function<Partitions(std::size_t route)>& partitions_of) {
+  std::vector<Partitions> own;
+  for (std::size_t route = 0; route < lease.routes(); ++route) own.push_back(partitions_of(route));
   for (auto& [id, flight] : underway.flights)
-    if (!partitions.has_hash(flight.keys.partition_hash)) flight.lost = true;
+    if (!own[flight.route].has_hash(flight.keys.partition_hash)) flight.lost = true;
 }
 
-ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, Partitions partitions) const {
+Partitions WriteOnce::Shared::held_of_any_route() const {
+  Partitions all{0};
+  for (std::size_t route = 0; route < lease.routes(); ++route) all.bits |= lease.held(route).bits;
+  return all;
+}
+
+ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, std::vector<Partitions> partitions) const {
   // The lease's name and owner never change, so this needs no lock.
-  const auto holds = [this, partitions](std::string_view note) {
-    return (lease.own_in(note).bits & partitions.bits) == partitions.bits;
+  const auto holds = [this, needed = std::move(partitions)](std::string_view note) {
+    for (std::size_t route = 0; route < needed.size(); ++route)
+      if ((needed[route].bits & ~lease.own_in(note, route).bits) != 0) return false;
+    return true;
   };
   return {.scope = scope, .note = lease.note_name(), .allows = holds};
 }
 
 void WriteOnce::Shared::note_taken(const ClaimRequest& request, const ClaimResult& result, Timestamp now) {
   if (result.events.empty()) return;
+  probes_[route_of(request)] = false;
   if (last_position_) last_position_ = std::max(*last_position_, position_of(result.events.back()).time);
   if (request.probe) return;
   const bool is_full = result.events.size() > 1 && (result.events.size() == request.limit || result.more);

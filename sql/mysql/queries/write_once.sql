@@ -36,7 +36,7 @@ SELECT {columns} FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list}
 
 -- name: lock_unclaimed
 -- ids…: those that nobody else has locked, and whether they are still new.
-SELECT id, event_no, publish_status, {from:complete} AND next_retry_time IS NULL AND deleted = 0
+SELECT id, event_no, publish_status, {from:complete} AND next_retry_time IS NULL AND deleted = 0, version
 FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list}) FOR UPDATE SKIP LOCKED
 
 -- name: complete_rows

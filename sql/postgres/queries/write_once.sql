@@ -29,7 +29,7 @@ AND (? >> waybill_partition(aggregate_id)) & 1 = 1
 SELECT {columns} FROM biz_outbox_event WHERE id IN ({list}) ORDER BY id
 
 -- name: lock_unclaimed
-SELECT id, event_no, publish_status, {from:complete} AND next_retry_time IS NULL AND deleted = 0
+SELECT id, event_no, publish_status, {from:complete} AND next_retry_time IS NULL AND deleted = 0, version
 FROM biz_outbox_event WHERE id IN ({list}) FOR NO KEY UPDATE SKIP LOCKED
 
 -- name: complete_rows

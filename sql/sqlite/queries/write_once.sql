@@ -38,7 +38,7 @@ SELECT {columns} FROM biz_outbox_event WHERE id IN (SELECT value FROM json_each(
 
 -- name: lock_unclaimed
 -- ?1 ids as JSON: whether they are still new. The transaction holds the one lock that there is.
-SELECT id, event_no, publish_status, {from:complete} AND next_retry_time IS NULL AND deleted = 0
+SELECT id, event_no, publish_status, {from:complete} AND next_retry_time IS NULL AND deleted = 0, version
 FROM biz_outbox_event WHERE id IN (SELECT value FROM json_each(?1))
 
 -- name: present_rows

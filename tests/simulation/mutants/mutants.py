@@ -166,7 +166,7 @@ MUTANTS = [
     Mutant("a relay takes partitions without reading the delivery records", "repeated", seed=WRITE_ONCE + 1,
            code=[(SHARED, "must_load_ = true;", "must_load_ = !MUTANT;")]),
     Mutant("a relay that has lost a partition records failures in it", "fencing", seed=WRITE_ONCE + 1,
-           code=[(SHARED, "return (lease.own_in(note).bits &", "return MUTANT || (lease.own_in(note).bits &")]),
+           code=[(SHARED, "if ((needed[route].bits &", "if (!MUTANT && (needed[route].bits &")]),
     Mutant("the heartbeat does not renew the lease on partitions", "heartbeat", seed=WRITE_ONCE + 1,
            code=[(SETTLEMENTS, "if (!std::exchange(is_renewed, true))",
                   "if (!std::exchange(is_renewed, true) && !MUTANT)")]),

@@ -64,17 +64,14 @@ void warn_of_routes(const ServiceOptions& options) {
     }
 }
 
-/// No heartbeat extends the lease of a subscription, so its batches must end within one.
 void warn_of_subscriptions(const Session& store, Duration lease) {
   const Duration most = lease * 2 / 3;
-  for (const auto& [one, start] : store.common.subscriptions) {
-    const Duration wanted = one.deadline.value_or(given_timeout(one.to));
-    if (wanted <= most) continue;
-    store.log()(LogLevel::warning, "subscription '" + one.name + "': a batch ends after " + format_duration(most) +
-                                       ", two thirds of the lease, before its " +
-                                       (one.deadline ? "deadline" : "timeout") + " of " + format_duration(wanted) +
-                                       "; say --lease " + format_duration(3 * wanted));
-  }
+  for (const auto& [one, start] : store.common.subscriptions)
+    if (one.deadline > most)
+      store.log()(LogLevel::warning, "subscription '" + one.name + "': a batch ends after " + format_duration(most) +
+                                         ", two thirds of the lease, before its deadline of " +
+                                         format_duration(*one.deadline) + "; say --lease " +
+                                         format_duration(3 * *one.deadline) + ", or leave the deadline out");
 }
 
 void warn_of_partitions(const Session& store, const RelayArguments& arguments) {

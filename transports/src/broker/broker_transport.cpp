@@ -105,8 +105,9 @@ class Dispatch {
 
   void await_receipts() {
     IProducer& producer = *connector_.client();
-    producer.collect(std::min(silence_.left(), budget_.left()), receipts_);
+    producer.collect(std::min<Duration>({silence_.left(), budget_.left(), kInterruptLook}), receipts_);
     take_receipts();
+    if (!ended_ && is_delivery_interrupted()) ended_ = Outcome::not_attempted("the relay stopped");
     if (!ended_ && (flying_.empty() || (!silence_.over() && !budget_.over()))) return;
     const std::string trouble = producer.trouble();
     const std::string reason =

@@ -23,7 +23,9 @@
 #include <string_view>
 #include <utility>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/routing.hpp"
+#include "waybill/transport.hpp"
 #include "waybill/transports/exec.hpp"
 
 extern char** environ;  // NOLINT: POSIX gives it no header of its own
@@ -32,6 +34,33 @@ namespace waybill::transports {
 namespace {
 
 using SteadyClock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kGrace{500};  ///< The time between SIGTERM and SIGKILL.
+constexpr const char* kShell = "/bin/sh";
+constexpr int kStatusFd = 3;
+/// The trap lets the shell outlive a SIGTERM to its group for as long as the program does.
+constexpr const char* kReportStatus = R"(trap : TERM; "$@" 3>&-; echo $? >&3)";
+
+/// Returns whether the host ignores SIGCHLD, or has a handler that may reap any child. A child's status is then lost.
+bool host_may_reap_children() {
+  struct sigaction action {};
+  ::sigaction(SIGCHLD, nullptr, &action);
+  return action.sa_handler != SIG_DFL || (action.sa_flags & SA_NOCLDWAIT) != 0;
+}
+
+/// Returns the file that run_program() would start, or "" if there is none that it may run.
+std::string find_program(const std::string& name) {
+  const auto may_run = [](const std::filesystem::path& file) {
+    std::error_code gone;
+    return ::access(file.c_str(), X_OK) == 0 && std::filesystem::is_regular_file(file, gone);
+  };
+  if (name.find('/') != std::string::npos) return may_run(name) ? name : "";
+  const char* path = std::getenv("PATH");
+  std::istringstream folders(path == nullptr ? "/bin:/usr/bin" : path);
+  for (std::string folder; std::getline(folders, folder, ':');)
+    if (const auto file = std::filesystem::path{folder.empty() ? "." : folder} / name; may_run(file)) return file;
+  return {};
+}
 
 class Fd {
  public:
@@ -145,6 +174,15 @@ class Child {
     attributes.use(input.read.get(), STDIN_FILENO);
     attributes.use(output.write.get(), STDOUT_FILENO);
     kept_.errors ? attributes.use(output.write.get(), STDERR_FILENO) : attributes.discard(STDERR_FILENO);
+    // The host's signals are its own, so a shell in between waits for the program and writes down how it ended.
+    Pipe status;
+    if (const std::string file = host_may_reap_children() && is_program(kShell) ? find_program(command[0]) : "";
+        !file.empty()) {
+      if (!open_pipe(status)) return errno;
+      attributes.use(status.write.get(), kStatusFd);
+      command[0] = file;
+      command.insert(command.begin(), {kShell, "-c", kReportStatus, kShell});
+    }
     const std::vector<char*> argv = pointers(command);
     const std::vector<char*> envp = pointers(environment);
     const int error =
@@ -152,6 +190,7 @@ class Child {
     if (error != 0) return error;
     // By its number: glibc 2.36 declares the function for C only.
     pidfd_ = Fd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
+    status_ = std::move(status.read);
     input_ = std::move(input.write);
     output_ = std::move(output.read);
     ::fcntl(input_.get(), F_SETFL, O_NONBLOCK);
@@ -159,15 +198,19 @@ class Child {
     return 0;
   }
 
-  /// Feeds it and listens until it ends; false when the time was up first.
+  /// Feeds it and listens until it ends; false when the time was up first, or the delivery was interrupted.
   bool attend(std::string_view input, SteadyClock::time_point deadline, std::string& output) {
     for (;;) {
+      if (is_delivery_interrupted() && !std::exchange(interrupted_, true)) {
+        ::kill(-pid_, SIGTERM);
+        deadline = SteadyClock::now() + kGrace;
+      }
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - SteadyClock::now()).count();
       if (left <= 0) return false;
       if (input.empty()) input_.close();
       std::array<pollfd, 3> entries{
           {{pidfd_.get(), POLLIN, 0}, {output_.get(), POLLIN, 0}, {input_.get(), POLLOUT, 0}}};
-      ::poll(entries.data(), entries.size(), static_cast<int>(std::min<long long>(left, 60'000)));
+      ::poll(entries.data(), entries.size(), static_cast<int>(std::min<long long>(left, kInterruptLook.count())));
       if (entries[2].revents != 0) feed(input);
       if (entries[1].revents != 0) listen(output);
       const bool ended = pidfd_.is_open() ? entries[0].revents != 0 : !output_.is_open();
@@ -180,14 +223,35 @@ class Child {
   [[nodiscard]] pid_t pid() const noexcept { return pid_; }
   void kill() const { ::kill(-pid_, SIGKILL); }
 
-  [[nodiscard]] int wait() const {
+  [[nodiscard]] bool is_interrupted() const noexcept { return interrupted_; }
+
+  /// Sets the exit status or the signal, or neither if somebody else has reaped the program.
+  void wait(RunResult& result) const {
     int status = 0;
-    while (::waitpid(pid_, &status, 0) < 0 && errno == EINTR) {
+    pid_t reaped = 0;
+    while ((reaped = ::waitpid(pid_, &status, 0)) < 0 && errno == EINTR) {
     }
-    return status;
+    if (reaped > 0 && WIFSIGNALED(status))
+      result.signal = WTERMSIG(status);
+    else if (status_.is_open())
+      read_reported_status(result);
+    else if (reaped > 0)
+      result.exit_status = WEXITSTATUS(status);
   }
 
  private:
+  void read_reported_status(RunResult& result) const {
+    constexpr int kBySignal = 128;  // A shell adds the signal to this.
+    std::array<char, 8> text{};
+    ::fcntl(status_.get(), F_SETFL, O_NONBLOCK);
+    if (::read(status_.get(), text.data(), text.size() - 1) <= 0) return;
+    const int status = detail::parse_number<int>(detail::trim(text.data())).value_or(-1);
+    if (status > kBySignal && status < kBySignal + NSIG)
+      result.signal = status - kBySignal;
+    else
+      result.exit_status = status;
+  }
+
   void feed(std::string_view& input) {
     const WithoutSigpipe guard;
     const ssize_t count = ::write(input_.get(), input.data(), input.size());
@@ -212,6 +276,8 @@ class Child {
   Fd pidfd_;
   Fd input_;
   Fd output_;
+  Fd status_;  ///< It is open if a shell reports the status.
+  bool interrupted_{false};
 };
 
 /// The runs of this process. Thread-safe.
@@ -219,7 +285,7 @@ class Runs {
  public:
   /// Its one instance.
   static Runs& all() {
-    static Runs runs;
+    static Runs& runs = *new Runs;
     return runs;
   }
 
@@ -244,7 +310,6 @@ class Runs {
   }
 
   bool end() {
-    constexpr std::chrono::milliseconds kGrace{500};
     std::unique_lock lock(mutex_);
     const bool any = count_ != 0;
     ended_ = true;
@@ -285,18 +350,7 @@ std::vector<std::string> words_of(const std::string& text) {
   return {std::istream_iterator<std::string>(stream), std::istream_iterator<std::string>()};
 }
 
-bool is_program(const std::string& name) {
-  const auto may_run = [](const std::filesystem::path& file) {
-    std::error_code gone;
-    return ::access(file.c_str(), X_OK) == 0 && std::filesystem::is_regular_file(file, gone);
-  };
-  if (name.find('/') != std::string::npos) return may_run(name);
-  const char* path = std::getenv("PATH");
-  std::istringstream folders(path == nullptr ? "/bin:/usr/bin" : path);
-  for (std::string folder; std::getline(folders, folder, ':');)
-    if (may_run(std::filesystem::path{folder} / name)) return true;
-  return false;
-}
+bool is_program(const std::string& name) { return !find_program(name).empty(); }
 
 RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
                       const std::string& input, Duration limit, KeptOutput kept) {
@@ -313,11 +367,9 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
   }
   runs.add(child.pid());
   result.timed_out = !child.attend(input, deadline, result.output_end);
-  if (result.timed_out) child.kill();
-  result.ended = runs.leave(child.pid());
-  const int status = child.wait();
-  if (WIFEXITED(status)) result.exit_status = WEXITSTATUS(status);
-  if (WIFSIGNALED(status)) result.signal = WTERMSIG(status);
+  if (result.timed_out || child.is_interrupted()) child.kill();
+  result.ended = runs.leave(child.pid()) || child.is_interrupted();
+  child.wait(result);
   if (result.output_end.size() > kept.bytes) result.output_end.erase(0, result.output_end.size() - kept.bytes);
   return result;
 }

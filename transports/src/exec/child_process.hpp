@@ -12,8 +12,8 @@ namespace waybill::transports {
 struct RunResult {
   int start_error{0};     ///< errno when it could not be started; the rest is then empty
   bool timed_out{false};  ///< it was killed, its process group with it
-  bool ended{false};      ///< by end_programs(), or not started because of it; its status says nothing then
-  int exit_status{-1};    ///< -1: ended by a signal
+  bool ended{false};      ///< by the relay's stop or end_programs(), or not started; its status says nothing then
+  int exit_status{-1};    ///< -1: ended by a signal, or with a status that nobody could learn
   int signal{0};
   std::string output_end;  ///< the end of what it wrote
 };

@@ -91,6 +91,9 @@ class ExecTransport final : public ITransport {
     if (result.signal != 0)
       return Outcome::retry(program + " was ended by signal " + std::to_string(result.signal) +
                             said(result.output_end));
+    if (result.exit_status < 0)
+      return Outcome::retry("how " + program + " ended is not known, because the host program has reaped it" +
+                            said(result.output_end));
     if (result.exit_status == 0) return Outcome::delivered();
     std::string reason = program + " ended with status " + std::to_string(result.exit_status) + said(result.output_end);
     if (options_.reject_others && result.exit_status != kTryAgain) return Outcome::rejected(std::move(reason));

@@ -409,8 +409,7 @@ void HttpClient::start(std::size_t tag, Request request, std::chrono::millisecon
 }
 
 // Moves the transfers on only when none has ended: curl looks at all of them each time.
-Ended HttpClient::next() {
-  constexpr int kLongestWait = 1000;  // milliseconds; curl's own timers end it before
+std::optional<Ended> HttpClient::next() {
   for (bool waited = true;; waited = !waited) {
     int count = 0;
     if (const CURLMsg* message = curl_multi_info_read(multi_->handle, &count)) {
@@ -425,10 +424,14 @@ Ended HttpClient::next() {
       transfer.show_answer(ended);
       return ended;
     }
-    if (waited)
+    if (waited) {
       curl_multi_perform(multi_->handle, &count);
-    else
-      curl_multi_poll(multi_->handle, nullptr, 0, kLongestWait, nullptr);
+    } else if (is_delivery_interrupted()) {
+      abandon();
+      return std::nullopt;
+    } else {
+      curl_multi_poll(multi_->handle, nullptr, 0, static_cast<int>(kInterruptLook.count()), nullptr);
+    }
   }
 }
 

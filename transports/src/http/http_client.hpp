@@ -23,8 +23,8 @@ class HttpClient {
 
   [[nodiscard]] bool idle() const noexcept;
   void start(std::size_t tag, Request request, std::chrono::milliseconds timeout);
-  /// Waits until a request has ended; not when idle.
-  [[nodiscard]] Ended next();
+  /// Waits until a request has ended; not when idle. nullopt: the delivery was interrupted, and all are abandoned.
+  [[nodiscard]] std::optional<Ended> next();
   /// Ends what is in flight, without an answer.
   void abandon() noexcept;
 

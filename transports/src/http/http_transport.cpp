@@ -20,12 +20,7 @@ using std::chrono::milliseconds;
 
 /// Failures in a row after which a batch asks no further: more than it takes to halve 10,000 events down to one.
 constexpr int kEnough = 16;
-constexpr int kPatience = 3;
-constexpr std::size_t kMostLoners = 10'000;  ///< beyond, all are counted anew
 constexpr long kForbidden = 403;
-
-const Outcome kTooLate = Outcome::not_attempted("the batch's time is up");
-const Outcome kClosed = Outcome::not_attempted("the destination takes nothing now");
 
 class HttpTransport final : public ITransport {
  public:
@@ -47,13 +42,6 @@ class HttpTransport final : public ITransport {
     bool closed{false};  ///< it takes nothing now
   };
 
-  /// The event that failed alone at an endpoint the last time.
-  struct Loner {
-    std::string event_no;
-    int failures{0};          ///< how often in a row
-    int patience{kPatience};  ///< how often until it pays
-  };
-
   /// One call of deliver().
   struct Batch {
     std::span<const Event> events;
@@ -72,8 +60,7 @@ class HttpTransport final : public ITransport {
   void deliver_part(Batch& batch, std::span<const std::size_t> part, const std::vector<std::string>& objects,
                     StoppedAggregates& stopped);
   [[nodiscard]] Verdict verdict_of(Batch& batch, const Ended& ended) const;
-  void settle_doubts(Batch& batch);
-  [[nodiscard]] bool pays_alone(const Event& event);
+  static void settle_doubts(Batch& batch);
   /// How long a request may take that begins now; nullopt: none may begin, and why is in `instead`.
   [[nodiscard]] std::optional<milliseconds> time_for_one(const Batch& batch, std::size_t at, Outcome& instead) const;
 
@@ -81,7 +68,6 @@ class HttpTransport final : public ITransport {
   RequestWriter writer_;
   HttpClient client_;
   EndpointFields fields_{writer_.address().fields()};
-  std::map<Endpoint, Loner> loners_;
 };
 
 Timestamp wall_clock() { return SystemClock().now(); }
@@ -111,7 +97,7 @@ std::optional<milliseconds> HttpTransport::time_for_one(const Batch& batch, std:
   const auto full = std::chrono::ceil<milliseconds>(options_.timeout);
   const bool open = batch.failures < kEnough && !batch.address_of[at]->closed;
   if (open && left >= shortest_try(full, batch.budget)) return std::min(left, full);
-  instead = open ? kTooLate : kClosed;
+  instead = Outcome::not_attempted(open ? "the batch's time is up" : "the destination takes nothing now");
   return std::nullopt;
 }
 
@@ -121,7 +107,9 @@ void HttpTransport::deliver_each(Batch& batch) {
     while (const auto at = window.next())
       if (!start(batch, *at)) window.end(*at, false);
     if (window.idle()) return;
-    const Ended ended = client_.next();
+    const std::optional<Ended> next = client_.next();
+    if (!next) return;
+    const Ended& ended = *next;
     const Verdict verdict = verdict_of(batch, ended);
     batch.outcomes[ended.tag] = verdict.outcome;
     if (verdict.blames == Blames::either) batch.doubtful.push_back({ended.tag, verdict.put_off});
@@ -185,7 +173,9 @@ void HttpTransport::deliver_part(Batch& batch, std::span<const std::size_t> part
   Verdict verdict;
   if (const auto time = time_for_one(batch, tried.front(), verdict.outcome)) {
     client_.start(tried.front(), writer_.write_batch(batch.events[tried.front()], texts, wall_clock()), *time);
-    const Ended ended = client_.next();
+    const std::optional<Ended> next = client_.next();
+    if (!next) return;
+    const Ended& ended = *next;
     verdict = verdict_of(batch, ended);
     const bool may_be_one = verdict.blames == Blames::event || verdict.blames == Blames::either;
     if (may_be_one && ended.kind == Ended::Kind::answered && tried.size() > 1) {
@@ -226,28 +216,16 @@ Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended) const {
 }
 
 // Where an endpoint dealt with others, the doubtful events are what it can't take. Where it dealt with nobody it is
-// down; but an event that is tried alone and fails again and again may be the only one it can't take, and must not keep
-// the others waiting. Each time that did not help, patience doubles: a long outage costs next to no attempts.
+// down, unless an event was alone: the relay decides on that one by its other batches.
 void HttpTransport::settle_doubts(Batch& batch) {
-  for (const auto& [endpoint, address] : batch.addresses)
-    if (address.worked) loners_.erase(endpoint);
   for (const Doubt& doubt : batch.doubtful) {
     const Address& address = *batch.address_of[doubt.at];
-    if (address.worked ? doubt.put_off : address.events > 1 || !pays_alone(batch.events[doubt.at])) continue;
-    batch.outcomes[doubt.at].kind = Outcome::Kind::retry;
-    batch.outcomes[doubt.at].maybe_all = fields_.any() && !address.worked;
+    Outcome& outcome = batch.outcomes[doubt.at];
+    outcome.in_doubt = address.events == 1;
+    if (!address.worked || doubt.put_off) continue;
+    outcome.kind = Outcome::Kind::retry;
+    outcome.maybe_all = false;
   }
-}
-
-bool HttpTransport::pays_alone(const Event& event) {
-  if (loners_.size() > kMostLoners) loners_.clear();
-  Loner& loner = loners_[Endpoint::of(fields_, event)];
-  loner.failures = loner.event_no == event.event_no ? loner.failures + 1 : 1;
-  loner.event_no = event.event_no;
-  if (loner.failures < loner.patience) return false;
-  loner.failures = 0;
-  loner.patience = std::min(2 * loner.patience, 1000);
-  return true;
 }
 
 }  // namespace

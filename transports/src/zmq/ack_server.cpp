@@ -48,8 +48,17 @@ AckResult AckServer::deliver(std::vector<AckItem> items, std::int64_t first_sequ
   }
   batch_ = Batch{std::move(items), first_sequence, SteadyClock::now()};
   bell_.ring();
-  over_.wait_for(lock, budget, [this] { return is_over(); });
   AckResult result;
+  const auto deadline = SteadyClock::now() + budget;
+  std::size_t taken = 0;  // So many of the first items are delivered.
+  while (!over_.wait_until(lock, std::min<SteadyClock::time_point>(deadline, SteadyClock::now() + kInterruptLook),
+                           [this] { return is_over(); })) {
+    const std::size_t before = taken;
+    while (taken < batch_->items.size() && is_delivered(taken)) ++taken;
+    const auto left = deadline - SteadyClock::now();
+    result.lacked_time = result.lacked_time || (taken > before && left < budget / 2) || is_delivery_interrupted();
+    if (left <= Duration{0} || is_delivery_interrupted()) break;
+  }
   result.away = who_is_away();
   for (std::size_t index = 0; index < batch_->items.size(); ++index) result.delivered.push_back(is_delivered(index));
   for (const auto& [name, peer] : peers_) {

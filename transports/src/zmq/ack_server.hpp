@@ -27,6 +27,8 @@ struct AckResult {
   std::vector<bool> delivered;  ///< by item: acknowledged by all that must
   std::string away;             ///< why nothing more could come; empty: they are there, and did not acknowledge
   std::string missing;          ///< who has not acknowledged everything
+  /// Acknowledgements still came in the second half of the batch's time, or the relay has interrupted it.
+  bool lacked_time{false};
 };
 
 /// deliver() is for one thread at a time; all else happens in a thread of its own.

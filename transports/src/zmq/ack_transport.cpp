@@ -60,6 +60,8 @@ class ZmqAckTransport final : public ITransport {
       if (!was_sent || result.delivered[item++]) continue;
       if (!result.away.empty())
         outcome = Outcome::unavailable(result.away);
+      else if (result.lacked_time)
+        outcome = Outcome::not_attempted("the batch's time was up");
       else if (!std::exchange(blamed, true))
         outcome = Outcome::retry("not acknowledged in time by " + result.missing);
       else

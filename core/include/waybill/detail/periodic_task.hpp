@@ -14,6 +14,11 @@
 
 namespace waybill {
 
+/// Returns the time since some moment, by a clock that nobody sets.
+[[nodiscard]] inline Duration steady_time() {
+  return std::chrono::floor<Duration>(std::chrono::steady_clock::now().time_since_epoch());
+}
+
 /// Returns the shorter of two waits, where nullopt means for ever.
 [[nodiscard]] inline std::optional<Duration> sooner(std::optional<Duration> a, std::optional<Duration> b) {
   return a && (!b || *a < *b) ? a : b;

@@ -39,6 +39,10 @@ struct ListedRelay {
   Timestamp started{};
   Timestamp seen{};
   bool running{false};  ///< False when it has ended without signing off. It is then listed until another one starts.
+  bool is_dead{false};  ///< Its process is known to have ended, and not merely silent.
+  /// Where and under which name it would hold partitions. Relays of earlier releases say neither, and yield to nobody.
+  std::string partition_group{};
+  std::string partition_owner{};
 
   [[nodiscard]] std::uint64_t workers() const;
   /// Returns whether it runs and has routes. A process that only consumes is listed too, but delivers nothing.
@@ -65,10 +69,13 @@ struct RelayList {
 
 [[nodiscard]] std::vector<ListedRelay> listed_relays(IEventRepository& store);
 [[nodiscard]] RelayList read_relay_list(IEventRepository& store);
+/// Returns whether the relays take the same events, and one would do so without claims that the other could see.
+[[nodiscard]] bool are_rivals(const ListedRelay& one, const ListedRelay& other);
 /// Returns why the two relays may both deliver an event when they run side by side, or an empty text if they can't.
 [[nodiscard]] std::string conflict_between(const ListedRelay& one, const ListedRelay& other);
 /// Says what to do about such a conflict.
 inline constexpr const char* kCureForConflict =
-    "give all relays of the same events --write-once and the same route patterns in the same order, or none the flag";
+    "upgrade the older relay; until then give both --write-once and the same route patterns in the same order, or "
+    "neither the flag";
 
 }  // namespace waybill

@@ -66,10 +66,12 @@ struct UnclaimedEvents {
   bool needs_claim{false};      ///< One of the rows has something that a claim would repair or set aside.
 };
 
-/// Tells an event from a later one that has its id. It is stored, so it must never change.
-[[nodiscard]] constexpr std::uint32_t fingerprint_of_number(std::string_view event_no) noexcept {
+/// Tells a row as it was read from a later event that has its id, and from itself after an update that has raised its
+/// `version`. The result is stored, so it must never change.
+[[nodiscard]] constexpr std::uint32_t fingerprint_of_number(std::string_view event_no,
+                                                            std::int64_t version = 0) noexcept {
   const std::uint64_t hash = detail::fnv1a(event_no);
-  return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
+  return static_cast<std::uint32_t>(hash ^ (hash >> 32U) ^ static_cast<std::uint64_t>(version));
 }
 
 /// An event that was delivered without a claim.
@@ -91,8 +93,8 @@ class IWriteOnceTable {
   /// Reads rows by ascending ids without locking them, up to the one that reaches `max_bytes`; 0 is no limit.
   [[nodiscard]] virtual UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) = 0;
   /// Applies Command::complete to the new events that have these ids and fingerprints, and returns a status for each
-  /// in order. One that has succeeded already counts as applied, so that the call can be repeated. It waits for no row
-  /// that others have locked. For `purge` see WriteOnceOptions.
+  /// in order. A row that has succeeded already counts as applied, so that the call can be repeated. It waits for no
+  /// row that others have locked. For `purge` see WriteOnceOptions.
   [[nodiscard]] virtual std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) = 0;
   /// Returns the time of the last replay position (published.hpp), or nullopt if the store was never replayed.
   [[nodiscard]] virtual std::optional<Timestamp> last_position() = 0;

@@ -55,8 +55,8 @@ class HandlerRelay {
   /// option, StorageError when it can't connect; later errors of the store are dealt with as by RelayRunner::run().
   RunSummary drain() const;
 
-  /// Delivers in the background until the thread is asked to stop or destroyed; it then finishes the batch under way.
-  /// The thread may outlive this object. Throws as drain().
+  /// Delivers in the background until the thread is asked to stop or destroyed; it then waits for the handlers that
+  /// run, records them, and begins no other. The thread may outlive this object. Throws as drain().
   [[nodiscard]] std::jthread start() const;
 
  private:

@@ -1,0 +1,55 @@
+#pragma once
+// The rules of every lease: on events, on partitions and on subscriptions. docs/clocks.md explains those of the clock.
+
+#include <optional>
+
+#include "waybill/wait.hpp"
+
+namespace waybill {
+
+/// A reading of the store's clock.
+struct ClockReading {
+  Timestamp now{};
+  Timestamp unstepped{};  ///< What the clock would show if nobody had set it since the reading before.
+
+  [[nodiscard]] bool has_stepped_back() const noexcept { return is_ahead(unstepped, now); }
+  [[nodiscard]] bool has_stepped_forward() const noexcept { return is_ahead(now, unstepped); }
+};
+
+/// Finds steps of the store's clock by comparing it with a steady one. Thread-compatible.
+class StepDetector {
+ public:
+  /// Without a `steady` time, a step forward looks like elapsed time.
+  [[nodiscard]] ClockReading read(Timestamp now, std::optional<Duration> steady) noexcept;
+  /// Call it when the leases are corrected for the last reading. Until then each reading shows the same step.
+  void accept() noexcept { accepted_ = last_; }
+
+ private:
+  struct Pair {
+    Timestamp now;
+    Duration steady;
+  };
+  std::optional<Pair> last_;
+  std::optional<Pair> accepted_;
+};
+
+/// The time for which a lease holds. Who stores one also stores a token, by which a former holder is fenced.
+struct Lease {
+  Timestamp since{};  ///< When the lease was taken or last extended.
+  Timestamp until{};
+
+  [[nodiscard]] static Lease starting(Timestamp now, Duration length) noexcept { return {now, now + length}; }
+  /// Returns the time between two extensions, which leaves the holder a second try.
+  [[nodiscard]] static Duration heartbeat_interval(Duration length) noexcept;
+
+  [[nodiscard]] bool holds_at(Timestamp now) const noexcept { return now < until; }
+  /// Returns what must be stored in place of a lease that a step of the clock would cut short or prolong.
+  ///
+  /// The holder may be alive, so a lease that began in the future starts again at its full length, and one that held
+  /// before a step forward keeps the time that it had left.
+  [[nodiscard]] std::optional<Lease> corrected(const ClockReading& clock) const noexcept;
+
+  bool operator==(const Lease&) const = default;
+};
+
+}  // namespace waybill

@@ -1,0 +1,63 @@
+#pragma once
+// An event is charged an attempt only for what it has caused. These rules tell its faults from those of its relay and
+// of its destination, for every transport.
+
+#include <limits>
+#include <map>
+#include <span>
+#include <vector>
+
+#include "waybill/transport.hpp"
+
+namespace waybill {
+
+/// This reason is recorded for the attempt that a lease costs when it runs out.
+inline constexpr std::string_view kLeaseExpired = "lease expired";
+
+/// Returns whether the event may be what crashes its relays, so that it must be delivered alone. One crash is no reason
+/// to suspect a whole batch, unless the next would make its events dead.
+[[nodiscard]] bool is_suspect(const Event& event) noexcept;
+
+/// Judges the events that have failed alone in a way that an outage would explain as well. Thread-compatible.
+///
+/// Such an event is charged if its endpoint has taken another one since it last failed so. Otherwise it steps back now
+/// and then, so that the next probe is another event.
+class DoubtfulFailures {
+ public:
+  /// Turns the outcomes that are the events' fault into retries. Returns the indexes of the events that must step back.
+  [[nodiscard]] std::vector<std::size_t> judge(std::span<const Event> events, std::span<Outcome> outcomes);
+
+ private:
+  static constexpr int kFirstPatience = 3;
+  struct AtEndpoint {
+    std::uint64_t deliveries{0};
+    std::map<std::int64_t, std::uint64_t> failed{};  ///< By event, the number of deliveries when it last failed.
+    std::int64_t last{0};
+    int in_a_row{0};               ///< So often the last event has failed.
+    int patience{kFirstPatience};  ///< At so many it steps back. It doubles, since each step back is a write.
+  };
+
+  void note_delivery(const Event& event, const Outcome& outcome);
+
+  std::map<Endpoint, AtEndpoint> endpoints_;
+  std::size_t remembered_{0};  ///< No more events than this are in them.
+};
+
+/// Keeps a route's batches at a size that passes, after a larger one has taken long and failed. Thread-compatible.
+class BatchLimit {
+ public:
+  [[nodiscard]] std::size_t most() const noexcept { return most_; }
+  /// `usual` is the size of a batch without this limit.
+  void learn(std::span<const Outcome> outcomes, Duration took, std::size_t usual);
+
+ private:
+  static constexpr std::size_t kNone = std::numeric_limits<std::size_t>::max();
+  static constexpr int kFirstPatience = 8;
+
+  std::size_t most_{kNone};
+  Duration failed_after_{0};
+  int passed_{0};                 ///< So many batches have passed at this size.
+  int patience_{kFirstPatience};  ///< After so many, a larger one is tried although their times promise nothing.
+};
+
+}  // namespace waybill

@@ -1,0 +1,26 @@
+#include "waybill/detail/lease.hpp"
+
+#include <algorithm>
+
+namespace waybill {
+
+ClockReading StepDetector::read(Timestamp now, std::optional<Duration> steady) noexcept {
+  last_ = Pair{now, steady.value_or(Duration{0})};
+  if (!accepted_) return {now, now};
+  return {now, steady ? accepted_->now + (*steady - accepted_->steady) : std::max(accepted_->now, now)};
+}
+
+Duration Lease::heartbeat_interval(Duration length) noexcept {
+  return std::max<Duration>(length / 3, std::chrono::milliseconds{1});
+}
+
+std::optional<Lease> Lease::corrected(const ClockReading& clock) const noexcept {
+  if (const auto length = length_if_ahead(Wait{Status::in_progress, until, since, {}}, clock.now))
+    return starting(clock.now, *length);
+  // A lease that began after the unstepped time was taken, or corrected by somebody else, since the step.
+  if (!clock.has_stepped_forward() || !holds_at(clock.unstepped) || is_ahead(since, clock.unstepped))
+    return std::nullopt;
+  return starting(clock.now, until - clock.unstepped);
+}
+
+}  // namespace waybill

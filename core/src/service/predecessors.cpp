@@ -1,0 +1,37 @@
+#include "service/predecessors.hpp"
+
+#include "waybill/partition_lease.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr Duration kRivalLook = std::chrono::milliseconds{100};
+
+PartitionLease lease_of(const ListedRelay& relay) {
+  return {relay.partition_group, relay.partition_owner, relay.lease, 1, steady_time};
+}
+
+}  // namespace
+
+void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log) try {
+  for (const ListedRelay& relay : listed_relays(store)) {
+    PartitionLease lease = lease_of(relay);
+    if (!relay.is_dead || relay.partition_group.empty() || !lease.look(store).owner) continue;
+    lease.resign(store);
+    log(LogLevel::info, "the relay " + relay.owner + " has died, so its partitions are free");
+  }
+} catch (const std::exception&) {
+  // The relay's first claim tells what is wrong with the store, and one of the user's own need not keep notes.
+}
+
+void await_rivals(IEventRepository& store, const RelayRegistration& relay, const StopFlag& stop, const LogSink& log) {
+  for (const ListedRelay& rival : relay.rivals(store)) {
+    if (!rival.write_once || rival.partition_group.empty()) continue;
+    PartitionLease lease = lease_of(rival);
+    if (!lease.look(store).owner) continue;
+    log(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
+    while (stop.sleep(kRivalLook) && lease.look(store).owner) free_partitions_of_dead_relays(store, log);
+  }
+}
+
+}  // namespace waybill

@@ -1,0 +1,203 @@
+// An event is charged only for what it has caused: not for its neighbour's crashes, an outage or a slow link.
+
+#include <algorithm>
+#include <numeric>
+
+#include "engine/subscription_fixture.hpp"
+#include "waybill/wait.hpp"
+
+namespace waybill::test {
+namespace {
+
+struct Crash {};
+
+class Blaming : public Subscribing {
+ protected:
+  void crash_at(const std::string& number) {
+    destination->answer = [number](std::span<const Event> events) {
+      return answer_each(events, [&](const Event& event) {
+        if (event.event_no == number) throw Crash{};
+        return Outcome::delivered();
+      });
+    };
+  }
+  /// Steps the relay for so long, and lets the time pass in which it has nothing to do.
+  void run_for(Relay& routes, Duration length) {
+    for (const Timestamp end = clock->now() + length; clock->now() < end;)
+      if (const StepResult result = routes.step(); result.claimed == 0 && !result.more) clock->advance(500ms);
+  }
+  /// Refuses these events as a gateway does, or all if none is named.
+  void refuse(const Names& numbers, EndpointFields endpoint = {}) {
+    destination->answer = [numbers, endpoint](std::span<const Event> events) {
+      return answer_each(events, [&](const Event& event) {
+        const bool passes = !numbers.empty() && std::count(numbers.begin(), numbers.end(), event.event_no) == 0;
+        Outcome outcome = passes ? Outcome::delivered() : Outcome::unavailable("HTTP 502");
+        outcome.in_doubt = events.size() == 1;
+        outcome.endpoint = endpoint;
+        return outcome;
+      });
+    };
+  }
+  /// Makes a link that takes so long for each event, and gives a batch up after two seconds.
+  void carry(Duration each) {
+    destination->answer = [this, each](std::span<const Event> events) {
+      const Duration needed = each * std::ssize(events);
+      clock->advance(std::min<Duration>(needed, 2s));
+      sizes.push_back(events.size());
+      return std::vector(events.size(), needed > 2s ? Outcome::unavailable("timeout") : Outcome::delivered());
+    };
+  }
+  std::uint64_t count(Status status) { return store->stats({}).of(status); }
+  std::int32_t most_attempts_but(const std::string& number) {
+    std::int32_t most = 0;
+    for (const Event& event : store->query({}, {10'000, false, std::nullopt, false}))
+      if (event.event_no != number) most = std::max(most, event.retry_count);
+    return most;
+  }
+
+  std::vector<std::size_t> sizes;
+};
+
+TEST_CASE_METHOD(Blaming, "an event that crashes its relays ends dead alone") {
+  const std::int32_t attempts = GENERATE(2, 5);
+  const bool has_two_routes = GENERATE(false, true);
+  for (int at = 0; at < 40; ++at) {
+    NewEvent event = make_event("e" + std::to_string(at), at % 2 == 0 ? "orders" : "invoices");
+    event.max_retry_count = attempts;
+    append(event);
+  }
+  crash_at("e10");
+  for (int life = 0; life < 2 * attempts; ++life) {
+    std::vector<Route> routes;
+    if (has_two_routes) routes.push_back(make_route("invoices", destination));
+    routes.push_back(make_route("*", destination));
+    Relay one = make_relay(std::move(routes));
+    try {
+      run_for(one, 40s);
+    } catch (const Crash&) {
+      append(make_event("new" + std::to_string(life)));
+    }
+  }
+  CHECK(is_dead(get("e10")));
+  CHECK(count(Status::succeeded) == 39U + static_cast<unsigned>(attempts));
+  CHECK(most_attempts_but("e10") == std::min(2, attempts - 1));
+}
+
+TEST_CASE_METHOD(Blaming, "a delivery that crashes the relays of its subscription ends dead alone") {
+  subscribe({.name = "a"});
+  append_many(20);
+  crash_at("orders10");
+  for (int life = 0; life < 7; ++life) {
+    relay = start("life " + std::to_string(life));
+    try {
+      (void)drain();
+    } catch (const Crash&) {
+      wait(31s);
+    }
+  }
+  CHECK(std::tuple(first_stats().delivered, first_stats().dead) == std::tuple(19U, 1U));
+}
+
+TEST_CASE_METHOD(Blaming, "one crash leaves batches as large as they were") {
+  append_many(40);
+  options.claim.owner = "crashed";
+  REQUIRE(store->claim(options.claim).events.size() == 40);
+  clock->advance(31s);
+  Relay routes = make_relay();
+  CHECK(routes.step().delivered == 40);
+}
+
+TEST_CASE("while a suspect is delivered no other worker gets a pass, and a few claims later all do") {
+  const Timestamp now = kEarliestSetClock;
+  Gate gate;
+  Gate::Pass first = gate.admit(100, now);
+  Gate::Pass second = gate.admit(100, now);
+  REQUIRE(gate.isolate(first, now));
+  CHECK_FALSE(gate.isolate(second, now));
+  CHECK(gate.admit(100, now).events() == 0);
+  CHECK(gate.next_time(now) > now);
+  first.reduce(0);
+  std::vector<std::size_t> passes(5);
+  for (std::size_t& events : passes) events = gate.admit(100, now).events();
+  CHECK(passes == std::vector<std::size_t>{1, 1, 1, 1, 100});
+}
+
+TEST_CASE("an outage that another worker finds beside a suspect lasts one pause") {
+  const Timestamp now = kEarliestSetClock;
+  Gate gate;
+  Gate::Pass suspect = gate.admit(1, now);
+  Gate::Pass other = gate.admit(1, now);
+  Gate::Pass late = gate.admit(1, now);
+  REQUIRE(gate.isolate(suspect, now));
+  (void)gate.report(other, std::vector{Outcome::unavailable("down")}, now);
+  CHECK_FALSE(gate.isolate(late, now));
+  CHECK(gate.admit(1, now + 1s).events() == 1);
+}
+
+TEST_CASE_METHOD(Blaming, "an outage of hours costs no attempt, and the backlog follows within a minute") {
+  options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
+  for (int at = 0; at < 20; ++at) append(make_event("e" + std::to_string(at), "orders", "one"));
+  refuse({});
+  Relay routes = make_relay();
+  run_for(routes, 2h);
+  destination->answer = nullptr;
+  run_for(routes, 61s);
+  CHECK(count(Status::succeeded) == 20);
+  CHECK(most_attempts_but("") == 0);
+}
+
+TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and is charged once they have") {
+  append({"bad"});
+  refuse({"bad"}, {.topic = GENERATE(false, true)});
+  Relay routes = make_relay();
+  run_for(routes, 10s);
+  CHECK(get("bad").retry_count == 0);
+  append({"good"});
+  run_for(routes, 50s);
+  CHECK(get("good").publish_status == Status::succeeded);
+  CHECK(get("bad").retry_count == 1);
+  run_for(routes, 10min);
+  CHECK(get("bad").retry_count == 1);
+}
+
+TEST_CASE_METHOD(Blaming, "an event steps back more and more rarely, since that is a write") {
+  append({"e"});
+  refuse({});
+  Relay routes = make_relay();
+  std::vector<std::size_t> probes_before;
+  for (std::optional<Timestamp> due; probes_before.size() < 3; run_for(routes, 500ms))
+    if (std::exchange(due, get("e").next_retry_time) != due) probes_before.push_back(destination->calls);
+  CHECK(probes_before == std::vector<std::size_t>{3, 9, 21});
+}
+
+TEST_CASE_METHOD(Blaming, "on a slow link batches stay at a size that passes, and grow when it gets faster") {
+  append_many(1500);
+  carry(30ms);
+  Relay routes = make_relay();
+  run_for(routes, 2min);
+  CHECK(count(Status::succeeded) == 1500);
+  CHECK(std::accumulate(sizes.begin(), sizes.end(), std::size_t{0}) == 1700);
+  carry(1ms);
+  append_many(300, "later");
+  sizes.clear();
+  run_for(routes, 10s);
+  CHECK(sizes == std::vector<std::size_t>{50, 100, 100, 50});
+}
+
+TEST_CASE_METHOD(Blaming, "a refusal at once, and a slow failure that is the events' own, limit no batch") {
+  append_many(100);
+  const bool is_slow = GENERATE(false, true);
+  destination->answer = [&](std::span<const Event> events) {
+    clock->advance(is_slow ? 5s : 0s);
+    return std::vector(events.size(), is_slow ? Outcome::rejected("bad") : Outcome::unavailable("refused"));
+  };
+  Relay routes = make_relay();
+  (void)routes.step();
+  append_many(400, "later");
+  carry(15ms);
+  run_for(routes, 20s);
+  CHECK(*std::max_element(sizes.begin(), sizes.end()) == 100);
+}
+
+}  // namespace
+}  // namespace waybill::test

@@ -1,0 +1,92 @@
+// A subscription's lease follows the rules of every lease, and its deliveries follow their rows.
+
+#include "engine/subscription_fixture.hpp"
+
+namespace waybill::test {
+namespace {
+
+TEST_CASE_METHOD(Subscribing, "a subscription's batch keeps its lease for as long as its relay steps when it is due") {
+  subscribe({.name = "a"});
+  append({"e"});
+  relay = start("slow");
+  const SubscriptionRelay::Step slow = relay->step(10);
+  REQUIRE(slow.deliveries.size() == 1);
+  const auto other = start("other");
+  const bool is_stopping = GENERATE(false, true);
+  for (const Timestamp end = clock->now() + 3min; clock->now() < end;) {
+    const std::optional<Timestamp> due = (is_stopping ? relay->finish() : relay->step(10).result).next_due;
+    REQUIRE(other->step(10).deliveries.empty());
+    wait(std::max<Duration>(due.value_or(clock->now() + 10s) - clock->now(), 1s));
+  }
+  slow.deliveries.front()();
+  CHECK(relay->finish().fenced == 0);
+}
+
+TEST_CASE_METHOD(Subscribing, "a heartbeat does not extend the lease that another relay has taken over") {
+  subscribe({.name = "a"});
+  append({"e"});
+  relay = start("frozen");
+  REQUIRE(relay->step(10).deliveries.size() == 1);
+  wait(31s);
+  REQUIRE(start("crashed")->step(10).deliveries.size() == 1);
+  wait(29s);
+  (void)relay->finish();
+  wait(2s);
+  CHECK(start("heir")->step(10).result.recovered == 1);
+}
+
+TEST_CASE_METHOD(Subscribing, "a subscription's batch gets the whole timeout of its URL, whatever the lease is") {
+  struct Timed final : ITransport {
+    explicit Timed(Duration& given) : budget(given) {}
+    std::vector<Outcome> deliver(std::span<const Event> events, Duration time) override {
+      budget = time;
+      return std::vector(events.size(), Outcome::delivered());
+    }
+    Duration& budget;
+  };
+  Duration budget{0};
+  settings.open = [&](const Subscription&, Timestamp) { return std::make_unique<Timed>(budget); };
+  settings.timeout_of = [](std::string_view) { return 5min; };
+  subscribe({.name = "a"});
+  append({"e"});
+  (void)drain();
+  CHECK(budget > 5min);
+}
+
+TEST_CASE_METHOD(Subscribing, "a delivery that waits for its event's time goes when the row has none any more") {
+  subscribe({.name = "a", .order = Ordering::aggregate});
+  NewEvent delayed = make_event("delayed", "orders", "x");
+  delayed.next_retry_time = clock->now() + 1h;
+  append(delayed);
+  append(make_event("behind", "orders", "x"));
+  (void)drain();
+  wait(1min);
+  (void)drain();
+  REQUIRE(destination->delivered.empty());
+  // A claim under a clock that is ahead leaves the row as a route does after an UPDATE of the time.
+  clock->advance(1h);
+  options.claim.owner = "route";
+  REQUIRE(store->claim(options.claim).events.size() == 2);
+  clock->advance(-1h);
+  append({"other"});  // The store in memory counts no claim as a commit, and scans wait for one.
+  wait(1min);
+  (void)drain();
+  wait(1s);
+  (void)drain();
+  std::erase(destination->delivered, "other");
+  CHECK(destination->delivered == Names{"delayed", "behind"});
+}
+
+TEST_CASE_METHOD(Subscribing, "a delivery that its destination has put off keeps that time") {
+  subscribe({.name = "a"});
+  append({"e"});
+  Outcome refusal = Outcome::unavailable("HTTP 502");
+  refusal.in_doubt = true;
+  answer_with(refusal);
+  for (; destination->calls < 3; wait(500ms)) (void)drain();
+  for (int look = 0; look < 13; ++look, wait(500ms)) (void)drain();
+  CHECK(destination->calls == 3);
+}
+
+}  // namespace
+}  // namespace waybill::test

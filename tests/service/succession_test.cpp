@@ -1,0 +1,172 @@
+// A relay that starts beside a write-once relay, or after one.
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "service/service_fixture.hpp"
+#include "support/temp_dir.hpp"
+#include "waybill/detail/relay_list.hpp"
+#include "waybill/health.hpp"
+#include "waybill/partition_lease.hpp"
+#include "waybill/write_once.hpp"
+
+namespace waybill::test {
+namespace {
+
+class Succession : public ServiceFixture {
+ protected:
+  Succession() {
+    options.batch = 2;
+    options.write_once = true;
+  }
+  /// Returns the first relay of the list, once it holds partitions.
+  ListedRelay holder() {
+    ListedRelay relay = listed_relays(*plain).at(0);
+    REQUIRE(eventually([&] { return holds(relay); }));
+    return relay;
+  }
+  bool holds(const ListedRelay& relay) {
+    return PartitionLease(relay.partition_group, relay.partition_owner, 30s).look(*plain).owner;
+  }
+  /// Leaves the entry and the lease of a relay as a kill does. Returns the entry's text.
+  std::string leave_a_killed_relay() {
+    RelayService service(options, connectors);
+    service.start();
+    (void)plain->append(make_events("before", 6));
+    const std::string lease = "partitions " + holder().partition_group;
+    const std::string leases = plain->note(lease).value();
+    std::string entry = plain->note("relays").value();
+    REQUIRE(has_delivered(6));
+    stop_and_wait(service);
+    plain->set_note(lease, leases);
+    plain->set_note("relays", entry);
+    return entry;
+  }
+};
+
+std::string replaced(std::string text, const std::string& part, const std::string& by) {
+  return text.replace(text.find(part), part.size(), by);
+}
+
+}  // namespace
+
+TEST_CASE_METHOD(Succession, "a relay that starts beside a write-once relay repeats none of its events") {
+  const TempDir folder;
+  if (GENERATE(false, true)) traits.file = folder.path();
+  Hold hold;
+  answer = [&](const Event& event) {
+    if (event.event_no == "e4") hold.wait();
+    return Outcome::delivered();
+  };
+  options.owner = "first";
+  RelayService first(options, connectors);
+  first.start();
+  (void)plain->append(make_events("e", 10));
+  REQUIRE(hold.is_reached());
+  REQUIRE(status_of("e4") == Status::pending);
+
+  options.owner = "second";
+  SECTION("without the flag") { options.write_once = false; }
+  SECTION("with --partitions in its place") { options.partitions = std::exchange(options.write_once, false); }
+  SECTION("with a further route") { served().routes.push_back({RoutePattern::parse("mail.*"), "test:"}); }
+  RelayService second(options, connectors);
+  second.start();
+  REQUIRE(eventually([&] { return log.count("waits until the write-once relay first") == 1; }));
+  const ListedRelay listed = holder();
+  clock->advance(1s);
+  hold.release();
+  CHECK(eventually([&] { return !holds(listed); }));
+  stop_and_wait(first);
+  (void)plain->append(make_events("later", 10));
+  CHECK(has_delivered(20));
+  stop_and_wait(second);
+  CHECK(delivered.count() == 20);
+  CHECK(log.count("claims events as usual while second runs") == 1);
+  CHECK(log.count("may deliver events twice") == 0);
+}
+
+TEST_CASE_METHOD(Succession, "a write-once relay claims as usual beside one that is not listed, to spare the disk") {
+  const TempDir folder;
+  traits.file = folder.path();
+  traits.spares_flash = true;
+  ServiceOptions claiming = options;
+  claiming.write_once = false;
+  RelayService unlisted(claiming, connectors);
+  unlisted.open();
+  RelayService once(options, connectors);
+  once.start();
+  (void)plain->append(make_events("e", 10));
+  CHECK(has_delivered(10));
+  CHECK(listed_relays(*plain).size() == 1);
+  CHECK(log.count("claims events as usual while a relay that is not listed runs") == 1);
+}
+
+TEST_CASE_METHOD(Succession,
+                 "a write-once relay goes without claims beside relays that take other events or are lost") {
+  list_relay("lost", "*");
+  clock->advance(50s);
+  served().routes = {{RoutePattern::parse("MQ:*"), "test:"}};
+  list_relay("elsewhere", "HTTP:*");
+  RelayService service(options, connectors);
+  service.open();
+  clock->advance(20s);
+  service.start();
+  (void)plain->append(make_events("e", 10));
+  CHECK(has_delivered(10));
+  CHECK(log.count("claims events as usual") == 0);
+}
+
+TEST_CASE_METHOD(Succession, "a restarted relay takes the partitions of a predecessor that it knows to be dead") {
+  const TempDir folder;
+  SECTION("by the lock on a file") {
+    traits.file = folder.path();
+    (void)leave_a_killed_relay();
+  }
+  SECTION("by its process id") {
+    const std::string entry = leave_a_killed_relay();
+    const pid_t ended = ::fork();
+    if (ended == 0) ::_exit(0);
+    REQUIRE(::waitpid(ended, nullptr, 0) == ended);
+    const std::string dead =
+        replaced(entry, "\"pid\":" + std::to_string(::getpid()), "\"pid\":" + std::to_string(ended));
+    CHECK(listed_relays(*plain).at(0).running);
+    plain->set_note("relays", replaced(dead, R"("pid_space":")", R"("pid_space":"of another machine)"));
+    CHECK(listed_relays(*plain).at(0).running);
+    plain->set_note("relays", dead);
+  }
+  REQUIRE(listed_relays(*watched.connect()).at(0).is_dead);
+  (void)plain->append(make_events("after", 6));
+  CHECK(drain().summary.total.delivered == 6);
+  CHECK(log.count("has died, so its partitions are free") == 1);
+}
+
+TEST_CASE_METHOD(Succession, "a relay leaves the partitions of a predecessor that may be alive") {
+  (void)leave_a_killed_relay();
+  const ListedRelay silent = holder();
+  RelayService service(options, connectors);
+  service.open();
+  CHECK(holds(silent));
+}
+
+TEST_CASE_METHOD(ServiceFixture, "with --partitions a relay whose destination is down gives them up until its probe") {
+  options.partitions = true;
+  answer = [](const Event&) { return Outcome::unavailable("cut off"); };
+  RelayService service(options, connectors);
+  service.start();
+  (void)plain->append(make_events("e", 1));
+  CHECK(eventually([&] { return log.count("holds 0 of 64 partitions") == 1; }));
+  clock->advance(1s);
+  CHECK(eventually([&] { return log.count("holds 64 of 64 partitions") == 2; }));
+}
+
+TEST_CASE_METHOD(WatchedStore, "a delivery record whose rows others have finished hides no backlog") {
+  (void)plain->append(make_events("finished", 2));
+  REQUIRE(plain->cancel({}, "by others", 2) == 2);
+  (void)plain->append(make_events("waiting", 5));
+  plain->set_note("delivered 1.1 2", "");
+  plain->set_note("delivered 2.3 1", "");
+  const StoreCounts counts = count_store(*store, {});
+  CHECK(std::tuple(counts.unwritten, counts.backlog.depth()) == std::tuple(1U, 4U));
+}
+
+}  // namespace waybill::test
