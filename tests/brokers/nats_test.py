@@ -111,6 +111,15 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.assertIn("4 messages lost", self.stage.waybill("check", status=1).stdout)
         self.stage.waybill("check", "--lost-within", "0s")
 
+    def test_a_backlog_that_is_removed_is_reported_without_waiting_for_another_message(self):
+        self.write_numbers([0])
+        self.take(1)
+        self.write_numbers(range(1, 6))
+        self.peer.call(lambda streams: streams.purge_stream(self.topic))
+        self.assertIn("5 messages lost", self.take(1))
+        self.write_numbers([6])
+        self.assertNotIn("lost", self.take(1))
+
     def test_other_subjects_are_no_loss_until_limits_remove_some(self):
         other = "other-" + self.topic
         self.remake(capacity=4, discard="old", subjects=[self.topic, other])

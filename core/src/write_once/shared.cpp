@@ -46,7 +46,7 @@ std::optional<std::string> WriteOnce::Shared::keep_lease(IEventRepository& store
   const bool is_awaited = is_recent(leased_at_, now, options.lease);
   if ((has_rival_ || is_awaited) && !is_recent(rival_sought_at_, now, kLeaseLook)) look_for_rival(store, now);
   const bool yields = has_rival_ && is_idle();
-  if (yields && is_awaited) resign(store);
+  if (yields && leased_at_) resign(store);
   if (is_valid(now) && !is_renewal_due(now)) return std::nullopt;
   // The records are read after the note, because only a relay that changes the note can add one.
   std::optional<PartitionLease::Holders> holders;
