@@ -75,12 +75,19 @@ TEST_CASE_METHOD(Subscribed, "an event that kills its relays is dead in the end,
   subscribe(one);
   append_to("a", {"poison"});
   append_to("b", {"b1", "b2"});
-  for (const std::size_t batch : {3U, 3U, 1U}) {
-    CHECK(crash_with_a_batch() == batch);
+  struct Crash {};
+  subscribers["one"].answer = [](const Event& event) {
+    if (event.event_no == "poison") throw Crash{};
+    return Outcome::delivered();
+  };
+  for (int life = 0; life < 3; ++life) {
+    const auto elsewhere = database->open();
+    const auto doomed = subscribers.relay(*elsewhere, "doomed-" + std::to_string(life));
+    CHECK_THROWS_AS(subscribers.drain(*doomed), Crash);
     wait(30s);
   }
   CHECK(drain().dead == 1);
-  CHECK(subscribers["one"].offered == Numbers{"b1", "b2"});
+  CHECK(subscribers["one"].taken == Numbers{"b1", "b2"});
   const Delivery dead = delivery("poison", "one");
   CHECK(std::tuple(dead.state, dead.attempts, dead.reason) == std::tuple(DeliveryIs::dead, 3, "lease expired"));
 }
