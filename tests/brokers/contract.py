@@ -120,9 +120,9 @@ class Contract:
             with self.subTest(mode):
                 self.put([number])
                 self.finish(self.relay(mode=mode))
-                (message,) = self.peer.read(self.topic)
-                self.assertEqual((message.headers["id"], json.loads(unquote(message.body))),
-                                 (f"E{number}", event(number)["event_payload"]))
+                # Kafka and RocketMQ keep what was read before, and their partitions come in any order.
+                (message,) = (one for one in self.peer.read(self.topic) if one.headers["id"] == f"E{number}")
+                self.assertEqual(json.loads(unquote(message.body)), event(number)["event_payload"])
 
     def test_bytes_go_from_store_to_store_to_a_webhook_unchanged(self):
         self.subscribe()
