@@ -71,8 +71,10 @@ class Warnings(DaemonTest):
         self.assertNotIn("deadline", self.warnings(route.format("15s")))
 
     @unittest.skipUnless(has("subscriptions"), "this build has no subscriptions")
-    def test_a_lease_that_cuts_the_timeout_of_a_subscription_short(self):
+    def test_a_lease_that_cuts_the_deadline_of_a_subscription_short(self):
         text = '[[subscription]]\nname = "slow"\nto = "exec:true?timeout=1m"\n'
+        self.assertNotIn("--lease", self.warnings(text))  # The heartbeat lets a time-out outlast the lease.
+        text += 'deadline = "1m"\n'
         self.assertIn("say --lease 3m", self.warnings(text))
         self.assertNotIn("--lease", self.warnings(text, "--lease", "3m"))
 
