@@ -40,7 +40,7 @@ class BatchScheduler {
   std::span<const Event> events_;
   const ClaimRequest& request_;
   std::vector<Outcome> outcomes_;
-  std::vector<std::size_t> waiting_;  ///< It holds indexes, with the next one last.
+  std::vector<std::size_t> waiting_;  ///< The list holds indexes, with the next one last.
   std::vector<std::size_t> offered_;
   std::vector<Event> copies_;
   std::size_t width_;  ///< The next round has at most so many events.

@@ -29,8 +29,8 @@ struct Outcomes {
 /// called during deliver().
 class Dispatcher {
  public:
-  using Passes = std::vector<Gate::Pass>;    ///< It has one element for each route.
-  using Clock = std::function<Timestamp()>;  ///< It returns the store's time.
+  using Passes = std::vector<Gate::Pass>;    ///< The list has one element for each route.
+  using Clock = std::function<Timestamp()>;  ///< A Clock returns the store's time.
 
   /// Throws ConfigError for options that contradict each other.
   Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
@@ -111,9 +111,9 @@ class Dispatcher {
   std::function<double()> random_;
   ITelemetry& telemetry_;
   LogSink log_;
-  Clock clock_;  ///< It is the clock of the delivery that is running.
+  Clock clock_;  ///< The clock of the delivery that is running.
   Timestamp last_time_{};
-  std::size_t turn_{0};  ///< It decides which route's batch goes first.
+  std::size_t turn_{0};  ///< The turn decides which route's batch goes first.
   bool pause_ends_batch_{false};
   std::atomic<bool> stop_{false};
   std::atomic<bool> interrupted_{false};

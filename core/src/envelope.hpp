@@ -37,8 +37,8 @@ void require_content_type(std::string_view type);
 
 /// The remark of a received event holds this receipt.
 struct Receipt {
-  std::string_view origin{};    ///< It is empty if the origin is unknown.
-  std::string_view first_no{};  ///< It is the number at the origin, or empty if the event has kept that.
+  std::string_view origin{};    ///< The text is empty if the origin is unknown.
+  std::string_view first_no{};  ///< The event's number at the origin, or empty if the event has kept that.
 };
 /// Returns views into the event's remark, or nullopt if that is not a receipt.
 [[nodiscard]] std::optional<Receipt> receipt_of(const EventContent& event);
@@ -54,7 +54,7 @@ struct Envelope {
   std::optional<std::string> time;
   std::optional<std::string> datacontenttype;
   std::vector<JsonMember> extensions;  ///< They are strings, integers and booleans, each with its `text`.
-  bool exact{true};                    ///< It is true if the headers can be restored from all this.
+  bool exact{true};                    ///< An envelope is exact if the headers can be restored from its fields.
 };
 [[nodiscard]] Envelope envelope_of(const EventContent& event);
 

@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kLeastOfAStep = 32;
 constexpr std::size_t kMostOfAStep = 200;
 constexpr Duration kWantedStep = std::chrono::milliseconds{5};
-/// This is longer than SQLite's busy handler sleeps after it has waited for one step.
+/// The rest is longer than SQLite's busy handler sleeps after it has waited for one step.
 constexpr Duration kLeastRestOfAStep = std::chrono::milliseconds{12};
 constexpr Duration kMostRestOfAStep = std::chrono::seconds{1};
 constexpr Duration kLongestTurn = std::chrono::minutes{20};
@@ -92,7 +92,8 @@ bool Janitor::hold_turn() {
   return true;
 }
 
-// It works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause for others.
+// The janitor works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause for
+// others.
 bool Janitor::go_on_after(Duration took) {
   ended_ = !rest_(std::clamp(3 * took, kLeastRestOfAStep, kMostRestOfAStep)) || !hold_turn();
   return !ended_;

@@ -1,4 +1,4 @@
-// This checks JSON by RFC 8259's grammar, as the tables do: it allows numbers of any size and escapes for half a
+// This file checks JSON by RFC 8259's grammar, as the tables do: it allows numbers of any size and escapes for half a
 // surrogate pair. Both JSON libraries refuse those because they need each value, but a payload is only passed on.
 
 #include "ascii.hpp"
@@ -122,7 +122,7 @@ class GrammarWalk {
   std::string_view text_;
   std::size_t deepest_;
   std::size_t at_{0};
-  std::string closers_;  ///< It holds the closing bracket of each open array and object.
+  std::string closers_;  ///< The string holds the closing bracket of each open array and object.
   std::string cause_;
 };
 

@@ -25,7 +25,8 @@ bool same_sender(const NewEvent& holder, const NewEvent& event) {
   const bool same_time = !event.create_time || holder.create_time == event.create_time;
   if (origin_of(holder).empty() || origin_of(event).empty()) return has_own_source(event) || same_time;
   if (origin_of(holder) == origin_of(event)) return true;
-  return has_own_source(event) && same_time && content_difference(holder, event).empty();  // It came by two paths.
+  // The event came by two paths.
+  return has_own_source(event) && same_time && content_difference(holder, event).empty();
 }
 
 /// Returns the number for an event whose own belongs to another sender. It hashes what same_sender() compares.

@@ -165,7 +165,7 @@ void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink&
   } catch (const StorageError&) {
     failure = std::current_exception();
   }
-  // This is noted even after a failure, since an event that was delivered and purged would be no duplicate any more.
+  // What was told is noted even after a failure, since an event that was delivered and purged is no duplicate any more.
   if (!told.empty()) outages = edit_outages(store, [&](NotedOutages& noted) { note_as_told(noted, told); });
   if (failure) std::rethrow_exception(failure);
 }

@@ -13,7 +13,7 @@ namespace waybill {
 struct NotedOutage : Outage {
   bool is_pause_told{false};
   std::optional<Timestamp> ended{};  ///< An ended entry stays only until its event is appended.
-  std::string ended_by{};            ///< It is empty if a delivery ended the outage.
+  std::string ended_by{};            ///< The text is empty if a delivery ended the outage.
 
   [[nodiscard]] bool owes_event() const noexcept { return paused && (!is_pause_told || ended); }
   bool operator==(const NotedOutage&) const = default;

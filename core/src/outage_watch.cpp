@@ -24,7 +24,7 @@ class OutageWatch::Impl {
     Gate::Tally noted{};   ///< The note has been updated up to this tally.
     Gate::Tally latest{};  ///< The current look has read this tally.
     bool has_outage{false};
-    /// It holds the start of the outage for as long as the store refuses to record it.
+    /// The start of the outage stays here for as long as the store refuses to record it.
     std::optional<Timestamp> unnoted_since{};
 
     [[nodiscard]] bool has_delivered() const noexcept { return latest.successes != noted.successes; }
@@ -39,7 +39,7 @@ class OutageWatch::Impl {
 
   LogSink log_;
   std::vector<Watched> watched_;
-  NotedOutages outages_;    ///< It holds the note, plus what the store has refused to add to it.
+  NotedOutages outages_;    ///< The outages of the note, plus those that the store has refused to add to it.
   bool is_waiting_{true};   ///< Another look is due after the rest, as at the start.
   bool is_refused_{false};  ///< The last look could not read or write the note.
   Duration rested_{Duration::min()};

@@ -39,7 +39,7 @@ struct PartitionLease::Holding {
     bool operator==(const OfRoute&) const = default;
   };
   Lease lease{};
-  std::vector<OfRoute> routes{};  ///< It is never empty. The last one stands for all further routes.
+  std::vector<OfRoute> routes{};  ///< The list is never empty. Its last entry stands for all further routes.
 
   [[nodiscard]] const OfRoute& of(std::size_t route) const { return routes[std::min(route, routes.size() - 1)]; }
 };

@@ -50,7 +50,7 @@ char upper_hex_digit(unsigned value) { return "0123456789ABCDEF"[value & 15U]; }
 
 bool is_plain_in_shell(char c) { return is_alnum(c) || std::string_view("_-+.,:/@").find(c) != std::string_view::npos; }
 
-/// It uses printf because dash has no $'…'. Only final line feeds need that form, since $(…) drops them.
+/// The spelling uses printf because dash has no $'…'. Only final line feeds need that form, since $(…) drops them.
 std::string spelled_for_shell(std::string_view text) {
   const std::size_t end = text.find_last_not_of('\n') + 1;
   std::string word = "\"$(printf -- '";

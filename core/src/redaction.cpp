@@ -84,8 +84,8 @@ struct UrlPieces {
 
   std::string_view text;
   std::string_view scheme;
-  std::string_view rest;   ///< It follows the scheme and the authority.
-  std::string_view login;  ///< It holds the user and the password.
+  std::string_view rest;   ///< The rest follows the scheme and the authority.
+  std::string_view login;  ///< The login holds the user and the password.
   std::string_view host;
   std::string_view port;
   std::string_view path;

@@ -29,8 +29,8 @@ class RelayRunner::Worker {
   Moment stepped{};             ///< when its last step ended; under the runner's mutex
   std::string problem;          ///< why that step failed; under the runner's mutex
   std::uint64_t calls_seen{0};  ///< when its last step began
-  /// It has claimed, and can wait for news. A store calls every commit since the last claim news: without a claim it
-  /// would never let us rest.
+  /// The worker has claimed, and can wait for news. A store calls every commit since the last claim news: without a
+  /// claim it would never let us rest.
   std::atomic<bool> listens{false};
   bool at_rest{false};  ///< no lease that runs out can bring it work
   bool asleep{false};   ///< while another one watches; under the runner's mutex

@@ -11,7 +11,7 @@ class Awake : public InShops {
  protected:
   Awake() : command(*shop) {}
 
-  /// It runs beside the test, and its standard output goes to the file `out`.
+  /// The process runs beside the test, and its standard output goes to the file `out`.
   [[nodiscard]] std::unique_ptr<Process> start(Words words, const std::string& query = {}) const {
     ProcessOptions options = command.words(std::move(words), query);
     options.output = command.path("out");

@@ -254,7 +254,7 @@ TEST_CASE_METHOD(PlainWriterOfOutbox, "a purge leaves an event alone that a repl
   tables.write([&] {
     tables.enqueue(tables.rows().at(0).id, std::vector<std::int64_t>{1}, Timestamp{});
     purged = std::async(std::launch::async, [&] { return elsewhere->purge(elsewhere->now() + 48h, 10); });
-    (void)purged.wait_for(300ms);  // It can't end before the commit, so this only gives it time to search.
+    (void)purged.wait_for(300ms);  // The purge can't end before the commit, so this only gives it time to search.
   });
   CHECK(purged.get() == 0);
 }

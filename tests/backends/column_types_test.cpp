@@ -35,7 +35,8 @@ TEST_CASE_METHOD(OddRows, "whatever a column holds, the row is refused, delivere
       INFO(column << " = " << value);
       program.exec("DELETE FROM biz_outbox_event");
       append_many(*store, "E", 3);
-      if (column == "next_retry_time" && value == std::string("2147483647")) continue;  // It is 2038, in seconds.
+      // The value is 2038, in seconds.
+      if (column == "next_retry_time" && value == std::string("2147483647")) continue;
       if (!set("E2", column + " = " + value)) continue;
       const std::vector<Event> claimed = store->claim(request).events;
       for (const Event& event : claimed) REQUIRE(succeed(*store, event) == SettleStatus::applied);

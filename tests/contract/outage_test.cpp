@@ -86,7 +86,7 @@ TEST_CASE_METHOD(WithOutage, "a receiver that stays down is paused, probed rarel
   subscribers["one"].offered.clear();
   pass(1min, 10);
   CHECK(subscribers["one"].offered.size() == 2);
-  CHECK(told() == Numbers{"paused"});  // It waits for this very receiver, and brings no further one.
+  CHECK(told() == Numbers{"paused"});  // The notice waits for this very receiver, and brings no further one.
 
   subscribers["one"].answer = {};
   pass(5min);
@@ -202,7 +202,7 @@ TEST_CASE_METHOD(WithOutage, "a store that takes no note or no event does not st
   pass(1min, 4);
   CHECK(subscribers["one"].offered.empty());
   full.notes = false;
-  full.appends = ErrorCode::invalid;  // It never will, so the event is given up.
+  full.appends = ErrorCode::invalid;  // The store never will, so the event is given up.
   pass(1min);
   CHECK(is_paused());
   full.appends.reset();

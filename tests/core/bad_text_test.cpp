@@ -21,7 +21,7 @@ TEST_CASE("a time with any character missing, wrong or too many is refused") {
   for (std::size_t at = 0; at < time.size(); ++at) {
     CAPTURE(at);
     CHECK_FALSE(parse_time(std::string(time).erase(at, 1)));
-    CHECK_FALSE(parse_time(std::string(time).replace(at, 1, ";")));  // It follows the digits closely.
+    CHECK_FALSE(parse_time(std::string(time).replace(at, 1, ";")));  // A semicolon is near the digits in ASCII.
     CHECK_FALSE(parse_time(std::string_view(time).substr(0, at)));
   }
   CHECK_FALSE(parse_time(time.substr(4)));

@@ -7,7 +7,7 @@
 namespace waybill::test {
 namespace {
 
-/// It is valid, and has no status.
+/// The model is valid, and has no status.
 TableModel described_table() {
   TableModel model;
   model.table = "shop_outbox";

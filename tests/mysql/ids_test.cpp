@@ -166,7 +166,7 @@ TEST_CASE_METHOD(OnSharedServers, "write-once leaves a listed id alone that is r
   REQUIRE_FALSE(request.partitions.has("theirs"));
   for (const char* number : {"1", "2", "3", "4", "5", "6"}) (void)append(*relay, make_event(number, "ours"));
   REQUIRE(numbers_of(relay->claim(request).events) == Numbers{"1", "2"});
-  REQUIRE(numbers_of(relay->claim(request).events) == Numbers{"3", "4"});  // This lists the ids of all.
+  REQUIRE(numbers_of(relay->claim(request).events) == Numbers{"3", "4"});  // The claim lists the ids of all.
   database.run("UPDATE biz_outbox_event SET event_no = 'other', aggregate_id = 'theirs' WHERE event_no = '5'");
   CHECK(numbers_of(relay->claim(request).events) == Numbers{"6"});
 }

@@ -62,7 +62,7 @@ class ServiceFixture : public WatchedStore {
   Connectors connectors;
   std::function<Outcome(const Event&)> answer;  ///< If it is empty, all is delivered.
   std::string gone_for_good;                    ///< ITransport::finished(), once an event has been delivered.
-  SharedLines delivered;                        ///< It has the events' numbers.
+  SharedLines delivered;                        ///< Each line is an event's number.
   SharedLines log;
 };
 

@@ -99,9 +99,9 @@ class Auditor {
     std::uint64_t disturbances{0};  ///< of the clock, when the outcome was known
     Timestamp at{};
     int offers{0};    ///< after the first with less than the whole time
-    int failures{0};  ///< It had so many before. This is only kept for write-once.
+    int failures{0};  ///< The event had so many failures before. Only write-once histories keep the count.
   };
-  using Claim = std::tuple<std::int64_t, std::int32_t, std::string>;  ///< It is the id, the version and the owner.
+  using Claim = std::tuple<std::int64_t, std::int32_t, std::string>;  ///< A claim is the id, the version and the owner.
   /// An event that a relay has got without a claim, and has not settled.
   struct Unclaimed {
     Caller caller;

@@ -21,7 +21,7 @@ class RelayProcess;
 struct Program {
   std::string name;
   WriteOnce write_once;
-  std::vector<RelayProcess*> workers{};  ///< It is empty once the program has ended.
+  std::vector<RelayProcess*> workers{};  ///< The list is empty once the program has ended.
   bool stalled{false};                   ///< A worker waits for the store and holds the lock that all others need.
 };
 
@@ -54,7 +54,7 @@ struct World {
   Timestamp store_away_until{};
   std::array<Timestamp, 2> destination_down_until{};
   std::array<std::shared_ptr<Gate>, 2> gates{};  ///< to the destinations, when relays share them
-  std::shared_ptr<Program> program{};            ///< It is the one that started last.
+  std::shared_ptr<Program> program{};            ///< The program that started last.
 };
 
 /// Whoever calls the store, and what has befallen him.

@@ -90,7 +90,7 @@ void Auditor::handed_out(const ClaimRequest& request, const ClaimResult& result,
     const Claim claim = key_of(token_of(event));
     attempts_[claim] = {.due = event.next_retry_time, .outcome = {}, .failures = event.retry_count};
     Account* account = accounts_.find(event.id);
-    if (account == nullptr) continue;  // It was dropped or purged during the call.
+    if (account == nullptr) continue;  // The event was dropped or purged during the call.
     check_handed_out(*account, taken, caller, begun);
     taken.insert(event.id);
     if (account->claims < event.version) {

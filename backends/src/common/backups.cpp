@@ -91,7 +91,7 @@ std::string note_restore(Statements& statements, Timestamp now, const std::strin
   return words;
 }
 
-// This is not a warning: the restore was intended, and nothing could be done to clear it.
+// The finding is not a warning: the restore was intended, and nothing could be done to clear it.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings) {
   try {
     const std::string note = first_text(statements.named("note").add(kRestoreNote)).value_or("");

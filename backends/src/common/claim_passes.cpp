@@ -89,7 +89,7 @@ void ClaimPasses::note_written(const std::vector<Event>& events) {
 
 void ClaimPasses::add_claimed(std::vector<Event> events) {
   for (Event& event : events) {
-    // This cannot fail, since the scans select only claimable rows.
+    // The transition cannot fail, since the scans select only claimable rows.
     (void)apply(event, CommandInput{Command::claim, now_, request_->owner, 0, request_->lease, {}, {}});
     event.update_time = now_;
     result_.events.push_back(std::move(event));

@@ -42,7 +42,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
     std::int64_t id{0};
   };
   struct TimedWalk {
-    Place last;             ///< It matters only if kQuantum rows were passed over.
+    Place last;             ///< The last place matters only if kQuantum rows were passed over.
     std::size_t passed{0};  ///< The rows that may not be taken.
     bool at_end{false};
   };

@@ -79,7 +79,7 @@ bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
   bool any = false;
   WaitPlace place;
   (void)each_page_of_waits(rows, Status::in_progress, clock.unstepped, place, [&](std::span<const StoredWait> page) {
-    any = true;  // This holds even if another worker has extended them already.
+    any = true;  // The step counts even if another worker has extended the leases already.
     std::vector<WaitRows::Restart> restarts;
     for (const StoredWait& row : page) {
       const std::optional<Lease> lease = Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);

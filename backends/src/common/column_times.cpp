@@ -105,7 +105,7 @@ ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& m
   if (zone_ || !needs_zone()) return;
   server_zone_ = model.time_zone;
   const std::optional<Duration> offset = server_offset(statements, server_zone_);
-  if (!offset) (void)TimeZone::named(server_zone_);  // This throws for a name, with advice.
+  if (!offset) (void)TimeZone::named(server_zone_);  // TimeZone::named() throws for a zone's name, with advice.
   server_offset_ = offset.value_or(Duration{0});
 }
 

@@ -65,7 +65,7 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   if (plan_ == nullptr) return;
   Driver driver = real_.driver();
   driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_.driver(), sql); };
-  driver.prepare_in_zone = nullptr;  // It would bypass the dry run.
+  driver.prepare_in_zone = nullptr;  // Preparing in the zone would bypass the dry run.
   driver.execute = [this](const std::string& sql, const std::string& doing) {
     // Every `init` copies the rows that a trigger has missed, so that is only listed after another change.
     if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);

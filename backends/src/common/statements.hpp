@@ -18,7 +18,7 @@ class TimeZone;
 
 /// A connection, waybill's own or the caller's, and the SQL of its dialect.
 struct Driver {
-  const Dialect* dialect;  ///< It lives as long as the program.
+  const Dialect* dialect;  ///< The dialect lives as long as the program.
   std::function<std::unique_ptr<Statement>(const std::string& sql)> prepare;
   /// Runs SQL without parameters and without preparing it. `doing` goes into the error message.
   std::function<void(const std::string& sql, const std::string& doing)> execute;

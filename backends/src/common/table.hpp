@@ -23,12 +23,12 @@ struct Batch {
   bool may_drop{true};                    ///< If not, a full buffer refuses the batch whatever its `on_full` says.
 };
 
-/// It belongs to one connection and is thread-confined. Its methods run within the store's transactions.
+/// A Table belongs to one connection and is thread-confined. Its methods run within the store's transactions.
 class Table {
  public:
   struct Traits {
     std::string name;      ///< The scope of its notes and attempts. It is empty for biz_outbox_event.
-    bool archive;          ///< It has an archive and daily counts.
+    bool archive;          ///< The table has an archive and daily counts.
     bool bounded;          ///< The store's size limits apply, and finished events may be purged to make room.
     bool other_writers;    ///< Other programs write to rows() with plain SQL.
     bool search_writes;    ///< to_change() needs a write transaction.

@@ -28,7 +28,7 @@ struct TableFacts {
     std::vector<std::string> columns;
     bool unique{false};
   };
-  std::string name;             ///< It is spelt as in the database.
+  std::string name;             ///< The name is spelt as in the database.
   std::vector<Column> columns;  ///< They are empty if there is no such table.
   std::vector<std::string> primary_key;
   std::vector<Index> indexes;                ///< In SQLite they do not include a rowid primary key.

@@ -129,7 +129,7 @@ void take_column(SqlWords words, TableShape& table) {
   ColumnShape column;
   column.name = bare_name(words.front());
   column.text = as_written(words);
-  std::size_t open = 0;  // It stays 0 while the type is being read.
+  std::size_t open = 0;  // The position stays 0 while the type is being read.
   for (std::size_t at = 1; at <= words.size(); ++at) {
     if (at < words.size() && !begins_clause(words, at, open)) continue;
     if (open == 0)

@@ -10,7 +10,8 @@
 
 namespace waybill::backends {
 
-/// It reads a few events by their ids, so it is quick at any size. Thread-confined; no transaction may be open.
+/// A ZoneWatch reads a few events by their ids, so it is quick at any size. Thread-confined; no transaction may be
+/// open.
 class ZoneWatch {
  public:
   /// With a `clock` other than the system's it detects nothing, since no real writer agrees with a simulated clock.

@@ -102,7 +102,8 @@ namespace waybill {
 
 BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   backends::DraftFile draft(file);
-  require_current(mysql::Connection(store).statements(), "'" + store.database + "'");  // This uses the URL's timeout.
+  // The check uses the URL's timeout.
+  require_current(mysql::Connection(store).statements(), "'" + store.database + "'");
   mysql::Connection connection(mysql::patient(store, OpenMode::read_only));
   connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   connection.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");

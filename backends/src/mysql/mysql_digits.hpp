@@ -20,7 +20,7 @@ class DigitWatch {
   void look(Statements& statements, std::span<const NewEvent> events);
 
  private:
-  LogSink log_;  ///< It is cleared after the first such event.
+  LogSink log_;  ///< The log is cleared after the first such event.
 };
 
 }  // namespace waybill::mysql

@@ -14,7 +14,7 @@ Finding writes_finding(Connection& connection) {
   if (connection.refusal_under_statement_log() != 0)
     return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};
   const Query row(connection.statements().get(queries::write_settings));
-  if (row->next() && row->integer(0) != 0)  // This is no warning, as monitors query replicas.
+  if (row->next() && row->integer(0) != 0)  // A replica gets no warning, as monitors query replicas.
     return {Level::ok, "writes", "the server is read-only: a replica, or a failover is under way",
             "for a relay, name the primary in the URL; it waits until it may write"};
   return {Level::ok,

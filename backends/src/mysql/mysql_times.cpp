@@ -65,7 +65,7 @@ bool move_tables(Connection& connection, const std::string& noted, const backend
   }
   const bool has_marks = has_table(statements, "waybill_subscription_mark");
   Transaction transaction(connection);
-  statements.named("add_note").add(kZoneNote, "").run();  // This locks the note, even a new one.
+  statements.named("add_note").add(kZoneNote, "").run();  // The INSERT locks the note, even a new one.
   if (noted_zone(statements) != noted) return false;
   for (const auto& [table, list] : assignments)
     statements.prepare(sql::mysql::move_times, {{"table", table}, {"assignments", list}})->run();
@@ -142,7 +142,7 @@ class ServerTimes final : public backends::StoreTimes {
   void move_to(const std::string& noted, const backends::TimeZone& to) {
     constexpr int kMostTries = 3;
     MysqlOptions patient = store_.options();
-    patient.timeout = std::max<Duration>(patient.timeout, std::chrono::hours{24});  // It reads every row.
+    patient.timeout = std::max<Duration>(patient.timeout, std::chrono::hours{24});  // The conversion reads every row.
     for (int tries = 1;; ++tries) {
       try {
         Connection connection(patient);

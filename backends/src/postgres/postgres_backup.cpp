@@ -143,7 +143,7 @@ BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
     if (std::exchange(in_rows, in_rows ? line != postgres::kEndOfRows : line.starts_with("COPY ")))
       return copier.write(line);
     if (in_rows) return copier.begin(line);
-    if (line.starts_with("SELECT"))  // It returns a row if the sequence was behind the backup.
+    if (line.starts_with("SELECT"))  // The SELECT returns a row if the sequence was behind the backup.
       for (const std::string& raise : backends::split_at(line, "; "))
         has_forgotten_ids = first_integer(*statements.driver().prepare(raise)) || has_forgotten_ids;
     if (!line.starts_with(postgres::kDelete)) return;

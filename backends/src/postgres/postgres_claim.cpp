@@ -18,7 +18,7 @@ constexpr unsigned kLongestPause = 64;
 
 struct Direct {
   std::vector<SettleStatus> settled;
-  std::optional<ClaimResult> claimed;  ///< It is empty if the claim is still to be done.
+  std::optional<ClaimResult> claimed;  ///< The result is empty if the claim is still to be done.
 };
 
 void refresh_floors(Store& store) {

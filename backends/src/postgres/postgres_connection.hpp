@@ -41,9 +41,11 @@ class Connection final : public remote::Connection {
   Floors floors_{values_};
   bool is_pooled_{false};
   std::string watched_table_;
-  std::optional<std::int64_t> watched_oid_;  ///< It is 0 if writers do not notify, and empty until that is known.
+  /// The table's OID is 0 if writers do not notify, and empty until that is known.
+  std::optional<std::int64_t> watched_oid_;
   bool has_wake_lock_{false};
-  std::optional<Duration> next_try_;  ///< It is set while an open writer keeps this connection from getting the lock.
+  /// The pause is set while an open writer keeps this connection from getting the lock.
+  std::optional<Duration> next_try_;
 };
 
 /// Appends one batch within a transaction, as remote::BatchWriter describes.

@@ -181,7 +181,7 @@ void Pipeline::run(std::span<Request* const> requests, const std::string& first)
 void Pipeline::stream(Request& request) {
   send(std::array{&request}, {});
   read_until(&request);
-  (void)PQsetSingleRowMode(connection_);  // It fails after an error, and then there are no rows.
+  (void)PQsetSingleRowMode(connection_);  // Single-row mode fails after an error, and then there are no rows.
 }
 
 bool Pipeline::next_row(Request& request) {

@@ -18,7 +18,7 @@ struct Request {
   std::string sql{};
   std::vector<Oid> types{};
   std::vector<std::optional<std::string>> values{};
-  bool is_report{false};  ///< It runs with the planner's defaults.
+  bool is_report{false};  ///< A report runs with the planner's defaults.
   bool was_sent{false};
   std::string name{};  ///< From its second run on, the server keeps it under this name.
   Result result{nullptr, PQclear};
@@ -101,7 +101,7 @@ class Pipeline {
   const char* isolation_{"READ COMMITTED"};
   std::uint64_t names_{0};
   bool wants_transaction_{false};
-  bool uses_savepoints_{false};  ///< It lasts until a transaction has no failed statement.
+  bool uses_savepoints_{false};  ///< The use of savepoints lasts until a transaction has no failed statement.
   bool has_failed_{false};       ///< A statement of this transaction has.
   bool was_notified_{false};
 };

@@ -116,7 +116,7 @@ TableShape read_server_table(Statements& statements, const std::string& name) {
   for (const Query row(statements.get(sql::postgres::shape_keys).add(name)); row->next();)
     table.keys.push_back({usual_name(row->text(0)), backends::split_at(unquoted(row->text(3)), "\n"),
                           row->integer(2) != 0, std::string(row->text(1))});
-  table.last_id = -1;  // It is unknown where writers bring their own ids.
+  table.last_id = -1;  // The last id is unknown where writers bring their own ids.
   if (const ColumnShape* id = table.column("id"); id != nullptr && id->auto_increment)
     table.last_id = first_integer(statements.get(sql::postgres::last_drawn_id).add(name)).value_or(-1);
   return table;

@@ -52,7 +52,7 @@ class Connection {
  public:
   /// Says how a store that waits for work is to sleep.
   struct Listening {
-    int socket{-1};  ///< It becomes readable when the server announces a commit, or is -1.
+    int socket{-1};  ///< The socket becomes readable when the server announces a commit, or is -1.
     std::optional<Duration> longest_sleep{};
   };
 
@@ -103,7 +103,7 @@ class Connection {
   [[nodiscard]] virtual std::vector<Finding> writer_findings(Statements& table) = 0;
 
  protected:
-  /// It is nullptr if the store uses the server's clock.
+  /// The clock is nullptr if the store uses the server's clock.
   [[nodiscard]] const IClock* clock() const noexcept { return clock_.get(); }
 
  private:

@@ -166,7 +166,7 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
   }
 }
 
-// This has its own transaction, because within a settlement two relays could wait for each other here.
+// Trimming has its own transaction, because within a settlement two relays could wait for each other here.
 void trim_attempts(Store& store) noexcept {
   // Trimming scans all attempts that stay, so it runs less often when more are kept.
   if (store.memory().newest_attempt <

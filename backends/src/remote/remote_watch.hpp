@@ -17,7 +17,7 @@ struct IndexFront {
   struct Entry {
     std::int64_t id;
     Kind kind;
-    std::int64_t tries;  ///< It is 0 unless the index has retry_count.
+    std::int64_t tries;  ///< The count is 0 unless the index has retry_count.
   };
 
   /// Returns whether `entries` has every event of that kind.
@@ -31,7 +31,7 @@ struct IndexFront {
 
 /// Hashes that change when there may be something to claim.
 struct WorkSigns {
-  std::uint64_t due{0};   ///< It is 0 if no event is due. Set it to 0 to make any due event count as news.
+  std::uint64_t due{0};   ///< The hash is 0 if no event is due. Set it to 0 to make any due event count as news.
   std::uint64_t dead{0};  ///< With one dead event less, an ordered aggregate may move.
   std::int64_t table{0};  ///< See Table::sign().
 

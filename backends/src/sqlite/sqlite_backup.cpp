@@ -64,7 +64,8 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
 /// Throws `busy` if a program has the file open. Closing the handle moves a leftover WAL into the file.
 void require_unused(const std::string& path) {
   const BareHandle handle = open_bare(path);
-  sqlite3_exec(handle.get(), "SELECT count(*) FROM sqlite_schema", nullptr, nullptr, nullptr);  // It may be damaged.
+  // The result is ignored, since the file may be damaged.
+  sqlite3_exec(handle.get(), "SELECT count(*) FROM sqlite_schema", nullptr, nullptr, nullptr);
   if (is_open_elsewhere(path, 1))
     throw StorageError(
         ErrorCode::busy,

@@ -19,7 +19,7 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
   SqliteColumnTimes(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
       : ColumnTimes(statements, model, facts) {
     if (!zone_ && needs_zone())
-      (void)backends::TimeZone::named(model.time_zone);  // This throws for a name, with advice.
+      (void)backends::TimeZone::named(model.time_zone);  // TimeZone::named() throws for a zone's name, with advice.
   }
 
   std::string read(std::string_view name) const override { return read_text(dialect_.in_row(column(name))); }

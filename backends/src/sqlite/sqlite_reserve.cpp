@@ -85,7 +85,7 @@ std::int64_t most_reserved(const SqliteOptions& options) {
 }  // namespace
 
 void make_room_to_open(const std::string& store) {
-  const std::int64_t index = 32 * kKiB + 8 * pages_in_wal(store + "-wal");  // It is allocated in blocks.
+  const std::int64_t index = 32 * kKiB + 8 * pages_in_wal(store + "-wal");  // The WAL's index is allocated in blocks.
   const std::int64_t missing = index - length_of(store + "-shm") - disk_of(store).free;
   if (missing > 0)
     resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));

@@ -78,7 +78,7 @@ class Reserve {
   bool low_{false};
   bool drawn_{false};          ///< The running transaction uses the reserve.
   std::int64_t lent_from_{0};  ///< The reserve's size before lend().
-  Sizes begun_;                ///< It is only measured on a disk that is low.
+  Sizes begun_;                ///< The size at the start is only measured on a disk that is low.
   std::uint64_t tended_{0};
   int covered_wal_pages_{128};  ///< A longer WAL needs a larger reserve.
 };

@@ -18,13 +18,14 @@ using backends::TimeZone;
 
 constexpr std::int64_t kMicrosPerDay = 86'400'000'000;
 constexpr double kJulianDayOf1970 = 2440587.5;
-constexpr double kEndOfJulianDays = 5373484.5;                  // This is the year 10000.
-constexpr std::int64_t kEndOfSeconds = 100'000'000'000;         // This is the year 5138, or 1973 in milliseconds.
+constexpr double kEndOfJulianDays = 5373484.5;           // Julian days end in the year 10000.
+constexpr std::int64_t kEndOfSeconds = 100'000'000'000;  // Seconds end in the year 5138, which is 1973 in milliseconds.
 constexpr std::int64_t kEndOfMillis = 100'000'000'000'000;      // These are the same years, one unit further.
-constexpr std::int64_t kEndOfMicros = 253'402'300'800'000'000;  // This is the year 10000.
+constexpr std::int64_t kEndOfMicros = 253'402'300'800'000'000;  // Microseconds end in the year 10000.
 constexpr std::int64_t kTicksTo1970 = 621'355'968'000'000'000;  // .NET counts 100 ns from the year 1.
-constexpr std::int64_t kEndOfTicks = 662'380'416'000'000'000;   // This is the year 2100, or 1990 in nanoseconds.
-constexpr std::int64_t kFewestTellingSeconds = 100'000'000;     // Less means "none", or comes from an unset clock.
+// Ticks end in the year 2100, which is 1990 in nanoseconds.
+constexpr std::int64_t kEndOfTicks = 662'380'416'000'000'000;
+constexpr std::int64_t kFewestTellingSeconds = 100'000'000;  // Less means "none", or comes from an unset clock.
 
 /// The format in which a value stores its time.
 struct TimeForm {

@@ -29,7 +29,7 @@ void repair_token_columns(Statements& statements, std::int64_t id) {
 Event mended(Statements& statements, std::int64_t id) {
   repair_token_columns(statements, id);
   Event event = first_event(statements.get(sql::sqlite::find_by_id).add(id)).value_or(Event{});
-  event.publish_status = Status::pending;  // It was found claimable, even if rounding has used up its attempts.
+  event.publish_status = Status::pending;  // The event was found claimable, even if rounding has used up its attempts.
   return event;
 }
 

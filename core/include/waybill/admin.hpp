@@ -58,7 +58,7 @@ using Parameters = std::vector<std::pair<std::string, std::string>>;
 
 struct FoundEvents {
   std::vector<Event> events{};
-  std::optional<std::int64_t> next{};  ///< It is the `after_id` of the next page, and unset after the last page.
+  std::optional<std::int64_t> next{};  ///< The `after_id` of the next page; unset after the last page.
 };
 /// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events have been read.
 [[nodiscard]] FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page = {});
@@ -73,7 +73,8 @@ void scan_search(IEventRepository& store, const Search& search, Page page, const
 struct GroupBy {
   bool reason{false};  ///< Reasons are compared by cause_of().
   bool type{false};
-  bool destination{false};  ///< It is the route or subscription, or CHANNEL:TOPIC if no known route takes the event.
+  /// The destination is the route or subscription, or CHANNEL:TOPIC if no known route takes the event.
+  bool destination{false};
 
   /// Parses `reason,type,destination`, or some of them.
   [[nodiscard]] static GroupBy parse(std::string_view text);
@@ -88,7 +89,7 @@ struct GroupValues {
 /// Dead events never share a group with those that are tried again, and each subscription has groups of its own.
 struct FailureGroup {
   std::string id{};  ///< The search term `group` takes it. It is derived from what the events share, so it is stable.
-  std::string subscription{};  ///< It is empty for the failures of routes.
+  std::string subscription{};  ///< The subscription is empty for the failures of routes.
   bool dead{false};
   std::uint64_t count{0};
   Timestamp first{};  ///< `first` and `last` are the earliest and the latest of its events' last attempts.
@@ -96,7 +97,7 @@ struct FailureGroup {
   GroupValues reasons{};
   GroupValues types{};
   GroupValues destinations{};
-  std::string example{};  ///< It is one event's reason, unchanged.
+  std::string example{};  ///< The example is one event's reason, unchanged.
 };
 
 struct FailureGroups {
@@ -111,16 +112,17 @@ struct FailureGroups {
 struct ChangeRequest {
   Search search{};
   std::vector<std::string> numbers{};       ///< If there are any, only Search::subscription applies besides.
-  std::string reason{"cancelled by hand"};  ///< It is kept with what is cancelled.
+  std::string reason{"cancelled by hand"};  ///< The reason is kept with what is cancelled.
   bool dry_run{false};                      ///< If true, nothing is changed, and the result says what would be.
   std::size_t batch{500};                   ///< One transaction changes at most so many events; from 1.
   std::optional<std::size_t> limit{};       ///< A retry or cancellation by search stops after so many.
-  std::function<void(std::size_t changed)> progress{};  ///< It gets the total so far after each step.
+  std::function<void(std::size_t changed)> progress{};  ///< The callback gets the total so far after each step.
 };
 
 struct ChangeResult {
   std::size_t changed{0};
-  std::vector<std::pair<std::string, std::string>> refused{};  ///< It has each number that was not changed, and why.
+  /// The list has each number that was not changed, and why.
+  std::vector<std::pair<std::string, std::string>> refused{};
 };
 /// Makes failed events or deliveries, dead or not, due now with all their attempts.
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);
@@ -138,16 +140,17 @@ struct DestinationCommand {
   std::vector<std::string> names{};
   bool all_routes{false};  ///< Set either this or `names`. It includes no subscription.
   std::string by{};
-  std::string reason{};                    ///< It is shown with a pause, and has at most 1000 bytes.
+  std::string reason{};                    ///< The reason is shown with a pause, and has at most 1000 bytes.
   std::vector<RouteOptions> new_routes{};  ///< These can be named although no relay has run with them yet.
 };
 
 struct CommandedDestination {
   std::string name{};
-  std::string pattern{};  ///< It is empty for a subscription.
-  bool changed{false};    ///< It is false if it was so already, or is not probed because an operator has paused it.
-  bool down{false};       ///< A relay has reported it, or one of its endpoints, to be down.
-  std::optional<Pause> paused{};  ///< It is the operator's pause after the command.
+  std::string pattern{};  ///< The pattern is empty for a subscription.
+  /// False if the destination was so already, or is not probed because an operator has paused it.
+  bool changed{false};
+  bool down{false};               ///< A relay has reported it, or one of its endpoints, to be down.
+  std::optional<Pause> paused{};  ///< The operator's pause, as it is after the command.
 };
 
 struct CommandResult {

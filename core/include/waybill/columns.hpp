@@ -1,5 +1,6 @@
 #pragma once
-// This lists the keys of parse_event() for readers of other formats than JSON. It is internal and not meant for users.
+// This header lists the keys of parse_event() for readers of other formats than JSON. It is internal and not meant for
+// users.
 
 #include <span>
 #include <string_view>

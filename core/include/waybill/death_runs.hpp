@@ -22,6 +22,6 @@ class DeathRuns {
   EndpointFields fields_;
   std::map<Endpoint, std::size_t> by_endpoint_;
 };
-using ConsecutiveDeadLetters = DeathRuns;  ///< This is the name to use in new code.
+using ConsecutiveDeadLetters = DeathRuns;  ///< New code should use this name.
 
 }  // namespace waybill

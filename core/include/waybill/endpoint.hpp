@@ -40,8 +40,8 @@ struct Endpoint {
 struct EndpointLimits {
   EndpointFields fields;
   std::map<Endpoint, std::size_t> most;  ///< 0 means paused and 1 a probe. Endpoints not listed have no limit.
-  std::size_t probes{1};                 ///< It limits the probes of all endpoints, to leave room for healthy ones.
-  std::uint64_t recoveries{0};           ///< It rises when a limit is raised, so that skipped events may go now.
+  std::size_t probes{1};        ///< The number limits the probes of all endpoints, to leave room for healthy ones.
+  std::uint64_t recoveries{0};  ///< The count rises when a limit is raised, so that skipped events may go now.
 };
 
 /// Counts the events of one claim against the EndpointLimits of its routes. It is meant for those who implement a
@@ -63,8 +63,8 @@ class EndpointQuota {
 
  private:
   const RouteFilter* routes_{nullptr};
-  const std::size_t* asked_{nullptr};                ///< It points to the limit of the event allowed last, if any.
-  std::map<const std::size_t*, std::size_t> taken_;  ///< It counts the events taken under each limit.
+  const std::size_t* asked_{nullptr};                ///< The limit of the event allowed last, if any.
+  std::map<const std::size_t*, std::size_t> taken_;  ///< The map counts the events taken under each limit.
   std::size_t probes_{0};
 };
 

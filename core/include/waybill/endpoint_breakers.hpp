@@ -16,7 +16,7 @@
 namespace waybill {
 
 struct PausedEndpoint {
-  std::string name;  ///< It is the result of Endpoint::name().
+  std::string name;  ///< The name is the result of Endpoint::name().
   Timestamp since{};
   Timestamp next_try{};  ///< The endpoint is not probed before this time.
   std::string error;
@@ -25,14 +25,14 @@ struct PausedEndpoint {
 
 /// Describes the health of a destination, as one relay has seen it.
 struct DestinationState {
-  /// It is empty if the destination is believed to be up. It is also set while endpoints are paused and no other has
-  /// delivered or refused an event since.
+  /// The time is empty if the destination is believed to be up. It is also set while endpoints are paused and no other
+  /// has delivered or refused an event since.
   std::optional<Timestamp> down_since;
-  std::optional<Timestamp> next_try;  ///< It is set while the destination is down.
-  std::string last_error;             ///< It is the reason of the last failure, or empty if there was none.
+  std::optional<Timestamp> next_try;  ///< The time is set while the destination is down.
+  std::string last_error;             ///< The text is the reason of the last failure, or empty if there was none.
   std::optional<Timestamp> last_error_time;
   std::size_t endpoints_paused{0};
-  std::vector<PausedEndpoint> endpoints{};  ///< It lists the first 20 paused endpoints.
+  std::vector<PausedEndpoint> endpoints{};  ///< Only the first 20 paused endpoints are listed.
   bool operator==(const DestinationState&) const = default;
 };
 
@@ -74,11 +74,11 @@ class EndpointBreakers {
  private:
   struct Entry {
     Breaker breaker;
-    std::optional<Timestamp> down_since{};  ///< It is empty while the endpoint ramps up.
+    std::optional<Timestamp> down_since{};  ///< The time is empty while the endpoint ramps up.
     std::string error{};
     bool maybe_all{false};
     Timestamp heard{};
-    std::optional<Timestamp> probed{};  ///< It is the start of the probe that is under way.
+    std::optional<Timestamp> probed{};  ///< The time is the start of the probe that is under way.
   };
   using Entries = std::map<Endpoint, Entry>;
 
@@ -93,12 +93,12 @@ class EndpointBreakers {
   EndpointFields fields_;
   Entries entries_;
   std::uint64_t recoveries_{0};
-  Breaker turns_;                           ///< It is closed while the host answers, and else times the next turn.
-  Endpoint turn_;                           ///< This endpoint has the turn, or had it last.
-  bool turn_open_{false};                   ///< The probe of that turn has not failed yet.
-  bool newcomer_next_{false};               ///< The next turn is left to an endpoint that is not paused.
-  std::size_t silent_{0};                   ///< So many endpoints fell silent since the host's last answer.
-  std::optional<Timestamp> nothing_since_;  ///< It is the first pause since an event was delivered or refused.
+  Breaker turns_;              ///< The breaker is closed while the host answers, and else times the next turn.
+  Endpoint turn_;              ///< This endpoint has the turn, or had it last.
+  bool turn_open_{false};      ///< The probe of that turn has not failed yet.
+  bool newcomer_next_{false};  ///< The next turn is left to an endpoint that is not paused.
+  std::size_t silent_{0};      ///< So many endpoints fell silent since the host's last answer.
+  std::optional<Timestamp> nothing_since_;  ///< The time is the first pause since an event was delivered or refused.
 };
 
 }  // namespace waybill

@@ -67,7 +67,7 @@ struct ClaimRequest {
   /// A number other than in the claim before asks for a full scan: the store puts nothing off (see
   /// ClaimResult::rescan_in), and says `more` until it has seen every event.
   std::uint64_t full_scan{0};
-  /// It is set only for a store that has a write_once_table(), and must outlive the call.
+  /// The restriction is set only for a store that has a write_once_table(), and must outlive the call.
   const ClaimRestriction* restriction{nullptr};
 };
 
@@ -192,7 +192,7 @@ class IEventQueries {
   virtual void set_note(std::string_view name, std::string_view value) = 0;
   /// Sets a note if it still says `expected`; one that was never set says "". Atomic in the built-in stores.
   [[nodiscard]] virtual bool replace_note(std::string_view name, std::string_view expected, std::string_view value);
-  /// It does not ask the database, and never changes.
+  /// The traits never change, and asking for them does not reach the database.
   [[nodiscard]] virtual StoreTraits store_traits() const { return {}; }
 };
 

@@ -8,9 +8,9 @@ namespace waybill {
 struct Finding {
   enum class Level { ok, warning, error };  ///< The values are the exit statuses of `doctor`: 0, 1 and 2.
   Level level{Level::ok};
-  std::string name;    ///< It is short and stable, such as `schema` or `claim-plan`.
-  std::string detail;  ///< It says what the check found.
-  std::string advice;  ///< It says what to do, and is empty when the level is `ok`.
+  std::string name;    ///< The name is short and stable, such as `schema` or `claim-plan`.
+  std::string detail;  ///< The detail says what the check found.
+  std::string advice;  ///< The advice says what to do, and is empty when the level is `ok`.
 };
 
 }  // namespace waybill

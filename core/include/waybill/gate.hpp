@@ -69,7 +69,8 @@ class Gate {
   /// For at most `most` events; for none while the destination is paused, is down, is being tried by another worker, or
   /// has had all that its rate allows.
   [[nodiscard]] Pass admit(std::size_t most, Timestamp now);
-  /// This became of the events; those not attempted use up nothing. News are `down` with each failed trial.
+  /// Tells the gate what became of the events; those not attempted use up nothing. News are `down` with each failed
+  /// trial.
   Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
   /// The same for a destination with one endpoint.
   News report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);

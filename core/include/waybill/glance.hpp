@@ -21,11 +21,11 @@ struct Glance {
   std::string_view trace_id{};
   std::string_view fail_reason{};
   bool dead{false};
-  Timestamp time{};  ///< It is the time of the last attempt, or of creation if there was none.
+  Timestamp time{};  ///< The time of the last attempt, or of creation if there was none.
 
   bool operator==(const Glance&) const = default;
 };
-using EventSummary = Glance;  ///< This is the name to use in new code.
+using EventSummary = Glance;  ///< New code should use this name.
 
 /// Returns false to end the search. The summary is valid only during the call, which must not use the store.
 using GlanceVisitor = std::function<bool(const Glance&)>;

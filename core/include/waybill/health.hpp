@@ -48,10 +48,10 @@ struct DestinationHealth {
     paused,  ///< An operator has paused it, or Waybill has because of `pause_after`.
   };
   bool is_subscription{false};
-  std::string name{};  ///< It is the subscription's name, or the route's pattern and redacted URL.
-  std::string key{};   ///< It is the subscription's name or the route's pattern, by which it is paused and resumed.
+  std::string name{};  ///< The subscription's name, or the route's pattern and redacted URL.
+  std::string key{};  ///< The key is the subscription's name or the route's pattern, by which it is paused and resumed.
   Status status{Status::up};
-  std::uint64_t backlog{0};  ///< It counts the unfinished events or deliveries, without the dead ones.
+  std::uint64_t backlog{0};  ///< The backlog counts the unfinished events or deliveries, without the dead ones.
   DestinationState state{};
   std::optional<Pause> paused{};
 };
@@ -75,24 +75,24 @@ struct Problem {
     relay_conflict,  ///< A write-once relay and another one can take the same events, and do not share partitions.
   };
   Kind kind{Kind::down};
-  std::string name{};  ///< It names the destination, relay or source. It is empty if the whole store is meant.
+  std::string name{};  ///< The name of the destination, relay or source, or empty if the whole store is meant.
   std::optional<DestinationHealth> destination{};
-  std::optional<Timestamp> since{};  ///< It is not set when the beginning is unknown.
+  std::optional<Timestamp> since{};  ///< The time is not set when the beginning is unknown.
   std::uint64_t events{0};           ///< So many events wait or are dead. For a source, they wait at the broker.
   std::uint64_t deliveries{0};       ///< So many deliveries to subscriptions wait or are dead.
-  std::string reason{};              ///< It is the last error, or the reason given for a pause.
-  std::string detail{};              ///< It says all of the above in one English sentence.
+  std::string reason{};              ///< The reason is the last error, or the reason given for a pause.
+  std::string detail{};              ///< The detail says all of the above in one English sentence.
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(Problem::Kind kind) noexcept;
 
 /// Describes a store as a whole.
 struct StoreHealth {
-  std::vector<DestinationHealth> routes{};         ///< It is empty if no relay has run yet.
+  std::vector<DestinationHealth> routes{};         ///< The list is empty if no relay has run yet.
   std::vector<DestinationHealth> subscriptions{};  ///< They are in the order of StoreCounts::subscriptions.
   std::optional<std::uint64_t> unroutable{};       ///< No route takes so many events. It is not set without routes.
   std::size_t relays{0};                           ///< So many are listed as running.
-  std::vector<Problem> problems{};                 ///< It is empty if nothing is stuck.
+  std::vector<Problem> problems{};                 ///< The list is empty if nothing is stuck.
 };
 
 /// Reads the present state of destinations, relays and sources, which costs little in a store of any size. `routes`
@@ -108,7 +108,7 @@ struct StoreTotals {
   std::uint64_t backlog{0};
   std::uint64_t dead{0};
   std::optional<Timestamp> oldest{};  ///< The oldest of the backlog has waited since then.
-  std::string oldest_of{};            ///< It names the subscription that the oldest waits for, if it is a delivery.
+  std::string oldest_of{};            ///< The subscription that the oldest waits for, if the oldest is a delivery.
 };
 [[nodiscard]] StoreTotals totals_of(const StoreCounts& counts);
 

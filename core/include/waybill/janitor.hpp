@@ -20,8 +20,8 @@ struct Retention {
 
 struct JanitorOptions {
   Retention retention{};
-  std::string owner{};                       ///< It must differ among a store's cleaners; see unique_owner().
-  Duration every{std::chrono::minutes{10}};  ///< It is how often the caller intends to call pass().
+  std::string owner{};                       ///< The owner must differ among a store's cleaners; see unique_owner().
+  Duration every{std::chrono::minutes{10}};  ///< The caller intends to call pass() this often.
 };
 
 struct JanitorReport {
@@ -38,7 +38,7 @@ struct JanitorReport {
 /// passes. That only saves effort, since two at once do no harm. A pass that finds nothing to do writes nothing.
 class Janitor {
  public:
-  /// It is called between two steps, and should sleep so long to let other writers in. Returning false ends the pass.
+  /// A Rest runs between two steps, and should sleep so long to let other writers in. Returning false ends the pass.
   using Rest = std::function<bool(Duration)>;
 
   /// Nobody else may use the connection `store`, which must outlive the cleaner.
@@ -62,7 +62,7 @@ class Janitor {
   JanitorOptions options_;
   Rest rest_;
   std::string note_;
-  std::string turn_{};  ///< It is what this cleaner last wrote into the note.
+  std::string turn_{};  ///< The turn is what this cleaner last wrote into the note.
   bool ended_{false};   ///< The running pass has been ended.
   bool has_days_{true};
 };

@@ -26,12 +26,12 @@ inline constexpr Duration kLongestProbeInterval = std::chrono::minutes{5};
 
 /// Describes a period in which a destination has failed and nothing was delivered to it.
 struct Outage {
-  std::string key{};          ///< It is the result of key_of_route() or key_of_subscription().
-  std::string destination{};  ///< It is the name in logs and metrics.
+  std::string key{};          ///< The key is the result of key_of_route() or key_of_subscription().
+  std::string destination{};  ///< The destination has this name in logs and metrics.
   Timestamp since{};
-  std::optional<Timestamp> paused{};  ///< It is set once the outage has paused the destination.
+  std::optional<Timestamp> paused{};  ///< The time is set once the outage has paused the destination.
   Duration probe_interval{0};         ///< A paused destination is probed this often.
-  std::string error{};                ///< It is the last error before the pause.
+  std::string error{};                ///< The last error before the pause.
 
   [[nodiscard]] static std::string key_of_route(const RoutePattern& pattern) { return "route:" + pattern.to_string(); }
   [[nodiscard]] static std::string key_of_subscription(const std::string& name) { return "subscription:" + name; }
@@ -53,8 +53,8 @@ void forget_destination(IEventQueries& store, const std::string& key);
 class OutageWatch {
  public:
   struct Destination {
-    std::string key;   ///< It has the form of Outage::key.
-    std::string name;  ///< It becomes Outage::destination.
+    std::string key;   ///< The key has the form of Outage::key.
+    std::string name;  ///< The name becomes Outage::destination.
     std::shared_ptr<Gate> gate;
     /// If unset, this relay never pauses it, but obeys another relay's pause and ends that with a delivery.
     std::optional<Duration> pause_after{};

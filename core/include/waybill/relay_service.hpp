@@ -47,7 +47,7 @@ struct ServedStore {
   /// Each of several stores needs a name, which begins its lines in the log. A store with a name is opened in the
   /// background and tried again while it is away. Without a name, the service fails to open if its store does.
   std::string name{};
-  std::shared_ptr<ITelemetry> telemetry{};  ///< It may be empty.
+  std::shared_ptr<ITelemetry> telemetry{};  ///< The pointer may be empty.
   std::string advice{};                     ///< What an operator can do about dead events; warnings end with it.
 };
 
@@ -112,7 +112,7 @@ struct RouteStatus {
   RoutePattern pattern{};
   bool up{true};
   bool paused{false};       ///< An operator has paused it.
-  bool auto_paused{false};  ///< It is paused because it has been down for DeliveryPolicy::pause_after.
+  bool auto_paused{false};  ///< The destination is paused because it has been down for DeliveryPolicy::pause_after.
   std::size_t endpoints_paused{0};
 };
 
@@ -128,7 +128,7 @@ struct StoreStatus {
 
 /// What a service has done with one store.
 struct StoreReport {
-  RunSummary summary{};                 ///< It adds up routes and subscriptions.
+  RunSummary summary{};                 ///< The summary adds up routes and subscriptions.
   std::optional<std::uint64_t> left{};  ///< The backlog at the end; not set when the store was away or has no routes.
   std::size_t dead_deliveries{0};       ///< So many of the summary's dead are those of subscriptions.
   std::vector<SourceStatus> sources{};

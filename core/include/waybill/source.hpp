@@ -42,7 +42,7 @@ using WrapStore = std::function<std::unique_ptr<IEventRepository>(std::unique_pt
 /// What a source gets from its service.
 struct SourceContext {
   Store store;
-  LogSink log;             ///< It is never empty.
+  LogSink log;             ///< The log is never empty.
   WrapStore wrap_store{};  ///< To be applied to the connection that appends.
   bool drain{false};       ///< The source is to end when nothing more comes, and at the first error.
 };

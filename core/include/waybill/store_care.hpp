@@ -31,6 +31,6 @@ class IStoreCare {
   /// properly; by default none. It only reads and is quick at any size. diagnose() includes these findings.
   [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
 };
-using IStoreMaintenance = IStoreCare;  ///< This is the name to use in new code.
+using IStoreMaintenance = IStoreCare;  ///< New code should use this name.
 
 }  // namespace waybill

@@ -39,7 +39,7 @@ struct Interest {
   [[nodiscard]] bool wants(const EventContent& event) const;
   bool operator==(const Interest&) const = default;
 };
-using SubscriptionFilter = Interest;  ///< This is the name to use in new code.
+using SubscriptionFilter = Interest;  ///< New code should use this name.
 
 /// Defines a subscription. Settings left unset are the relay's own, except that a webhook is retried for days.
 struct Subscription {
@@ -50,9 +50,9 @@ struct Subscription {
     bool operator==(const Pause&) const = default;
   };
 
-  std::string name{};  ///< It has 1 to 64 letters, digits, `.`, `_` and `-`, and starts with a letter or a digit.
+  std::string name{};  ///< A name has 1 to 64 letters, digits, `.`, `_` and `-`, and starts with a letter or a digit.
   Interest wants{};
-  std::string to{};       ///< It is the URL of a transport.
+  std::string to{};       ///< The destination is the URL of a transport.
   std::string retry{};    ///< RetryPolicy::parse() gives its syntax.
   std::string breaker{};  ///< BreakerOptions::parse() gives its syntax.
   std::string rate{};     ///< RateLimit::parse() gives its syntax.
@@ -63,11 +63,11 @@ struct Subscription {
   bool cancel_dead{false};
   std::optional<Duration> max_age{};  ///< A delivery expires after waiting so long. If unset, none does.
   std::string secret{};               ///< Webhooks are signed with it.
-  std::string old_secret{};           ///< It signs too, until `old_secret_until`.
+  std::string old_secret{};           ///< The old secret signs too, until `old_secret_until`.
   Timestamp old_secret_until{};
   /// If true, only relays that have it in their configuration serve it, and the stored `to` is without its secrets.
   bool configured{false};
-  std::optional<Pause> paused{};  ///< It is set while an operator has paused the subscription.
+  std::optional<Pause> paused{};  ///< The pause is set while an operator has paused the subscription.
   /// A destination that has been down for so long is paused until it is back (outage.hpp). If unset, it never is.
   std::optional<Duration> pause_after{};
 
@@ -90,20 +90,20 @@ struct SubscriptionStart {
 /// Describes what became of one event for one subscription.
 struct Delivery {
   enum class State {
-    waiting,   ///< It waits for its turn, or for `next_try`.
+    waiting,   ///< The delivery waits for its turn, or for `next_try`.
     behind,    ///< An earlier event of its aggregate has to go first.
-    retrying,  ///< It has failed, and is tried again at `next_try`.
-    dead,      ///< It stays so until it is retried or cancelled by hand, or expires.
+    retrying,  ///< The delivery has failed, and is tried again at `next_try`.
+    dead,      ///< The delivery stays so until it is retried or cancelled by hand, or expires.
     delivered,
-    cancelled,  ///< It was cancelled by hand, by `cancel_dead`, or together with its event.
-    expired,    ///< It waited longer than `max_age`.
+    cancelled,  ///< The delivery was cancelled by hand, by `cancel_dead`, or together with its event.
+    expired,    ///< The delivery waited longer than `max_age`.
   };
   std::string subscription{};
   State state{State::waiting};
-  std::int32_t attempts{0};  ///< It counts failed attempts, and is known only until the delivery is finished.
+  std::int32_t attempts{0};  ///< The number of failed attempts is known only until the delivery is finished.
   std::optional<Timestamp> next_try{};
   std::optional<Timestamp> last_try{};
-  std::string reason{};  ///< It says why the last attempt failed, or why it was cancelled.
+  std::string reason{};  ///< The reason says why the last attempt failed, or why it was cancelled.
   bool paused{false};    ///< An operator has paused its subscription.
 
   bool operator==(const Delivery&) const = default;
@@ -124,7 +124,7 @@ struct DeliveryAttempt {
   Timestamp time{};  ///< Its batch ended at this time.
   Duration took{0};  ///< Its whole batch took so long.
   Result result{Result::delivered};
-  std::string answer{};  ///< It holds the first 200 bytes of Outcome::reason, such as `HTTP 200: thanks`.
+  std::string answer{};  ///< The answer holds the first 200 bytes of Outcome::reason, such as `HTTP 200: thanks`.
 
   /// Returns the HTTP status with which `answer` begins, or nullopt if it begins with none.
   [[nodiscard]] std::optional<int> http_status() const noexcept;
@@ -137,7 +137,7 @@ struct SubscriptionStats {
   Subscription subscription{};
   Timestamp created{};
   // These describe the present backlog.
-  std::uint64_t waiting{0};  ///< It counts the states `waiting` and `behind`.
+  std::uint64_t waiting{0};  ///< The number counts the states `waiting` and `behind`.
   std::uint64_t retrying{0};
   std::uint64_t dead{0};
   std::optional<Timestamp> oldest{};  ///< The oldest delivery that waits or is retried was queued then.
@@ -151,8 +151,8 @@ struct SubscriptionStats {
   std::optional<Timestamp> down_since{};
   std::string last_error{};
   std::optional<Timestamp> last_error_time{};
-  std::string served_by{};         ///< It names the relay that is delivering now, if any.
-  std::optional<Outage> outage{};  ///< It is set while `pause_after` keeps the subscription paused.
+  std::string served_by{};         ///< The name of the relay that is delivering now, if any.
+  std::optional<Outage> outage{};  ///< The outage is set while `pause_after` keeps the subscription paused.
 };
 
 }  // namespace waybill

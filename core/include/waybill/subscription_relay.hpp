@@ -1,5 +1,5 @@
 #pragma once
-// This is one step of a relay for subscriptions. It has no thread, clock, sleep or randomness of its own.
+// SubscriptionRelay takes one step at a time. It has no thread, clock, sleep or randomness of its own.
 
 #include <functional>
 #include <memory>

@@ -44,8 +44,8 @@ class ISubscriptionTables {
   struct Held {
     static constexpr Timestamp kNever = Timestamp::max();
     Id event{0};
-    Id aggregate{0};        ///< It is a hash of the aggregate's type and id.
-    Timestamp due{kNever};  ///< It is kNever if the delivery is dead or behind an earlier one of its aggregate.
+    Id aggregate{0};        ///< The number is a hash of the aggregate's type and id.
+    Timestamp due{kNever};  ///< The time is kNever if the delivery is dead or behind an earlier one of its aggregate.
     bool dead{false};
     std::int32_t attempts{0};
     std::string reason{};

@@ -24,9 +24,9 @@ inline constexpr Duration kHarmlessClockStep = std::chrono::minutes{1};
 /// Describes until when an unfinished event waits, and when that was written.
 struct Wait {
   Status status{Status::pending};
-  Timestamp end{};                   ///< It is `lock_until` for an event in progress, else `next_retry_time`.
-  std::optional<Timestamp> changed;  ///< It is `update_time`, or empty if that can't be trusted.
-  std::optional<Timestamp> claimed;  ///< It is `last_publish_time`.
+  Timestamp end{};                   ///< The end is `lock_until` for an event in progress, else `next_retry_time`.
+  std::optional<Timestamp> changed;  ///< The time is `update_time`, or empty if that can't be trusted.
+  std::optional<Timestamp> claimed;  ///< The time is `last_publish_time`.
   bool has_failed{false};            ///< The event has a `fail_reason`.
 };
 

@@ -18,7 +18,7 @@ namespace waybill {
 
 struct WriteOnceOptions {
   std::string group{};  ///< Relays of one group share the partitions, and must have the same routes.
-  std::string owner{};  ///< It must differ among the relays of a group; by default it is a unique name.
+  std::string owner{};  ///< The owner must differ among the relays of a group; by default it is a unique name.
   Duration lease{std::chrono::seconds{30}};  ///< How long a crashed relay holds its partitions.
   /// How many delivered events may wait in delivery records for their rows to be written. By default it is 500,000, and
   /// 0 for a store in a file, where writing the rows costs little more than writing a record.

@@ -70,7 +70,7 @@ class ManualChange {
   /// Ends a lease that began in the future, or says why not. Its owner may be alive, so it has to run its length first.
   std::string take_back(const Search& search, Event event) {
     if (!request_.dry_run) {
-      (void)store_.expired(1);  // This starts the lease again.
+      (void)store_.expired(1);  // The call starts the lease again.
       event = state_of(search).value_or(event);
     }
     const Timestamp now = store_.now();

@@ -234,7 +234,7 @@ RelayRegistration::RelayRegistration(ListedRelay relay, std::string file, bool m
       may_have_rivals_(may_have_rivals) {
   std::array<char, 256> host{};
   if (::gethostname(host.data(), host.size() - 1) == 0) relay_.host = host.data();
-  relay_.id = 1 + (std::random_device{}() >> 2);  // It must fit a 32-bit file offset.
+  relay_.id = 1 + (std::random_device{}() >> 2);  // The id must fit a 32-bit file offset.
   relay_.pid = static_cast<std::uint64_t>(::getpid());
   relay_.version = WAYBILL_VERSION;
   struct flock lock = byte_lock(F_RDLCK, relay_.id);

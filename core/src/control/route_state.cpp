@@ -84,7 +84,7 @@ void estimate_next_tries(RouteState& route, Timestamp now) {
 }
 
 void add_route(RouteState route, std::vector<RouteState>& routes) {
-  // It goes before a route that would take all its events, as it would in a relay that had both.
+  // The new route goes before a route that would take all its events, as it would in a relay that had both.
   const auto wider = std::find_if(routes.begin(), routes.end(), [&](const RouteState& one) {
     return one.pattern == route.pattern || one.pattern.covers(route.pattern);
   });

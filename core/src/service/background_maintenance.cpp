@@ -99,7 +99,7 @@ void BackgroundMaintenance::pass() noexcept {
   }
 }
 
-// It is no warning unless maintenance was asked for, because a database user may have the right to deliver only.
+// A complaint is no warning unless maintenance was asked for: a database user may have the right to deliver only.
 void BackgroundMaintenance::complain(const std::string& complaint) {
   if (!complaint.empty() && complaint != complaint_)
     log_(asked_ ? LogLevel::warning : LogLevel::info,

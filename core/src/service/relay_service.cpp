@@ -184,7 +184,7 @@ class RelayService::Impl {
   bool begun_{false};
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::optional<Moment> give_up_;  ///< It is set by the first stop.
+  std::optional<Moment> give_up_;  ///< The deadline is set by the first stop.
   std::vector<std::unique_ptr<StoreSupervisor>> supervisors_;
   std::vector<std::thread> threads_;
   std::thread background_;

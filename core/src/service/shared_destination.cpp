@@ -62,7 +62,7 @@ bool SharedDestination::serves(const RouteOptions& route) const {
          theirs.max_pause == ours.max_pause;
 }
 
-// This holds without replay= too, because positions of several stores would keep falling back, and each time the
+// zmq+pub is refused without replay= too: positions of several stores would keep falling back, and each time the
 // subscribers would report a gap.
 void SharedDestination::add_store() {
   if (++stores_ > 1 && route_.url.starts_with("zmq+pub"))

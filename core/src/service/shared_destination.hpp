@@ -43,7 +43,7 @@ class SharedDestination {
 
  private:
   class Borrower;
-  using Lent = std::unique_ptr<ITransport>;  ///< It is empty when the worker brings its own.
+  using Lent = std::unique_ptr<ITransport>;  ///< The pointer is empty when the worker brings its own.
 
   /// Returns false when there was no turn in time. `ticket` is 0, or the place in the queue that this worker was left
   /// with.

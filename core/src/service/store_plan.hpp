@@ -16,7 +16,7 @@ struct StorePlan {
   const ServiceOptions& options;
   const Connectors& connectors;
   ServedStore served;  ///< Its routes are in the order in which they are tried, and its telemetry is never empty.
-  LogSink log;         ///< It names the store if that has a name, and is never empty.
+  LogSink log;         ///< The log names the store if that has a name, and is never empty.
   // For each route:
   std::vector<unsigned> workers{};
   std::vector<std::shared_ptr<SharedDestination>> destinations{};

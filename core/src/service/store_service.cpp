@@ -194,7 +194,7 @@ std::optional<std::uint64_t> StoreService::close() {
 
 void StoreService::stop(bool now) {
   stop_.stop();
-  maintenance_->stop();  // It comes first, or a drain that is stopped might still begin its pass.
+  maintenance_->stop();  // Maintenance comes first, or a drain that is stopped might still begin its pass.
   sources_.stop();
   subscriptions_->stop(now);
   if (runner_) now ? runner_->stop_now() : runner_->stop();

@@ -63,7 +63,7 @@ class StoreService {
   StatusWriter writer_;
   PeriodicTask writing_;
   std::unique_ptr<SubscriptionService> subscriptions_;
-  std::unique_ptr<RelayRunner> runner_;  ///< It is empty when the store has only sources.
+  std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
   std::exception_ptr error_;
   bool follows_write_once_{false};

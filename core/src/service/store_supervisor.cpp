@@ -96,7 +96,7 @@ bool StoreSupervisor::serve(bool drain) {
   std::unique_lock lock(mutex_);
   add(report.summary.total, state_.report.summary.total);
   report.dead_deliveries += state_.report.dead_deliveries;
-  state_.report = std::move(report);  // It is kept before the last look at the store, which may hang.
+  state_.report = std::move(report);  // The report is kept before the last look at the store, which may hang.
   state_.error = service_->error();
   lock.unlock();
   const std::optional<std::uint64_t> left = service_->close();

@@ -18,7 +18,7 @@ class StoreSupervisor {
   enum class Phase { opening, waiting, running, ended };
   struct State {
     Phase phase{Phase::opening};
-    StoreReport report{};        ///< It is complete once the phase is `ended`.
+    StoreReport report{};        ///< The report is complete once the phase is `ended`.
     std::exception_ptr error{};  ///< What must end the whole service: wrong settings, or the failure of a source.
   };
 

@@ -73,7 +73,7 @@ class FanOut {
  private:
   struct Item {
     std::optional<Event> event{};  ///< Its payload is dropped.
-    std::string mark{};            ///< This is the text that will be stored.
+    std::string mark{};            ///< The mark is stored as this text.
     Ids takers{};                  ///< These subscriptions get the event now.
     Ids losers{};                  ///< These may still wait for an event that had this id and is gone.
     Ids cancellers{};              ///< These may still wait for this event, though it was withdrawn.

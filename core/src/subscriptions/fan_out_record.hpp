@@ -41,8 +41,8 @@ class Takers {
  private:
   struct Entry {
     Id subscription{0};
-    std::size_t fate{0};  ///< It is the index of the fate's character.
-    std::size_t end{0};   ///< It is the index just after the reason.
+    std::size_t fate{0};  ///< The index of the fate's character.
+    std::size_t end{0};   ///< The index just after the reason.
   };
   [[nodiscard]] std::optional<Entry> entry_from(std::size_t place) const;
   [[nodiscard]] std::optional<Entry> entry_of(Id subscription) const;

@@ -25,7 +25,7 @@ class Paced {
  public:
   using Commits = std::optional<std::int64_t>;
 
-  /// It rests `between` two scans, and after each step `rest_factor` times as long as that took.
+  /// Rests `between` two scans, and after each step `rest_factor` times as long as that took.
   Paced(Duration between, int rest_factor) : between_(between), rest_factor_(rest_factor) {}
 
   /// Begins again, and takes no rest until it has reached the end.

@@ -23,7 +23,7 @@ void take(Claim& claim, Id subscription, const Event& stored, Held row, bool hel
   state.max_retry_count = attempts.value_or(stored.max_retry_count);
   state.last_publish_time = claim.time;
   if (!row.reason.empty()) state.fail_reason = row.reason;
-  // This lets a broker tell a repeated attempt from another subscription's copy and from a replay.
+  // The owner's name lets a broker tell a repeated attempt from another subscription's copy and from a replay.
   state.locked_by =
       "subscription " + std::to_string(subscription) + '-' + std::to_string(row.queued.time_since_epoch().count());
   static_cast<DeliveryState&>(claim.events.emplace_back(stored)) = std::move(state);
@@ -104,7 +104,7 @@ std::vector<Held> Queue::due_runs(const ClaimRequest& request, const std::vector
     const std::size_t longest =
         std::max<std::size_t>(1, (most - taken.size()) / (aggregates.size() + 1 - waits_from.size()));
     for (Held& row : is_first ? tables_.held_of(id_, one.aggregate, request.dead_head, longest) : std::vector<Held>{}) {
-      if (row.due > txn_.now && !is_behind(row)) {  // It waits for its time, or is dead.
+      if (row.due > txn_.now && !is_behind(row)) {  // The delivery waits for its time, or is dead.
         blocker->second = row.event;
         break;
       }

@@ -40,14 +40,14 @@ void forget_replaced(Tables& tables, std::vector<const Event*>& events);
 struct Claim {
   std::vector<Event> events{};  ///< They are in id order, each with the state of this delivery.
   std::vector<Held> rows{};     ///< Each event has the row that is or would be held for it.
-  std::vector<bool> held{};     ///< It says whether that row is held now.
+  std::vector<bool> held{};     ///< Each flag says whether that row is held now.
   Timestamp time{};
-  std::uint64_t given_up{0};  ///< It is Progress::given_up() at the time of the claim.
+  std::uint64_t given_up{0};  ///< Progress::given_up() had this value at the time of the claim.
   bool more{false};
   std::optional<Timestamp> next_due{};
 };
 
-/// It must not outlive its transaction.
+/// A Queue must not outlive its transaction.
 class Queue {
  public:
   Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}

@@ -328,7 +328,7 @@ std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept {
 }
 
 Id aggregate_of(const EventContent& event) noexcept {
-  return static_cast<Id>(hash_of({event.aggregate_type, event.aggregate_id}) >> 1);  // It is never negative.
+  return static_cast<Id>(hash_of({event.aggregate_type, event.aggregate_id}) >> 1);  // The hash is never negative.
 }
 
 }  // namespace waybill::subscribed

@@ -20,8 +20,8 @@ using Held = Tables::Held;
 
 /// Holds the state that all subscriptions of a store share.
 struct Head {
-  std::int64_t turn{0};      ///< It rises by one with each transaction that writes.
-  std::int64_t revision{0};  ///< It changes whenever a definition does.
+  std::int64_t turn{0};      ///< The turn rises by one with each transaction that writes.
+  std::int64_t revision{0};  ///< The revision changes whenever a definition does.
   std::optional<Id> tail{};  ///< Most new events have a higher id. It is a hint: no event depends on it.
   bool ordered{false};       ///< A relay has delivered in order by default.
   Timestamp latest{};        ///< The latest time that the store's clock has shown.
@@ -71,12 +71,12 @@ inline constexpr std::size_t kHistoryRings = 2;
 
 /// Holds the part of a subscription's state that changes with deliveries.
 struct Progress {
-  std::int64_t version{0};  ///< It is the fencing token, and rises by one with each lease.
-  std::string owner{};      ///< It is empty while nobody holds the lease.
+  std::int64_t version{0};  ///< The version is the fencing token, and rises by one with each lease.
+  std::string owner{};      ///< The owner is empty while nobody holds the lease.
   Timestamp leased{};
   Timestamp lease_end{};
   Ids batch{};          ///< These events are under the lease. Each spends an attempt if it runs out.
-  std::string terms{};  ///< It names the ordering settings under which deliveries were held.
+  std::string terms{};  ///< Deliveries were held under these ordering settings.
   /// Set while the events that existed at its start are being queued. `caught` is the last one that was looked at.
   std::optional<Id> catch_up_to{};
   std::optional<Id> caught{};

@@ -25,7 +25,7 @@ class DeliveryScan {
   bool step(Transaction& txn, Ids& found);
 
  private:
-  std::size_t subscription_{0};  ///< It is an index into the catalog.
+  std::size_t subscription_{0};  ///< The number is an index into the catalog.
   bool in_queue_{false};
   std::optional<Id> after_;
 };

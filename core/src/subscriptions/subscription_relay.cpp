@@ -24,13 +24,13 @@ constexpr int kRestPerRefresh = 10;  // times as long as it took
 
 struct Batch {
   Id subscription{0};
-  std::int64_t version{0};  ///< It is the fencing token of its lease.
+  std::int64_t version{0};  ///< The version is the fencing token of its lease.
   std::shared_ptr<Dispatcher> dispatcher{};
   Dispatcher::Passes passes{};
   Claim claim{};
   Outcomes done{};
   BatchHistory history{};
-  Timer heartbeat{};  ///< It is confined to the relay's thread.
+  Timer heartbeat{};  ///< The timer is confined to the relay's thread.
 };
 using Batches = std::vector<std::shared_ptr<Batch>>;
 
@@ -232,7 +232,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool wor
   }
   follow_clock();
   extend_leases();
-  // This precedes recording the outcomes, or a crash could leave a destination paused with no event left to probe it.
+  // Outages go before the outcomes, or a crash could leave a destination paused with no event left to probe it.
   if (has_any_ && works) outages_.look(store_, time());
   if (has_any_ && !works) outages_.last_look(store_);
   if (works && has_any_) {
@@ -475,7 +475,7 @@ SubscriptionRelay::SubscriptionRelay(IEventRepository& repository, SubscriptionO
   if (!options.open || !options.relay.stopwatch)
     throw ConfigError("a relay for subscriptions needs `open` and a stopwatch");
   for (const auto& [subscription, start] : options.configured) require_valid(subscription);
-  (void)Dispatcher(std::vector<Route>(1), options.relay, random, telemetry, log);  // It checks the options.
+  (void)Dispatcher(std::vector<Route>(1), options.relay, random, telemetry, log);  // A Dispatcher checks the options.
   impl_ = std::make_unique<Impl>(
       repository, subscribed::WorkerContext{std::move(options), subscribed::one_at_a_time(std::move(random)), telemetry,
                                             std::move(log)});

@@ -30,7 +30,7 @@ class Catalog {
   std::vector<Definition> all_;  ///< They are sorted by name.
   bool looks_into_events_{false};
   bool has_ordered_{false};
-  /// It caches indexes into all_, so that an event costs no more with a thousand subscriptions than with ten.
+  /// The map caches indexes into all_, so that an event costs no more with a thousand subscriptions than with ten.
   std::unordered_map<std::string, std::vector<std::size_t>> by_kind_;
   std::string kind_;
 };

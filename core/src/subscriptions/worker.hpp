@@ -10,12 +10,12 @@ namespace waybill::subscribed {
 /// All workers of a relay share this.
 struct WorkerContext {
   SubscriptionOptions options;
-  std::function<double()> random;  ///< It must be thread-safe.
+  std::function<double()> random;  ///< The function must be thread-safe.
   ITelemetry& telemetry;
   LogSink log;
 };
 
-/// It is confined to the relay's thread, but lends its dispatcher to one delivery at a time.
+/// A Worker is confined to the relay's thread, but lends its dispatcher to one delivery at a time.
 class Worker {
  public:
   explicit Worker(const WorkerContext& context) : context_(context) {}
@@ -52,7 +52,7 @@ class Worker {
   Subscription subscription_;  ///< Its `paused` is always empty.
   bool served_{false};
   bool used_{false};
-  std::uint64_t tries_{0};  ///< It is Definition::tries as last seen.
+  std::uint64_t tries_{0};  ///< Definition::tries had this value when last seen.
   std::size_t secrets_{0};  ///< The dispatcher signs with so many secrets.
   std::shared_ptr<Gate> gate_;
   std::shared_ptr<Dispatcher> dispatcher_;

@@ -34,7 +34,7 @@ struct Flight {
   std::size_t route;  ///< The route of the lease.
   Token token;
   Completion completion;
-  std::optional<Token> claimed{};  ///< It is set once the row is in progress, as after any claim.
+  std::optional<Token> claimed{};  ///< The token is set once the row is in progress, as after any claim.
   bool replaced{false};            ///< That claim has found the row changed, or another event under its id.
   bool lost{false};                ///< Another relay has had its partition since.
 };
@@ -100,7 +100,7 @@ class NewEventQueue {
   std::deque<Entry> entries_;
   std::unordered_map<std::uint64_t, std::int64_t> blockers_;  ///< The first id that each aggregate waits for.
   std::optional<Timestamp> first_due_;
-  std::optional<Timestamp> listed_at_;  ///< It is empty when there is no list.
+  std::optional<Timestamp> listed_at_;  ///< The time is empty when there is no list.
   Timestamp keys_since_{};              ///< Passed events were last read then, or are left to usual claims until then.
   Partitions partitions_;
   bool outdated_{false};

@@ -69,7 +69,7 @@ class WriteOnce::Shared {
   void look_for_rival(IEventRepository& store, Timestamp now);
   void lose_all_but(const std::function<Partitions(std::size_t route)>& partitions_of);
 
-  std::optional<Timestamp> renewed_at_;  ///< It is empty while the relay can't rely on its lease.
+  std::optional<Timestamp> renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
   std::optional<Timestamp> leased_at_;   ///< Others wait for the relay until one lease after this.
   std::vector<bool> probes_;             ///< For each route, whether a probe waits for an event.
   bool has_rival_{false};

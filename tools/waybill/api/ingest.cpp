@@ -119,7 +119,7 @@ HttpResponse unknown_type() {
 const Format* format_of(const HttpRequest& request) {
   const std::string type = type_of(request);
   const bool is_binary_mode = !request.header("ce-specversion").empty() && !type.starts_with("application/cloudevents");
-  // This is curl's type when none is given, and its sender would not notice that the JSON was kept as bytes.
+  // curl sends this type when none is given, and its user would not notice that the JSON was kept as bytes.
   if (is_binary_mode && type == "application/x-www-form-urlencoded" && !json_fault(request.body)) return nullptr;
   if (is_binary_mode) return type.empty() || is_json_type(type) ? &kBinaryMode : &kBinaryModeOfBytes;
   const auto* found =

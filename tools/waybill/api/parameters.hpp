@@ -23,7 +23,7 @@ void check_names(const Fields& parameters, Names own, bool with_filter = false);
 struct Count {
   std::size_t least{0};
   std::size_t most{0};
-  std::size_t otherwise{0};  ///< It is the default.
+  std::size_t otherwise{0};  ///< A request without the parameter gets this value.
 };
 [[nodiscard]] std::size_t read_number(const Fields& parameters, std::string_view name, const Count& count);
 

@@ -87,7 +87,7 @@ constexpr Measure kMeasures[] = {
      true},
 #endif
 #ifdef WAYBILL_WITH_SQLITE
-    // This must come last: the threads of its libraries stay, and other measures fork.
+    // The brokers must come last: the threads of their libraries stay, and other measures fork.
     {{"brokers", "a relay to each --broker beside the bare client; only with that flag"},
      measure_brokers,
      kSqlite,

@@ -9,7 +9,7 @@
 
 namespace waybill::bench {
 
-inline constexpr std::size_t kRelayBatch = 100;  // This is the relay's default.
+inline constexpr std::size_t kRelayBatch = 100;  // A relay has this batch by default.
 
 [[nodiscard]] Route route_to(std::unique_ptr<ITransport> transport);
 

@@ -92,7 +92,7 @@ struct ProgramRun {
   int exit_status{0};
   double seconds{0};
   double cpu_seconds{0};
-  std::uint64_t peak_rss_bytes{0};  ///< This is sampled from VmHWM, as ru_maxrss would include the parent's memory.
+  std::uint64_t peak_rss_bytes{0};  ///< The peak is sampled from VmHWM, as ru_maxrss would include the parent's memory.
 };
 
 /// Runs a program with its output in files, and waits for it. After a signal it kills it and throws Interrupted.

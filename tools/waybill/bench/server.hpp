@@ -17,8 +17,8 @@ namespace waybill::bench {
 struct FillRows {
   std::uint64_t first{1};
   std::uint64_t count{0};
-  std::string aggregate;  ///< It is SQL in terms of the number n.
-  std::string state;      ///< It is SQL for publish_status and retry_count.
+  std::string aggregate;  ///< The aggregate is SQL in terms of the number n.
+  std::string state;      ///< The state is SQL for publish_status and retry_count.
 };
 
 /// A derived class drops what is left in its destructor, by drop_all(). Methods throw std::runtime_error.

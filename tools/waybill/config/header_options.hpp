@@ -33,7 +33,7 @@ inline void set_url_option(std::string& to, std::string_view option, const std::
   std::erase_if(url.query, [&](const auto& one) { return one.first == option; });
   if (!value.empty()) url.query.emplace_back(option, value);
   to = url.to_string();
-  (void)Url::parse(to);  // It may have grown too long.
+  (void)Url::parse(to);  // The URL may have grown too long.
 }
 
 }  // namespace waybill::cli

@@ -17,7 +17,7 @@ namespace waybill::cli {
 /// The paths of those that differ now from what this run has read, joined by commas.
 [[nodiscard]] std::string changed_settings();
 
-/// This command with --check, as a child; nullopt when it can't be started.
+/// Starts this command with --check as a child, and returns nullopt if that fails.
 [[nodiscard]] std::optional<pid_t> start_check();
 /// Throws std::system_error when it can't be run.
 [[noreturn]] void run_again();

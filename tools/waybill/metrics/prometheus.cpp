@@ -15,7 +15,7 @@ constexpr const char* kPrefix = "waybill_";
 
 /// Says when a counter's series begin at 0.
 enum class Zero {
-  at_start,        ///< It has no labels.
+  at_start,        ///< The metric has no labels.
   with_route,      ///< Each known route has a series without an event type.
   with_each_type,  ///< So has each event type that the route has delivered. It is part of waybill_route_failures_total.
   never
@@ -25,7 +25,7 @@ struct Description {
   std::string_view name;
   std::string_view help;
   Zero zero{Zero::at_start};
-  std::string_view kind{};  ///< It is the label of Zero::with_each_type in waybill_route_failures_total.
+  std::string_view kind{};  ///< The kind is the label of Zero::with_each_type in waybill_route_failures_total.
 };
 
 constexpr std::string_view kDelivered = "events_delivered_total";

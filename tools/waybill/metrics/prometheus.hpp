@@ -51,8 +51,8 @@ class MetricsPage {
 
  private:
   std::vector<Family> families_;
-  std::size_t current_{0};                        ///< It is the position of the metric that takes the next sample.
-  std::map<std::string, std::size_t> positions_;  ///< It finds a series, by its text, among its metric's samples.
+  std::size_t current_{0};                        ///< The metric at this position takes the next sample.
+  std::map<std::string, std::size_t> positions_;  ///< The map finds a series, by its text, among its metric's samples.
 };
 
 /// A counter with one label, whose values are known in advance. Thread-safe.
@@ -94,7 +94,7 @@ class Metrics final : public ITelemetry {
     std::array<std::uint64_t, kBounds.size() + 1> buckets{};
     double sum{0};
   };
-  using Key = std::pair<std::string, std::string>;  ///< It holds the route and the event type.
+  using Key = std::pair<std::string, std::string>;  ///< A key holds the route and the event type.
   struct Less {
     using is_transparent = void;
     static Labels view(const Key& key) { return {key.first, key.second}; }

@@ -1,5 +1,5 @@
 #pragma once
-// This writes the metrics of relays, routes and sources, whether they run in this process or in another.
+// These functions write the metrics of relays, routes and sources, whether they run in this process or in another.
 
 #include "metrics/prometheus.hpp"
 #include "metrics/store_figures.hpp"

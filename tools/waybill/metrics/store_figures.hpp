@@ -1,5 +1,5 @@
 #pragma once
-// This counts a store's events in the background, so that metrics and the dashboard can answer at once.
+// StoreFigures counts a store's events in the background, so that metrics and the dashboard can answer at once.
 
 #include <condition_variable>
 #include <functional>
@@ -25,12 +25,12 @@ struct Figures : StoreCounts {
   std::vector<Finding> findings{};  ///< They say what other writers got wrong, and are renewed once a minute.
   std::vector<SourceLosses> losses{};
   std::vector<RouteState> routes{};
-  std::optional<std::vector<ListedRelay>> relays{};  ///< It is not set for an account that may read only events.
+  std::optional<std::vector<ListedRelay>> relays{};  ///< The list is not set for an account that may read only events.
 };
 
 /// Describes the file of an SQLite store.
 struct StoreFile {
-  std::string path;                   ///< It is empty for other stores.
+  std::string path;                   ///< The path is empty for other stores.
   std::uint64_t max_events{0};        ///< 0 means no limit.
   std::uint64_t max_bytes{0};         ///< 0 means no limit.
   std::uint64_t (*syncs)(){nullptr};  ///< Returns how many syncs this process has asked for.
@@ -82,7 +82,7 @@ class StoreFigures {
   std::shared_ptr<const Figures> latest_;
   Timeline timeline_;
   std::string problem_;
-  PeriodicTask counting_;  ///< It comes last, so that it ends first.
+  PeriodicTask counting_;  ///< The task comes last, so that it ends first.
 };
 
 /// Returns the pause after a count that took so long: a hundred times as long, so that counting takes a small share of

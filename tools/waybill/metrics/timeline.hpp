@@ -42,14 +42,14 @@ class Timeline {
   struct Sample {
     Timestamp time{};
     std::int64_t accepted{0};
-    std::int64_t finished{0};   ///< It counts all events that were ever delivered or cancelled.
-    std::int64_t cancelled{0};  ///< It counts only those that are still in the table.
-    std::int64_t delivered{0};  ///< It counts from the first sample on.
-    std::int64_t failed{0};     ///< It counts the events that are failed at this time.
+    std::int64_t finished{0};   ///< The number counts all events that were ever delivered or cancelled.
+    std::int64_t cancelled{0};  ///< The number counts only those that are still in the table.
+    std::int64_t delivered{0};  ///< The number counts from the first sample on.
+    std::int64_t failed{0};     ///< The number counts the events that are failed at this time.
   };
   [[nodiscard]] const Sample& at(Timestamp time) const;
 
-  std::deque<Sample> minutes_;  ///< It holds the first sample of each minute.
+  std::deque<Sample> minutes_;  ///< The queue holds the first sample of each minute.
   Sample latest_{};
 };
 

@@ -52,7 +52,7 @@ void Traffic::taken(std::span<const AppendResult> results) noexcept {
 
 void Traffic::refused(const StorageError& error) {
   const ErrorCode code = error.code();
-  if (code == ErrorCode::invalid) return;  // It is the sender's mistake, and the sender gets the error.
+  if (code == ErrorCode::invalid) return;  // The error is the sender's mistake, and the sender gets the error.
   log_.tell(LogLevel::warning, "the store takes no events (" + std::string{to_string(code)} + "): " + error.what());
   if (code != ErrorCode::full && code != ErrorCode::denied) return;  // Other errors pass, or fail reads too.
   const std::lock_guard lock{mutex_};

@@ -57,7 +57,7 @@ class Exporter {
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Span> queue_;
-  std::optional<Clock::time_point> deadline_;  ///< It is set by stop().
+  std::optional<Clock::time_point> deadline_;  ///< The deadline is set by stop().
   std::atomic<std::uint64_t> dropped_{0};
 
   // Only the sending thread uses the following.
@@ -65,7 +65,7 @@ class Exporter {
   std::optional<Collector> metrics_;
   cli::Observer::WriteMetrics write_;
   std::string request_;
-  std::size_t in_request_{0};  ///< It counts the spans of a request that is to be sent again.
+  std::size_t in_request_{0};  ///< So many spans belong to a request that is to be sent again.
   Duration backoff_{0};
   std::uint64_t told_{0};  ///< So many dropped spans have been logged.
   std::thread thread_;

@@ -136,7 +136,7 @@ Settings read_settings(const std::string& flag, const LogSink& log) {
                     pairs_in("OTEL_RESOURCE_ATTRIBUTES", faults), sampler_in_environment(faults)};
   if (const std::string name = variable("OTEL_SERVICE_NAME"); !name.empty()) settings.resource["service.name"] = name;
   settings.resource.emplace("service.name", "waybill");
-  settings.resource.emplace("service.instance.id", unique_owner());  // This keeps the counters of two relays apart.
+  settings.resource.emplace("service.instance.id", unique_owner());  // The id keeps the counters of two relays apart.
   settings.timeout = milliseconds_in("OTEL_EXPORTER_OTLP_TIMEOUT", 0, settings.timeout, faults);
   if (settings.timeout > Duration{0})  // Requests may have no time limit, but the process must be able to end.
     settings.last_wait = milliseconds_in("OTEL_EXPORTER_OTLP_TIMEOUT", 0, settings.last_wait, faults);

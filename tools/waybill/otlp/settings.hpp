@@ -28,11 +28,11 @@ struct Settings {
   std::optional<Target> metrics{};
   NamedTexts resource{};
   Sampler sampler{};
-  Duration timeout{std::chrono::seconds{10}};    ///< This limits a request; zero means no limit.
-  Duration last_wait{std::chrono::seconds{2}};   ///< This limits the last export at exit.
+  Duration timeout{std::chrono::seconds{10}};    ///< The time-out limits a request; zero means no limit.
+  Duration last_wait{std::chrono::seconds{2}};   ///< The wait limits the last export at exit.
   Duration span_delay{std::chrono::seconds{5}};  ///< A partial batch waits this long.
   Duration metric_interval{std::chrono::seconds{60}};
-  std::size_t most_spans{16384};  ///< This is the size of the queue.
+  std::size_t most_spans{16384};  ///< The queue holds so many spans.
 };
 
 /// `flag` is a collector's base URL, or "env". Throws ConfigError if it is neither. An invalid variable is logged as a

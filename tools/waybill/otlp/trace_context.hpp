@@ -10,11 +10,11 @@
 namespace waybill::otlp {
 
 struct TraceContext {
-  std::uint64_t high{0};  ///< This and `low` are the trace's id, which is never 0.
+  std::uint64_t high{0};  ///< `high` and `low` are the trace's id, which is never 0.
   std::uint64_t low{0};
-  std::uint64_t parent{0};        ///< It is the producer's span, or 0.
-  std::optional<bool> sampled{};  ///< It is the producer's decision, if there was one.
-  std::string state{};            ///< It holds the header tracestate.
+  std::uint64_t parent{0};        ///< The parent is the producer's span, or 0.
+  std::optional<bool> sampled{};  ///< The producer's decision to sample, if there was one.
+  std::string state{};            ///< The state holds the header tracestate.
 };
 
 /// Reads the header traceparent, or else trace_id. An event with neither gets a trace that is made of its number and

@@ -14,7 +14,7 @@ class MetricsPage;
 
 namespace waybill::cli {
 
-/// This one does nothing; otlp/ has the one that exports. Thread-safe. It must outlive all that it returns.
+/// The base Observer does nothing; otlp/ has the one that exports. Thread-safe. It must outlive all that it returns.
 class Observer {
  public:
   using WriteMetrics = std::function<void(server::MetricsPage&)>;

@@ -22,7 +22,7 @@ struct RelayArguments {
   std::string retry{RetryPolicy{}.to_string()};
   std::string listen{};
   std::vector<std::string> allowed{};  ///< The globs of --allow-destination.
-  /// It is set for `consume`, which has no routes, and returns the sources of a store.
+  /// The function is set for `consume`, which has no routes, and returns the sources of a store.
   std::function<std::vector<Source>(const Session&)> sources{};
   bool drain{false};
   bool fail_on_dead{false};

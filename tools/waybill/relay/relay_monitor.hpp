@@ -1,5 +1,5 @@
 #pragma once
-// This serves the metrics and health checks of a running service on the address of `--listen`.
+// RelayMonitor serves the metrics and health checks of a running service on the address of `--listen`.
 
 #include <memory>
 #include <optional>
@@ -28,7 +28,7 @@ class RelayMonitor {
   const WatchedService watched_;
   std::vector<std::unique_ptr<server::StoreFigures>> figures_;  ///< There is one for each store.
   server::WatchPages pages_;
-  std::optional<server::HttpServer> server_;  ///< It comes last, so that it ends first.
+  std::optional<server::HttpServer> server_;  ///< The server comes last, so that it ends first.
 };
 
 }  // namespace waybill::cli

@@ -42,8 +42,9 @@ void RelayWatch::end() {
   exporting_.reset();
 }
 
-// It is fed while the workers of any store move, because a restart is no cure for one store that hangs, and would hold
-// up the others. A wait and a delivery may take as long as they were allowed to, whatever the manager's limit is.
+// The watchdog is fed while the workers of any store move, because a restart is no cure for one store that hangs, and
+// would hold up the others. A wait and a delivery may take as long as they were allowed to, whatever the manager's
+// limit is.
 void RelayWatch::feed_watchdog(Duration limit) {
   const ServiceOptions& options = watched_.options;
   Duration timeout{0};

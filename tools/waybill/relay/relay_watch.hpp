@@ -43,7 +43,8 @@ class RelayWatch {
 
   const WatchedService watched_;
   Observer& observer_;
-  std::shared_ptr<RelayMonitor> monitor_;  ///< It is shared, so that a build without one needs no destructor of it.
+  /// The monitor is shared, so that a build without one needs no destructor of it.
+  std::shared_ptr<RelayMonitor> monitor_;
   std::shared_ptr<void> exporting_;
   PeriodicTask watchdog_;
 };

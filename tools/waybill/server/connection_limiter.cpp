@@ -100,7 +100,7 @@ void ConnectionLimiter::make_room(std::size_t waiting, Moment now) {
     // While responses go out they will free slots, so a client that only pauses need not lose a request.
     if (slot->phase == Phase::idle && now - last_answer_ < kLongQueue && now - slot->entered < kLongPause) return;
     if (slot->phase != Phase::reader && has_unread_bytes(slot->socket)) {
-      slot->credit_until = std::max(slot->credit_until, now);  // It is the server that is behind.
+      slot->credit_until = std::max(slot->credit_until, now);  // The server is behind, not the client.
       continue;
     }
     shut_down(*slot);

@@ -15,7 +15,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kGrace{250};
 /// Closing an idle connection can lose a request that is on its way, so responses get the first chance to close one.
 constexpr milliseconds kIdleGrace = kLongQueue + kGrace;
-constexpr milliseconds kShortestStay{10};   // It is for a client that used up its grace in the queue.
+constexpr milliseconds kShortestStay{10};   // The shortest stay is for a client that used up its grace in the queue.
 constexpr milliseconds kCreditPerByte{50};  // 20 bytes a second count as progress.
 constexpr std::chrono::seconds kMostCredit{10};
 constexpr int kCreditPerAge = 8;  // A transfer's credit is at most so many times its age.

@@ -34,8 +34,8 @@ struct Slot {
   std::string address;
   Phase phase{Phase::head};
   Moment entered;       ///< The start of its phase.
-  Moment grace_until;   ///< It is not evicted before this, by when a prompt client has left its phase.
-  Moment credit_until;  ///< It starts at `entered` and moves on with each byte. The earliest is evicted first.
+  Moment grace_until;   ///< The connection is not evicted before this, by when a prompt client has left its phase.
+  Moment credit_until;  ///< The credit starts at `entered` and moves on with each byte. The earliest is evicted first.
 };
 
 /// Picks the busiest phase, then the address with most connections in it, then its slowest connection. So a flood

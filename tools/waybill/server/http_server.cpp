@@ -28,10 +28,10 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::size_t kMemoryPerConnection = 32 << 10;  // It holds the request line and the headers.
-constexpr std::size_t kBodiesInMemory = 12 << 20;       // This is the total of all connections.
-constexpr std::size_t kBodiesAtAll = 1 << 30;           // One body of `max_body` is allowed on top.
-constexpr std::chrono::seconds kShutdownGrace{2};       // Responses get so long to be sent at shutdown.
+constexpr std::size_t kMemoryPerConnection = 32 << 10;  // The memory holds the request line and the headers.
+constexpr std::size_t kBodiesInMemory = 12 << 20;  // All connections together keep so many bytes of bodies in memory.
+constexpr std::size_t kBodiesAtAll = 1 << 30;      // One body of `max_body` is allowed on top.
+constexpr std::chrono::seconds kShutdownGrace{2};  // Responses get so long to be sent at shutdown.
 
 /// The state of a request from its headers to its response.
 struct Incoming {
@@ -45,8 +45,8 @@ struct Incoming {
   std::size_t announced{0};
   std::size_t received{0};
   bool is_wanted{true};                 ///< The handler needs the body.
-  std::optional<HttpResponse> refusal;  ///< It is sent after the body, as the client might miss it earlier.
-  LateAnswer answer;                    ///< It is empty until the request is complete.
+  std::optional<HttpResponse> refusal;  ///< The refusal is sent after the body, as the client might miss it earlier.
+  LateAnswer answer;                    ///< The answer is empty until the request is complete.
   bool is_answer_spooled{false};
 };
 

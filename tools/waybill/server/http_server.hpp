@@ -18,7 +18,7 @@ using Fields = std::vector<std::pair<std::string, std::string>>;
 
 struct HttpRequest {
   std::string method;
-  std::string path;  ///< It is percent-decoded, and runs from the first slash to the question mark.
+  std::string path;  ///< The path is percent-decoded, and runs from the first slash to the question mark.
   Fields query;      ///< The parameters are percent-decoded and in order.
   Fields headers;    ///< They are as sent, and in order.
   std::string body;
@@ -50,7 +50,7 @@ using BeginAnswer = std::function<LateAnswer(const HttpRequest&, std::function<v
 
 /// The expected cost of a request. Each lane has its own Workers, so a request waits only for others in its lane.
 struct Load {
-  std::string_view lane{};  ///< It must be a string literal.
+  std::string_view lane{};  ///< The lane must be a string literal.
   std::size_t bytes{0};     ///< The bytes that the handler may read or write, or 0 for few.
 };
 

@@ -72,7 +72,8 @@ tcp_info tcp_info_of(int socket) {
 }  // namespace
 
 ListeningSocket::ListeningSocket(const ListenAddress& address) : descriptor_(listen_on(address)) {
-  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMostUnsent, sizeof kMostUnsent);  // It is inherited.
+  // The option is inherited.
+  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMostUnsent, sizeof kMostUnsent);
 }
 
 ListeningSocket::~ListeningSocket() { ::close(descriptor_); }

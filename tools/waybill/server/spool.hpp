@@ -43,7 +43,7 @@ class Spool {
   std::string take_memory();
 
   SpoolSpace& space_;
-  std::string memory_;  ///< It is empty once there is a file.
+  std::string memory_;  ///< The buffer is empty once there is a file.
   int file_{-1};
   std::size_t size_{0};
 };

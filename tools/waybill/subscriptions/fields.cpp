@@ -159,7 +159,7 @@ std::optional<Enum> field_choice(const GivenField& value, const std::string& cho
 struct SubscriptionField {
   const char* key;
   void (*set)(const GivenField& value, Subscription& subscription);
-  ShownField (*get)(const Subscription& subscription);  ///< It is nullptr for a field that is not stored.
+  ShownField (*get)(const Subscription& subscription);  ///< The getter is nullptr for a field that is not stored.
 };
 
 template <auto kList>

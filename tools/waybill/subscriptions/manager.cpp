@@ -67,7 +67,7 @@ Url place_of_destination(const std::string& to) {
   place.has_authority = url.has_authority;
   place.host = url.host;
   place.port = url.port;
-  if (url.host.empty()) place.path = url.path;  // It names a program, whereas a host's path may be secret.
+  if (url.host.empty()) place.path = url.path;  // The path names a program, whereas a host's path may be secret.
   return place;
 }
 

@@ -16,7 +16,7 @@ namespace waybill::cli {
 /// Reads how long the secret before a rotation signs beside the new one. The default is 24 hours. Throws ConfigError.
 [[nodiscard]] Duration read_overlap(const std::optional<std::string>& text);
 
-/// It is thrown for a valid request that does not fit the store's subscriptions.
+/// SubscriptionRefusal is thrown for a valid request that does not fit the store's subscriptions.
 class SubscriptionRefusal : public std::runtime_error {
  public:
   enum class Why { unknown, taken, configured };
@@ -41,7 +41,7 @@ class SubscriptionManager {
   struct Saved {
     Subscription subscription{};
     bool changed{true};
-    std::string secret{};  ///< It is set if one was made, and is never shown again.
+    std::string secret{};  ///< The secret is set if one was made, and is never shown again.
   };
 
   /// `allowed` is nullptr where the destinations that relays allow are not known. All must outlive it.

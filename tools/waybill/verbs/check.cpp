@@ -57,8 +57,8 @@ std::uint64_t plain(Duration value) {
 
 /// Holds one measured value with its thresholds, in the unit of the performance data.
 struct Measure {
-  std::string name;  ///< It labels the performance data.
-  std::string text;  ///< It is the part that people read.
+  std::string name;  ///< The name labels the performance data.
+  std::string text;  ///< The text is the part that people read.
   std::string unit;
   std::uint64_t value{0};
   std::uint64_t warn{0};

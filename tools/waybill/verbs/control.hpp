@@ -5,7 +5,7 @@
 
 namespace waybill::cli {
 
-/// It allows for relays that deliver without being listed; see is_relay_listed().
+/// The wording allows for relays that deliver without being listed; see is_relay_listed().
 constexpr const char* kNoRelayListed =
     "`waybill who` lists no running relay: start one, unless an unlisted one runs (device, drain, embedded)";
 

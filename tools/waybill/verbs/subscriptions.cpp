@@ -48,7 +48,7 @@ Examples:
 
 struct SubscriptionFlag {
   const char* name;
-  const char* type;  ///< It is nullptr for a flag without a value.
+  const char* type;  ///< The type is nullptr for a flag without a value.
   std::string_view actions;
   const char* help;
   bool repeats{false};
@@ -93,7 +93,7 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
 struct SubscriptionsOptions {
   std::string action;
   std::string name;
-  std::map<std::string, std::vector<std::string>> given;  ///< It has the flags of the command line.
+  std::map<std::string, std::vector<std::string>> given;  ///< The map has the flags of the command line.
   std::vector<std::string> allowed;
 };
 
@@ -308,7 +308,8 @@ Action define_subscriptions(CLI::App& app, Session& session) {
       option->description(with_all(std::string{flag.actions}, ' ', '/') + ": " + flag.help);
     option->multi_option_policy(flag.repeats ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);
   }
-  // This runs before the environment and the file are read, so that WAYBILL_TO can't redirect a `change --topic`.
+  // The callback runs before the environment and the file are read, so that WAYBILL_TO can't redirect a `change
+  // --topic`.
   app.callback([options, &app] {
     for (const SubscriptionFlag& flag : kSubscriptionFlags)
       if (const CLI::Option* option = app.get_option(std::string{"--"} + flag.name); option->count() > 0)

@@ -1,4 +1,4 @@
-// This is the producer for RabbitMQ, which speaks AMQP 0-9-1 with publisher confirms.
+// The producer for RabbitMQ speaks AMQP 0-9-1 with publisher confirms.
 
 #include <algorithm>
 #include <array>
@@ -53,7 +53,7 @@ std::string amqp_misfit(const Message& message, std::size_t frame_bytes) {
   return bytes > frame_bytes ? "its headers are too large for a frame; mode=structured can carry them" : "";
 }
 
-// It uses no heartbeats, because nobody would answer them while it is idle.
+// The producer uses no heartbeats, because nobody would answer them while it is idle.
 class AmqpProducer final : public IProducer {
  public:
   AmqpProducer(const Settings& settings, const Host& host)

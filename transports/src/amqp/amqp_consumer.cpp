@@ -42,7 +42,7 @@ amqp_field_value_t amqp_stream_offset(AmqpPlace::Start start) {
   return {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(start.kind == Kind::first ? "first" : "last")}};
 }
 
-// It subscribes in receive(), where it knows the caller's room and can hand on what it finds out.
+// The consumer subscribes in receive(), where it knows the caller's room and can hand on what it finds out.
 class AmqpConsumer final : public IConsumer {
  public:
   AmqpConsumer(const Settings& settings, const Host& host)
@@ -81,7 +81,7 @@ class AmqpConsumer final : public IConsumer {
     given_.clear();
   }
 
-  // It also reads: RabbitMQ closes a connection to which it can't write for half a minute.
+  // keep_alive() also reads: RabbitMQ closes a connection to which it can't write for half a minute.
   void keep_alive() override {
     amqp_frame_t heartbeat{};
     heartbeat.frame_type = AMQP_FRAME_HEARTBEAT;
@@ -96,7 +96,7 @@ class AmqpConsumer final : public IConsumer {
   [[nodiscard]] std::string trouble() const override {
     return waiting_ == 0 ? "" : "the messages stay in queue '" + queue_ + "', whose delivery limit would drop them";
   }
-  /// It is not known for a stream, whose length says nothing about the place of one reader.
+  /// The lag is not known for a stream, whose length says nothing about the place of one reader.
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
     return length_ ? std::optional<std::uint64_t>{*length_ + arrived_.size()} : std::nullopt;
   }
@@ -296,7 +296,7 @@ class AmqpConsumer final : public IConsumer {
   AmqpConnection connection_;
   AmqpPlace place_;
   amqp_channel_t channel_{0};
-  std::size_t prefetch_{0};  ///< It is 0 while there is no subscription.
+  std::size_t prefetch_{0};  ///< The prefetch is 0 while there is no subscription.
   std::size_t room_{SIZE_MAX};
   bool counts_deliveries_{false};
   std::uint32_t waiting_{0};             ///< So many messages are left in the queue for lack of room.

@@ -21,11 +21,11 @@ class AmqpPlace {
   struct Start {
     enum class Kind { first, last, offset, time };
     Kind kind{Kind::first};
-    std::uint64_t number{0};  ///< It is the offset, or seconds since 1970.
+    std::uint64_t number{0};  ///< The number is the offset, or seconds since 1970.
   };
   /// Marks the position just after a message of a stream.
   struct Mark {
-    std::uint64_t next{0};  ///< It is that message's offset plus one, or 0 if none was read.
+    std::uint64_t next{0};  ///< The number is that message's offset plus one, or 0 if none was read.
     std::string fingerprint{};
   };
 
@@ -65,8 +65,8 @@ class AmqpPlace {
   void begin_anew(const std::string& how);
 
   std::string queue_;
-  std::string kind_;        ///< It is `stream`, `queue` or `gone`, or empty before the first contact.
-  std::uint64_t epoch_{0};  ///< It counts how often the queue was recreated.
+  std::string kind_;        ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
+  std::uint64_t epoch_{0};  ///< The epoch counts how often the queue was recreated.
   std::uint64_t since_{0};  ///< With from=latest, it is the time of the first contact.
   bool seen_empty_{false};  ///< Its first message will have the offset 0.
   Mark read_;

@@ -177,7 +177,8 @@ void MessageWriter::put_own_headers(const Event& event, Message& message) const 
     if (name.size() > kLongestOwnName || !transports::is_header_name(name) || is_reserved_header(name)) continue;
     if (json == "null" || same_header_name(name, binding_.content_type)) continue;
     if (mode_ == Mode::binary && !attribute_named_by(binding_, name).empty()) continue;
-    if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;  // It holds the event number.
+    // The attribute holds the event number.
+    if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;
     std::string value = json.starts_with('"') ? json_unquote(json) : std::string{json};
     if (printable_line(value) == value) message.headers.emplace_back(std::move(name), std::move(value));
   }

@@ -15,7 +15,7 @@
 namespace waybill::brokers {
 namespace {
 
-/// It limits the bodies, of which the relay, the message and the client library each hold a copy.
+/// Bodies are limited, since the relay, the message and the client library each hold a copy.
 constexpr std::size_t kMostBytesInFlight = std::size_t{4} << 20U;
 
 /// Holds the state of one call of deliver().
@@ -31,8 +31,8 @@ class Dispatch {
         window_(events, connector.settings().in_flight),
         budget_(budget),
         shortest_(transports::shortest_try(timeout_, budget)) {}
-  /// It disconnects if messages are in flight: the client may refer to them, and their receipts would reach a new
-  /// batch.
+  /// The destructor disconnects if messages are in flight: the client may refer to them, and their receipts would reach
+  /// a new batch.
   ~Dispatch() {
     if (!flying_.empty()) connector_.disconnect();
   }
@@ -92,7 +92,7 @@ class Dispatch {
     hand_over(*at, std::move(message));
     return at;
   } catch (const InvalidEvent&) {
-    return std::nullopt;  // It is rejected when its turn has come.
+    return std::nullopt;  // The event is rejected when its turn has come.
   }
 
   void hand_over(std::size_t at, Message written) {

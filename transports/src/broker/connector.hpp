@@ -39,7 +39,7 @@ class Connector {
   Client& connect(Duration most = Duration::max()) {
     if (client() != nullptr) return *client();
     if (!attempt_ || (ends_within(Duration{0}) ? !attempt_->client : patience_.over())) begin();
-    // It waits a little longer than the client, whose own error says more.
+    // The connector waits a little longer than the client, whose own error says more.
     if (!ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
       throw TransportError("no connection within " + format_duration(std::min(most, settings_.connect_timeout)) +
                            ": the host or its name server does not answer");

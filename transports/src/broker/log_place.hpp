@@ -17,13 +17,13 @@ namespace waybill::brokers {
 /// Identifies a message that was read.
 struct Landmark {
   std::int64_t offset{0};
-  std::string position{};  ///< It is Message::position, or empty if that is not known yet.
+  std::string position{};  ///< The position is Message::position, or empty if that is not known yet.
 };
 
 struct LogPlace {
-  static constexpr std::int64_t kOldest = -1;  ///< It means the log's start, with no loss before it.
+  static constexpr std::int64_t kOldest = -1;  ///< The offset means the log's start, with no loss before it.
 
-  std::int64_t next{kOldest};  ///< It is the first offset that has not been read.
+  std::int64_t next{kOldest};  ///< The first offset that has not been read.
   std::optional<Landmark> landmark{};
 
   /// The text is a single line.

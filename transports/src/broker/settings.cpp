@@ -1,4 +1,4 @@
-// This reads what the URLs of all brokers have in common.
+// The URLs of all brokers have these settings in common.
 
 #include <algorithm>
 #include <array>

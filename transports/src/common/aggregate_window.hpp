@@ -42,8 +42,8 @@ class AggregateWindow {
   enum class State : std::uint8_t { due, due_alone, delivered, failed };
 
   struct Entry {
-    std::size_t follower{0};  ///< It is the next event of the same aggregate, or 0.
-    std::size_t leader{0};    ///< It is the first of the events that are in flight together.
+    std::size_t follower{0};  ///< The follower is the next event of the same aggregate, or 0.
+    std::size_t leader{0};    ///< The leader is the first of the events that are in flight together.
     std::size_t flying{0};    ///< For a leader, it counts those of them that have not ended.
     State state{State::due};
   };

@@ -11,10 +11,10 @@
 
 namespace waybill::transports {
 
-/// It has all printable ASCII but blank, quote and percent sign (CloudEvents' HTTP binding, 3.1.3.2).
+/// The set has all printable ASCII but blank, quote and percent sign (CloudEvents' HTTP binding, 3.1.3.2).
 inline constexpr PlainCharacters kInHeader("!#$&'()*+,/:;<=>?@[\\]^`{|}");
 
-/// It follows RFC 9110, section 5.1.
+/// The check follows RFC 9110, section 5.1.
 [[nodiscard]] inline bool is_header_name(std::string_view name) {
   static constexpr PlainCharacters kInName("!#$%&'*+^`|");
   return !name.empty() && std::all_of(name.begin(), name.end(), [](char c) { return kInName.has(c); });

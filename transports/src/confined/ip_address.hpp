@@ -1,5 +1,5 @@
 #pragma once
-// This tells public IP addresses from those that only this machine or its network can reach.
+// Public IP addresses are told here from those that only this machine or its network can reach.
 
 #include <optional>
 #include <string>
@@ -15,7 +15,7 @@ enum class AddressKind {
 };
 
 struct IpAddress {
-  std::string text;  ///< It is canonical; an IPv4 address that is mapped into IPv6 is spelled as IPv4.
+  std::string text;  ///< The text is canonical; an IPv4 address that is mapped into IPv6 is spelled as IPv4.
   AddressKind kind;
 };
 

@@ -5,7 +5,7 @@
 
 namespace waybill::transports {
 
-/// It is always false in a build without HTTP, so that the code about addresses is not linked there.
+/// The result is always false in a build without HTTP, so that the code about addresses is not linked there.
 [[nodiscard]] inline bool is_web([[maybe_unused]] const Url& url) {
 #ifdef WAYBILL_WITH_HTTP
   return url.scheme == "http" || url.scheme == "https";

@@ -276,7 +276,7 @@ class Child {
   Fd pidfd_;
   Fd input_;
   Fd output_;
-  Fd status_;  ///< It is open if a shell reports the status.
+  Fd status_;  ///< The pipe is open if a shell reports the status.
   bool interrupted_{false};
 };
 

@@ -54,7 +54,8 @@ std::jthread HandlerRelay::start() const {
   std::unique_ptr<RelayService> opened = handler_service(store_, options_, handlers_);
   opened->open();
   return std::jthread([opened = std::move(opened)](const std::stop_token& token) mutable {
-    const std::unique_ptr<RelayService> service = std::move(opened);  // It lets go of the handlers before a join ends.
+    // The thread owns the service, so that the handlers are released before a join ends.
+    const std::unique_ptr<RelayService> service = std::move(opened);
     const std::stop_callback on_stop(token, [&] { service->stop(); });
     service->run();
   });

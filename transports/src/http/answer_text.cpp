@@ -122,7 +122,7 @@ class Runs {
 
  private:
   struct Slot {
-    std::uint16_t end{0};  ///< It is where its run ends in the text, or 0 for a free slot.
+    std::uint16_t end{0};  ///< The slot's run ends here in the text; a free slot has 0.
     bool is_kept{true};
   };
 

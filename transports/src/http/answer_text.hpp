@@ -41,9 +41,9 @@ class MaskedAnswer {
 
   std::string text_;
   bool is_cut_;
-  std::string folded_;         ///< It is the text in the normalized form that is compared.
-  std::vector<Place> places_;  ///< It gives the range in `text_` of each byte of `folded_`.
-  std::vector<bool> hidden_;   ///< It says which bytes of `folded_` are masked.
+  std::string folded_;         ///< The text is compared in this normalized form.
+  std::vector<Place> places_;  ///< The list gives the range in `text_` of each byte of `folded_`.
+  std::vector<bool> hidden_;   ///< The mask says which bytes of `folded_` are masked.
 };
 
 }  // namespace waybill::transports

@@ -12,9 +12,10 @@
 namespace waybill::transports {
 
 struct HttpPlaceholder {
-  std::string_view name;  ///< It includes the braces.
+  std::string_view name;  ///< The name includes the braces.
   std::string_view (*value)(const Event& event);
-  /// It is nullptr if only headers may use it: each address has a breaker, so it must not differ for every event.
+  /// The field is nullptr if only headers may use the placeholder: each address has a breaker, so it must not differ
+  /// for every event.
   bool EndpointFields::*in_address{nullptr};
 
   template <auto kMember>

@@ -16,7 +16,8 @@ struct BearerToken {
 /// Throws ConfigError unless the options of tokens fit each other and the mechanism. Runs nothing and asks nobody.
 void check_token_options(const Settings& settings);
 
-/// It ends within Settings::connect_timeout. Thread-safe. Throws a TransportError that holds neither token nor secret.
+/// The fetch ends within Settings::connect_timeout. Thread-safe. Throws a TransportError that holds neither token nor
+/// secret.
 [[nodiscard]] BearerToken fetch_token(const Settings& settings);
 
 /// Returns the names and values of `sasl_extensions`, alternating. Throws ConfigError.

@@ -44,7 +44,7 @@ class KafkaClient {
   const KafkaApi& api_{rdkafka()};
   const Settings& settings_;
   rd_kafka_t* handle_{nullptr};
-  std::string trouble_;   ///< It is the last error that a connection had.
+  std::string trouble_;   ///< The last error that a connection had.
   bool all_down_{false};  ///< All brokers were down at some time since it was reset.
 
  private:

@@ -68,7 +68,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   std::vector<Message> receive(Duration wait) override {
     taken_.clear();
-    commit();  // This makes up for a commit that was put off because of a loss.
+    commit();  // The commit makes up for a commit that was put off because of a loss.
     // When all brokers are down the library tries for ever, and says nothing.
     if (std::exchange(all_down_, false) || next_survey_.over()) survey();
     if (assigned_ && must_begin()) begin();
@@ -425,13 +425,13 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   bool from_latest_{settings_.options.text("from") == "latest"};
   Duration timeout_{settings_.timeout};
   GroupOffsets offsets_;
-  LogPlaces places_{places_of(settings_.checkpoint, group_)};  ///< It has missing topics too.
+  LogPlaces places_{places_of(settings_.checkpoint, group_)};  ///< The list has missing topics too.
   bool has_met_{!places_.empty()};
 
   std::map<std::string, KafkaOwned<rd_kafka_topic_t>> listed_;  ///< They are kept so that survey() asks about them.
   bool by_pattern_{false};
-  std::map<PartitionName, bool> partitions_;  ///< It says whether each has a leader.
-  std::map<std::string, std::string> sick_;   ///< It says what is wrong with each topic.
+  std::map<PartitionName, bool> partitions_;  ///< The map says whether each has a leader.
+  std::map<std::string, std::string> sick_;   ///< The map says what is wrong with each topic.
   Countdown next_survey_{Duration{0}};
 
   bool closing_{false};
@@ -439,7 +439,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   std::vector<PartitionName> unplaced_;  ///< These are assigned but have no reader yet.
   Readers readers_;
   bool fetching_{false};                                   ///< The library fetches from where the readers began.
-  std::vector<std::pair<PartitionName, LogPlace>> taken_;  ///< It has the place after each message received.
+  std::vector<std::pair<PartitionName, LogPlace>> taken_;  ///< The list has the place after each message received.
   Countdown checked_{Duration{0}};
   Countdown patience_{timeout_};
   Countdown last_patience_{timeout_ + kKafkaSession};

@@ -58,8 +58,8 @@ Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
 struct TopicHealth {
   rd_kafka_resp_err_t error{RD_KAFKA_RESP_ERR_NO_ERROR};
   std::int32_t partitions{0};
-  std::map<std::int32_t, std::string> sick{};  ///< It says why each failing partition accepts nothing.
-  bool asked{false};                           ///< It was looked up since the last collect().
+  std::map<std::int32_t, std::string> sick{};  ///< The map says why each failing partition accepts nothing.
+  bool asked{false};                           ///< The topic was looked up since the last collect().
   Countdown creation{Duration{0}};             ///< Until it is over, the broker may still be creating it.
 
   [[nodiscard]] bool is_being_created() const {
@@ -249,7 +249,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   std::vector<Receipt> reports_;
   std::map<std::string, TopicHealth> topics_;
   std::vector<TopicHealth*> asked_;
-  std::optional<bool> creates_topics_;  ///< It is also true if the broker does not say.
+  std::optional<bool> creates_topics_;  ///< The flag is also true if the broker does not say.
   std::vector<Unconfirmed> held_;       ///< These wait until their topic is created.
   Countdown next_look_up_{Duration{0}};
   bool pipeline_{false};

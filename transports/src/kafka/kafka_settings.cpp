@@ -74,7 +74,7 @@ void read_properties(const std::string& text, bool of_file, const Settings& sett
     if (entry.empty() || entry.starts_with('#')) continue;
     const std::string name{detail::trim(detail::cut_word(entry, '='), " \t")};
     const std::string_view value = detail::trim(entry, " \t");
-    // It is not shown, since it may be the rest of a secret.
+    // The pair is not shown, since it may be the rest of a secret.
     if (name.empty() || value.empty() ||
         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._") != std::string::npos)
       throw ConfigError(option + (of_file ? ": line " : ": setting ") + std::to_string(number) + " is not NAME=VALUE");

@@ -17,9 +17,9 @@ namespace waybill::brokers {
 class PartitionReader {
  public:
   enum class State {
-    stopped,   ///< It needs begin(), and ignores what is fetched until then.
-    failed,    ///< It needs begin() too, but not at once.
-    starting,  ///< It waits for the first answer.
+    stopped,   ///< The reader needs begin(), and ignores what is fetched until then.
+    failed,    ///< The reader needs begin() too, but not at once.
+    starting,  ///< The reader waits for the first answer.
     reading,
   };
 
@@ -53,7 +53,7 @@ class PartitionReader {
   [[nodiscard]] std::string name() const;
 
   bool at_end{false};
-  std::string trouble{};  ///< It says why nothing arrives.
+  std::string trouble{};  ///< The text says why nothing arrives.
 
  private:
   [[nodiscard]] std::optional<Loss> meet_oldest(std::int64_t offset, const LogStart& log_start);
@@ -61,7 +61,7 @@ class PartitionReader {
 
   std::string topic_;
   std::int32_t number_;
-  LogPlace place_;  ///< It follows the last acknowledged message.
+  LogPlace place_;  ///< The place follows the last acknowledged message.
   bool committed_;  ///< The group has an offset, so the topic was not deleted since.
   State state_{State::stopped};
   bool from_oldest_{false};

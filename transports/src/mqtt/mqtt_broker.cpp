@@ -1,4 +1,4 @@
-// This is the producer for MQTT 5 and 3.1.1, which publishes at QoS 1.
+// The producer for MQTT 5 and 3.1.1 publishes at QoS 1.
 
 #include <algorithm>
 #include <array>

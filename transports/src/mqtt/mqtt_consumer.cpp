@@ -78,7 +78,7 @@ class MqttConsumer final : public IConsumer {
  private:
   [[nodiscard]] Duration keep_alive_time() const { return std::chrono::seconds{session_->heard().keep_alive}; }
 
-  // It does not wait for the SUBACK: what the session has kept comes first.
+  // The consumer does not wait for the SUBACK: what the session has kept comes first.
   void open(std::string id) {
     id_ = std::move(id);
     session_ = std::make_unique<MqttSession>(settings_, host_, Role::consumer, id_);
@@ -202,11 +202,11 @@ class MqttConsumer final : public IConsumer {
   std::unique_ptr<MqttSession> session_;
   std::vector<int> given_;  ///< These are the packet identifiers of the last receive().
   std::vector<Loss> losses_;
-  std::string warning_;  ///< It is the trouble() of the first receive() only.
+  std::string warning_;  ///< The warning is the trouble() of the first receive() only.
   bool warned_{false};
   bool guards_{false};
   bool subscribed_{false};
-  std::optional<Countdown> answer_;  ///< It runs while the broker owes an answer.
+  std::optional<Countdown> answer_;  ///< The countdown runs while the broker owes an answer.
   Countdown next_question_{question_interval()};
   Countdown next_ping_{Duration{0}};
 };

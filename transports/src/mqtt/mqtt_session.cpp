@@ -109,7 +109,7 @@ void MqttSession::listen() {
 }
 
 void MqttSession::secure(const Tls& tls) {
-  // It takes a client's certificate only beside some authorities' file or folder.
+  // libmosquitto takes a client's certificate only beside some authorities' file or folder.
   const char* folder = tls.ca_file.empty() ? "/etc/ssl/certs" : nullptr;
   if (tls.ca_file.empty()) require(api_.mosquitto_int_option(handle(), MOSQ_OPT_TLS_USE_OS_CERTS, 1));
   require(api_.mosquitto_tls_set(handle(), null_if_empty(tls.ca_file), folder, null_if_empty(tls.cert_file),
@@ -126,7 +126,7 @@ bool MqttSession::turn(Duration wait) {
   if (::poll(&watched, 1, whole_milliseconds(wait)) <= 0) return false;
   errno = 0;  // it stops reading at an EAGAIN, also an old one
   if (watched.revents != POLLOUT || !heard_.connack) require(api_.mosquitto_loop_read(handle(), 1));
-  // It takes a reset within the TLS handshake for "not yet".
+  // libmosquitto takes a reset within the TLS handshake for "not yet".
   if (!heard_.connack && (watched.revents & POLLHUP) != 0) require(MOSQ_ERR_CONN_LOST);
   flush();
   return true;

@@ -57,7 +57,7 @@ struct MosquittoApi {
   WAYBILL_IMPORT(mosquitto_topic_matches_sub);
   WAYBILL_IMPORT(mosquitto_username_pw_set);
   WAYBILL_IMPORT(mosquitto_want_write);
-  /// It comes from the OpenSSL that the library is linked with.
+  /// The function comes from the OpenSSL that the library is linked with.
   int (*ssl_write)(void*, const void*, int) = library.function<decltype(ssl_write)>("SSL_write");
   int initialised = mosquitto_lib_init();
 };
@@ -93,14 +93,14 @@ class MqttSession {
     int disconnect{0};
     bool session_present{false};
     bool has_retained{false};     ///< The caller sets it if retained messages after the SUBACK are repeats.
-    std::uint16_t keep_alive{0};  ///< It is in seconds, and the broker may have changed it.
+    std::uint16_t keep_alive{0};  ///< The interval is in seconds, and the broker may have changed it.
     std::uint32_t largest_packet{MQTT_MAX_PAYLOAD};
     std::vector<std::pair<int, int>> pubacks{};  ///< Each is a packet identifier and a reason code.
     std::vector<Message> messages{};
     std::vector<int> ids{};      ///< These are the messages' packet identifiers, with 0 for QoS 0.
-    std::size_t bytes{0};        ///< It is the size of their bodies.
+    std::size_t bytes{0};        ///< The size of the messages' bodies.
     bool unacknowledged{false};  ///< While it is set nothing is written, and so no PUBACK.
-    std::string complaint{};     ///< It is the library's first error while connecting.
+    std::string complaint{};     ///< The complaint is the library's first error while connecting.
   };
 
   MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id);

@@ -1,4 +1,4 @@
-// This is the producer for NATS JetStream.
+// The producer for NATS publishes to JetStream.
 
 #include <strings.h>
 

@@ -38,7 +38,8 @@ void require_nats(natsStatus status, std::string_view doing) {
 
 NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host) {
   const NatsApi& api = libnats();
-  // It is opened this late so that its threads inherit the program's blocked signals. 0 turns off spinning for locks.
+  // The library is opened this late so that its threads inherit the program's blocked signals. 0 turns off spinning for
+  // locks.
   [[maybe_unused]] static const natsStatus opened = api.nats_Open(0);
   const auto set = [](natsStatus status) { require_nats(status, "can't connect"); };
   const auto owned = make_nats("can't connect", api.natsOptions_Destroy, api.natsOptions_Create);

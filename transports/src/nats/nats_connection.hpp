@@ -87,7 +87,8 @@ template <class Thing, class Create, class... Arguments>
   return {thing, destroy};
 }
 
-/// It never reconnects by itself: what was buffered would arrive behind its repetition. Throws TransportError.
+/// The connection never reconnects by itself: what was buffered would arrive behind its repetition. Throws
+/// TransportError.
 [[nodiscard]] NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host);
 /// Returns the last error that the server has sent, such as a denied permission, or an empty string.
 [[nodiscard]] std::string nats_complaint(natsConnection* connection);

@@ -206,7 +206,7 @@ class NatsConsumer final : public IConsumer {
   [[nodiscard]] std::uint64_t ending(const NatsArrival& end) const {
     if (end.status == 404 || end.status == 408 || end.description == "Batch Completed") return 0;
     if (end.description == "Message Size Exceeds MaxBytes") return kTooLarge;
-    static_cast<void>(group_.ask());  // It has the better reason for a group that is gone.
+    static_cast<void>(group_.ask());  // Asking gives the better reason for a group that is gone.
     throw TransportError("group '" + group_.name() + "': " + std::to_string(end.status) + " " + end.description);
   }
 
@@ -249,13 +249,13 @@ class NatsConsumer final : public IConsumer {
   NatsGroup::Info info_{place_.open()};
   std::uint64_t pending_{info_->NumPending};  ///< The server's last count of messages that wait for the group.
   std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
-  std::vector<NatsArrival> given_;  ///< It keeps the last receive() until that is acknowledged.
+  std::vector<NatsArrival> given_;  ///< The list keeps the last receive() until that is acknowledged.
   std::size_t requests_{0};
   std::size_t room_{SIZE_MAX};
   std::optional<Countdown> held_;
   Countdown next_question_{Duration{0}};
   Countdown away_{Duration{0}};
-  Countdown patience_{settings_.timeout};  ///< It limits the wait for a group that withholds messages.
+  Countdown patience_{settings_.timeout};  ///< The countdown limits the wait for a group that withholds messages.
   bool caught_up_{false};
   bool stalled_{false};
   bool starved_{false};  ///< Nothing is asked for, because each delivery counts and there is no room.

@@ -59,7 +59,7 @@ class NatsPlace {
   std::uint64_t delivered_{0};     ///< The group's count of deliveries.
   std::uint64_t seen_{0};          ///< The highest sequence number that the group has come to.
   std::uint64_t acknowledged_{0};  ///< Nothing up to this sequence number is needed any more.
-  std::string created_;            ///< It is the stream's time of creation, or empty if that is unknown.
+  std::string created_;            ///< The stream's time of creation, or empty if that is unknown.
   std::optional<NatsStream> stream_;
   std::uint64_t old_holes_{0};  ///< So many were deleted before the group existed, which is no loss.
   std::uint64_t owed_{0};

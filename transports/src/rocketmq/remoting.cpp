@@ -95,7 +95,7 @@ class Remoting::Connection {
   std::unique_ptr<CURL, void (*)(CURL*)> curl_{curl_easy_init(), curl_easy_cleanup};
   curl_socket_t socket_{CURL_SOCKET_BAD};
   std::string posted_;
-  std::string sending_;  ///< It is separate because TLS repeats an unfinished write from the same address.
+  std::string sending_;  ///< The buffer is separate because TLS repeats an unfinished write from the same address.
   std::string_view unsent_;
   std::array<char, 65536> piece_{};
   std::string received_;

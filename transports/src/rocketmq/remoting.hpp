@@ -42,7 +42,7 @@ class Directory {
  public:
   struct Entry {
     std::vector<Queue> queues{};
-    std::string refusal{};  ///< It says why there are no queues.
+    std::string refusal{};  ///< The refusal says why there are no queues.
     Countdown valid{Duration{0}};
   };
 

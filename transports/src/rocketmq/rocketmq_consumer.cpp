@@ -31,7 +31,7 @@ struct Cursor {
   Queue queue{};
   std::optional<std::int64_t> committed{};  ///< The broker has this offset.
   std::int64_t next{LogPlace::kOldest};     ///< All before it is acknowledged.
-  std::optional<Landmark> landmark{};       ///< It may lie ahead if the group's offset was set back.
+  std::optional<Landmark> landmark{};       ///< The landmark may lie ahead if the group's offset was set back.
   std::string unread{};
   bool checked{false};  ///< The landmark was still there after the last pull.
   bool at_end{false};
@@ -52,7 +52,7 @@ class Consumer final : public IConsumer {
 
   std::vector<Message> receive(Duration wait) override {
     taken_.clear();
-    commit();  // This makes up for a commit that was put off because of a loss.
+    commit();  // The commit makes up for a commit that was put off because of a loss.
     follow_route();
     std::vector<Message> messages = take_unread();
     for (const Countdown time{wait}; messages.empty();) {
@@ -152,7 +152,7 @@ class Consumer final : public IConsumer {
     return offset_in(response, "offset");
   }
 
-  /// It also commits a queue that has had no message, so that what is later removed from it is known as a loss.
+  /// A queue that has had no message is committed too, so that what is later removed from it is known as a loss.
   void commit() {
     std::vector<std::uint32_t> requests;
     for (Cursor& cursor : cursors_) {
@@ -234,7 +234,7 @@ class Consumer final : public IConsumer {
   void take_check(Cursor& cursor, const Response& response) {
     std::string_view body = response.body;
     if (!cursor.landmark || offset_in(response, "minOffset") > cursor.landmark->offset)
-      cursor.landmark.reset();  // It is gone with all before it, so nothing can be skipped.
+      cursor.landmark.reset();  // The landmark is gone with all before it, so nothing can be skipped.
     else if (body.empty() || take_from(cursor, body).message.position != cursor.landmark->position)
       return begin_anew(cursor);
     cursor.checked = true;
@@ -277,7 +277,7 @@ class Consumer final : public IConsumer {
   std::vector<Cursor> cursors_;
   std::vector<std::pair<Cursor*, Landmark>> taken_;  ///< the messages of the last receive()
   std::vector<Loss> losses_;
-  bool said_anew_{false};  ///< It keeps each queue from reporting the same recreated topic.
+  bool said_anew_{false};  ///< The flag keeps each queue from reporting the same recreated topic.
 };
 
 }  // namespace

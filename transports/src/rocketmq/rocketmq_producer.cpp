@@ -19,7 +19,7 @@ Receipt::Kind kind_of_refusal(const Response& response) {
     case Code::flush_disk_timeout:
     case Code::service_not_available:
       return Receipt::Kind::no_broker;
-    default:  // This includes missing replicas, since other topics may be on other brokers.
+    default:  // Missing replicas belong here too, since other topics may be on other brokers.
       return Receipt::Kind::no_topic;
   }
 }

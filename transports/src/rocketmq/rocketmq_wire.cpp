@@ -65,7 +65,7 @@ std::uint32_t whole(const nlohmann::json& number) {
   return number.get<std::uint32_t>();
 }
 
-/// This and read_binary_header() return the header's flags.
+/// read_json_header() and read_binary_header() return the header's flags.
 std::uint32_t read_json_header(std::string_view text, Response& response) try {
   const auto header = nlohmann::json::parse(text);
   response.id = whole(header.at("opaque"));

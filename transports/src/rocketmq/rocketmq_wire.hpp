@@ -1,6 +1,6 @@
 #pragma once
-// This encodes and decodes the remoting protocol of RocketMQ 4.x and 5.x, without I/O. The decoders take any bytes, and
-// throw TransportError for those that are not the protocol.
+// This file encodes and decodes the remoting protocol of RocketMQ 4.x and 5.x, without I/O. The decoders take any
+// bytes, and throw TransportError for those that are not the protocol.
 
 #include <cstddef>
 #include <cstdint>
@@ -44,7 +44,7 @@ struct Request {
 };
 
 struct Response {
-  std::uint32_t id{0};  ///< It is the id of its request.
+  std::uint32_t id{0};  ///< A response has the id of its request.
   Code code{};
   std::string remark{};
   Fields fields{};
@@ -65,7 +65,7 @@ void append_frame(const Request& request, std::uint32_t id, std::string& out);
 /// A queue is RocketMQ's partition of a topic.
 struct Queue {
   std::string broker{};
-  std::string address{};  ///< It is that of the broker's master, or empty if there is none now.
+  std::string address{};  ///< The address of the broker's master, or empty if there is none now.
   std::uint32_t number{0};
 
   bool operator==(const Queue&) const = default;

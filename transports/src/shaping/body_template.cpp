@@ -71,10 +71,10 @@ std::string markup_escaped(const std::string& value, MarkupPlace place) {
 
 struct TemplateTag {
   TagType type;
-  std::vector<std::string> name;  ///< It is empty for the name `.`.
+  std::vector<std::string> name;  ///< The name `.` has no parts.
   bool in_string;                 ///< The tag is within a string of a JSON body.
-  MarkupPlace place;              ///< It applies to a body of XML or HTML.
-  std::size_t cost;               ///< It is charged for the look-up and for each round of a section.
+  MarkupPlace place;              ///< The place applies to a body of XML or HTML.
+  std::size_t cost;               ///< The cost is charged for the look-up and for each round of a section.
 };
 
 /// Calls `drop(at)` for each comma of JSON text that is followed by `]` or `}`: Mustache can't tell a list's last
@@ -333,7 +333,7 @@ class EventValues final : public mustache::basic_context<std::string> {
   mutable std::map<const char*, Members> objects_;  ///< The key is where their text begins.
   mutable std::map<const char*, Rounds> rounds_;
   mutable Section section_;      ///< The rounds of this section begin next.
-  mutable mustache::data text_;  ///< It is the last value that was asked for.
+  mutable mustache::data text_;  ///< The last value that was asked for.
 };
 
 }  // namespace

@@ -66,19 +66,19 @@ class MessageSink {
   const std::string source_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& plain_store_;
-  IConsumingStore& consuming_;  ///< It is the same object as plain_store_.
+  IConsumingStore& consuming_;  ///< The store is the same object as plain_store_.
   const MessageReader reader_;
   SourceStatus counts_;
-  std::string run_;  ///< It is a random name which, with a count, names a message that has no position.
+  std::string run_;  ///< The run's random name, with a count, names a message that has no position.
   std::uint64_t unnamed_{0};
   std::size_t refused_bytes_{0};
   // These describe the current batch.
   std::span<const brokers::Message> messages_;
-  std::vector<std::string> spare_numbers_;  ///< It has one entry for each message.
-  std::vector<std::string> refusals_;       ///< It has one entry for each message.
+  std::vector<std::string> spare_numbers_;  ///< The list has one entry for each message.
+  std::vector<std::string> refusals_;       ///< The list has one entry for each message.
   std::vector<NewEvent> events_;
-  std::vector<std::size_t> message_of_;  ///< It has one entry for each event.
-  std::vector<Travel> travels_;          ///< It has one entry for each event.
+  std::vector<std::size_t> message_of_;  ///< The list has one entry for each event.
+  std::vector<Travel> travels_;          ///< The list has one entry for each event.
   std::size_t kept_{0};
 };
 

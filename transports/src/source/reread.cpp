@@ -37,7 +37,7 @@ RereadResult reread_messages(const BrokerSourceOptions& options, const SourceCon
     if (events.empty()) break;
     page.after_id = events.back().id;
     for (const Event& event : events) {
-      if (event.event_no != event.aggregate_id) continue;  // It is a later part of a message.
+      if (event.event_no != event.aggregate_id) continue;  // The event is a later part of a message.
       const std::optional<input::KeptMessage> kept = input::kept_message(event, sink.plain_store());
       if (kept && !kept->source.empty() && kept->source != sink.source()) continue;
       const std::string refusal = kept ? sink.take_again(kept->message, event.event_no) : "it is not kept whole";

@@ -40,11 +40,11 @@ class SourceHealth {
   const Duration longest_call_;
   std::array<std::size_t, 3> batches_{};  ///< The sizes of the last batches, the latest first.
   bool waited_{false};                    ///< The latest batch was not there yet when the source asked for it.
-  mutable std::mutex mutex_;              ///< It guards the members below.
+  mutable std::mutex mutex_;              ///< The mutex guards the members below.
   SourceStatus status_;
   Clock::time_point caught_up_{Clock::now()};
   Clock::time_point call_begun_{Clock::now()};
-  const char* waits_for_{"its store"};  ///< It is null after the end.
+  const char* waits_for_{"its store"};  ///< The text is null after the end.
 };
 
 }  // namespace waybill::input

@@ -21,7 +21,7 @@ inline constexpr std::string_view kUnreadableType = "waybill.unreadable";
 
 struct KeptMessage {
   brokers::Message message{};
-  std::string source{};  ///< It is empty when it was not recorded.
+  std::string source{};  ///< The source is empty when it was not recorded.
 };
 
 /// Returns the message that this event holds or begins, or nullopt if it is a later part or something is missing.

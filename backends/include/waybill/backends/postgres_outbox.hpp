@@ -10,7 +10,7 @@
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 
-struct pg_conn;  // It is libpq's PGconn.
+struct pg_conn;  // libpq calls this type PGconn.
 
 namespace waybill {
 

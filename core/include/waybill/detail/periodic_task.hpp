@@ -82,7 +82,8 @@ class PeriodicTask {
 /// first. Thread-compatible.
 class ThrottledTask {
  public:
-  /// It rests for `least`, or for `factor` times as long as it took, so that it takes a small share of a store's time.
+  /// The task rests for `least`, or for `factor` times as long as it took, so that it takes a small share of a store's
+  /// time.
   explicit ThrottledTask(Duration least, int factor = 0) : least_(least), factor_(factor) {}
 
   void want() noexcept { wanted_ = true; }

@@ -21,7 +21,7 @@ struct ListedSource {
   std::string name{};
   std::string trouble{};
   std::optional<std::uint64_t> lag{};
-  std::optional<Timestamp> behind_since{};  ///< It is not set while the source keeps up.
+  std::optional<Timestamp> behind_since{};  ///< The time is not set while the source keeps up.
 };
 
 /// One RelayService. One without routes only takes events in.
@@ -30,8 +30,8 @@ struct ListedRelay {
   Duration lease{0};
   std::vector<ListedRoute> routes{};
   std::vector<ListedSource> sources{};
-  bool serves_subscriptions{true};  ///< It is false for a HandlerRelay, and in a build without subscriptions.
-  bool write_once{false};           ///< It delivers new events without claiming them.
+  bool serves_subscriptions{true};  ///< A HandlerRelay serves no subscriptions, nor does a build without them.
+  bool write_once{false};           ///< The relay delivers new events without claiming them.
   std::uint64_t id{0};
   std::string host{};
   std::uint64_t pid{0};

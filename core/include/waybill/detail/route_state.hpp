@@ -14,7 +14,7 @@ namespace waybill {
 
 /// Describes the pause of a route or a subscription: an operator's, or one that Waybill has made for `pause_after`.
 struct Pause : Subscription::Pause {
-  std::optional<Timestamp> down_since{};  ///< It is set when the pause is Waybill's own.
+  std::optional<Timestamp> down_since{};  ///< The time is set when the pause is Waybill's own.
   bool operator==(const Pause&) const = default;
 };
 
@@ -50,7 +50,7 @@ void add_route(RouteState route, std::vector<RouteState>& routes);
 struct RoutesWriter {
   std::uint64_t id{0};                                 ///< Its ListedRelay::id, or 0 when it is not listed.
   std::function<std::vector<std::uint64_t>()> others;  ///< Returns the relays whose routes are to stay.
-  bool leaves{false};                                  ///< It is ending, so what the others know goes first.
+  bool leaves{false};                                  ///< The relay is ending, so what the others know goes first.
 };
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer);
 /// Returns the routes of the relay that wrote last and of all that ran beside it, with the latest news of each pattern.

@@ -83,7 +83,8 @@ struct Completion {
   bool operator==(const Completion&) const = default;
 };
 
-/// It belongs to one connection and is thread-confined. Each call has its own transaction, and throws StorageError.
+/// A write-once table belongs to one connection and is thread-confined. Each call has its own transaction, and throws
+/// StorageError.
 class IWriteOnceTable {
  public:
   virtual ~IWriteOnceTable() = default;

@@ -76,7 +76,7 @@ WHERE id = ?2 AND version = ?3 AND publish_status = 1
 constexpr const char* kOwner = "bench";
 constexpr std::int64_t kLeaseMicroseconds = 30'000'000;
 constexpr int kBusyMilliseconds = 10'000;
-/// This matches kCachePages in sqlite_connection.cpp.
+/// The size matches kCachePages in sqlite_connection.cpp.
 constexpr int kCacheKiB = 16384;
 
 std::string claim_sql(bool ordered) {

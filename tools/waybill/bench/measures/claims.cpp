@@ -178,7 +178,7 @@ void measure_ordered(Context& context) {
   sync_file(file);
   ClaimTimes ours;
   {
-    // This is the first ordered relay on this store, so no saved cursor helps it.
+    // No ordered relay has run on this store yet, so no saved cursor helps this one.
     const auto repository = context.store.open(file);
     ClaimRequest request = claim_request(kBatch);
     request.ordering = Ordering::aggregate;

@@ -95,7 +95,7 @@ void fill(const std::filesystem::path& file, const Rows& rows) {
 
 const History& history_of(Context& context, bool crowded) {
   const Sizes& sizes = context.sizes;
-  constexpr std::uint64_t kBytesPerRow = 1000;  // This includes index entries, both WALs and a margin.
+  constexpr std::uint64_t kBytesPerRow = 1000;  // The size includes index entries, both WALs and a margin.
   std::uint64_t number = 1;
   if (!context.history) {
     context.workspace.require_room(2 * kBytesPerRow * (sizes.finished + (crowded ? sizes.pending : 0)));

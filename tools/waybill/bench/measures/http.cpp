@@ -21,7 +21,7 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr std::size_t kInFlight = 16;  // This is the transport's default.
+constexpr std::size_t kInFlight = 16;  // The transport has so many in flight by default.
 
 double rate_since(steady_clock::time_point start, std::size_t events) {
   return static_cast<double>(events) / seconds_since(start);

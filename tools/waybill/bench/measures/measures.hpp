@@ -38,7 +38,7 @@ void measure_relay(Context& context);
 void measure_retention(Context& context);
 void measure_wear(Context& context);
 void measure_brokers(Context& context);
-void measure_ingest(Context& context);  // It also needs HTTP.
+void measure_ingest(Context& context);  // Measuring ingest also needs HTTP.
 
 // These need ZeroMQ and a SQLite store:
 void measure_zmq(Context& context);

@@ -46,7 +46,7 @@ class SyncCounter {
     const int code = self.system_->xOpen(self.system_, name, file, flags, got);
     if (code != SQLITE_OK) return code;
     sqlite3_io_methods& methods = self.methods_.try_emplace(file->pMethods, *file->pMethods).first->second;
-    self.system_sync_ = file->pMethods->xSync;  // It is the same for every kind of file.
+    self.system_sync_ = file->pMethods->xSync;  // The function is the same for every kind of file.
     methods.xSync = [](sqlite3_file* synced, int how) {
       ++running()->syncs_;
       return running()->system_sync_(synced, how);

@@ -9,8 +9,8 @@
 
 namespace waybill {
 
-/// It is told where a transport would listen: `tcp://ADDRESS:PORT`, or `ipc://PATH`, which is in use while somebody has
-/// a flock(2) on `PATH.lock`. It may throw ConfigError.
+/// The function is told where a transport would listen: `tcp://ADDRESS:PORT`, or `ipc://PATH`, which is in use while
+/// somebody has a flock(2) on `PATH.lock`. It may throw ConfigError.
 using WouldListen = std::function<void(const std::string& endpoint)>;
 
 /// Works like register_builtin_transports(), but these transports may only be opened, not used. They read the same

@@ -32,11 +32,11 @@ class InputFile final : private ISource {
   void spool();
   void rewind();
 
-  File file_;  ///< It is nullptr for standard input.
+  File file_;  ///< The file is nullptr for standard input.
   int fd_;
-  std::int64_t start_{-1};  ///< It is -1 if the input can't be read again.
+  std::int64_t start_{-1};  ///< The offset is -1 if the input can't be read again.
   bool ended_{false};
-  std::string head_;  ///< It keeps the first bytes of a pipe.
+  std::string head_;  ///< The head keeps the first bytes of a pipe.
   std::size_t head_read_{0};
   std::string piece_ = std::string(kPieceBytes, '\0');
 };

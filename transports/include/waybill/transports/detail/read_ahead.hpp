@@ -30,7 +30,7 @@ class ReadAhead {
   struct Part {
     std::vector<Item> items;
     bool is_last{false};
-    std::exception_ptr error;  ///< It was thrown behind the items.
+    std::exception_ptr error;  ///< The error was thrown behind the items.
   };
 
   void read_part() noexcept;
@@ -41,7 +41,7 @@ class ReadAhead {
   std::function<void(Item&)> prepare_;
   Part current_;
   std::size_t taken_{0};  ///< The number of current items that next() has returned.
-  Part ahead_;            ///< It belongs to the thread while there is one.
+  Part ahead_;            ///< The part belongs to the thread while there is one.
   std::thread thread_;
 };
 
