@@ -35,7 +35,7 @@ namespace {
 
 using SteadyClock = std::chrono::steady_clock;
 
-constexpr std::chrono::milliseconds kGrace{500};  ///< The time between SIGTERM and SIGKILL.
+constexpr std::chrono::milliseconds kTermGrace{500};  ///< The time between SIGTERM and SIGKILL.
 constexpr const char* kShell = "/bin/sh";
 constexpr int kStatusFd = 3;
 /// The trap lets the shell outlive a SIGTERM to its group for as long as the program does.
@@ -203,7 +203,7 @@ class Child {
     for (;;) {
       if (is_delivery_interrupted() && !std::exchange(interrupted_, true)) {
         ::kill(-pid_, SIGTERM);
-        deadline = SteadyClock::now() + kGrace;
+        deadline = SteadyClock::now() + kTermGrace;
       }
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - SteadyClock::now()).count();
       if (left <= 0) return false;
@@ -315,7 +315,7 @@ class Runs {
     ended_ = true;
     for (const int signal : {SIGTERM, SIGKILL}) {
       for (const pid_t group : groups_) ::kill(-group, signal);
-      left_.wait_for(lock, kGrace, [this] { return count_ == 0; });
+      left_.wait_for(lock, kTermGrace, [this] { return count_ == 0; });
     }
     return any;
   }
