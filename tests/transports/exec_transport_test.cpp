@@ -2,6 +2,7 @@
 
 #include <sys/wait.h>
 
+#include <cerrno>
 #include <csignal>
 #include <fstream>
 
@@ -49,7 +50,9 @@ TEST_CASE("exec: the exit status says what became of the event") {
 
 TEST_CASE("exec: a host that ignores SIGCHLD or reaps all children learns how its programs have ended") {
   const auto reap_all = [](int) {
+    const int error = errno;
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
+    errno = error;
   };
   const auto before = std::signal(SIGCHLD, GENERATE(false, true) ? +reap_all : SIG_IGN);
   CHECK(run(shell("cat >/dev/null")).kind == Kind::delivered);
