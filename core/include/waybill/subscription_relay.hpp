@@ -49,7 +49,7 @@ class SubscriptionRelay {
   [[nodiscard]] Step step(std::size_t room);
   /// Records outcomes and claims nothing.
   StepResult finish();
-  /// The deliveries under way begin no further event.
+  /// No delivery begins a further event. Thread-safe.
   void request_stop() noexcept;
   /// As request_stop(), and asks their transports to end what they have begun.
   void interrupt() noexcept;

@@ -78,7 +78,9 @@ class SubscriptionRelay::Impl {
     refresh_timer_.expire();
   }
   [[nodiscard]] std::size_t under_way() const noexcept { return under_way_.size(); }
-  void tell_dispatchers(void (Dispatcher::*tell)() noexcept) {
+  void stop_dispatchers(void (Dispatcher::*tell)() noexcept) {
+    const std::lock_guard lock(mutex_);
+    is_stopping_ = true;
     for (const auto& batch : under_way_) (batch->dispatcher.get()->*tell)();
   }
   [[nodiscard]] bool is_any_down() const {
@@ -122,8 +124,9 @@ class SubscriptionRelay::Impl {
   std::optional<std::int64_t> followed_;  ///< The workers were made from this revision.
   std::map<Id, Worker> workers_;
   Id last_served_{0};
-  std::set<std::shared_ptr<Batch>> under_way_;
+  std::set<std::shared_ptr<Batch>> under_way_;  ///< Only steps change the set, and they hold the mutex for that.
   std::mutex mutex_;
+  bool is_stopping_{false};       ///< The mutex guards this flag.
   subscribed::Batches returned_;  ///< Deliveries add to it under the mutex.
   subscribed::Batches unsettled_;
   std::optional<std::int64_t> turn_;  ///< The workers know all changes up to this Head::turn.
@@ -389,6 +392,7 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   for (const auto& batch : std::exchange(unsettled_, {})) {
     add(result, batch->done.counts);
     result.settled += batch->done.settlements.size();
+    const std::lock_guard lock(mutex_);
     under_way_.erase(batch);
     if (const auto worker = workers_.find(batch->subscription); worker != workers_.end()) worker->second.busy = false;
   }
@@ -396,8 +400,10 @@ void SubscriptionRelay::Impl::account(Exchange& done, Step& step) {
   for (std::shared_ptr<Batch>& batch : done.claimed) {
     workers_.at(batch->subscription).busy = true;
     result.claimed += batch->claim.events.size();
-    under_way_.insert(batch);
-    step.deliveries.push_back(delivery_of(std::move(batch)));
+    step.deliveries.push_back(delivery_of(batch));
+    const std::lock_guard lock(mutex_);
+    if (is_stopping_) batch->dispatcher->request_stop();
+    under_way_.insert(std::move(batch));
   }
   turn_ = done.turn;
   last_served_ = done.last_served;
@@ -486,8 +492,8 @@ SubscriptionRelay::~SubscriptionRelay() = default;
 void SubscriptionRelay::open() { impl_->open(); }
 SubscriptionRelay::Step SubscriptionRelay::step(std::size_t room) { return impl_->step(room, true); }
 StepResult SubscriptionRelay::finish() { return impl_->step(0, false).result; }
-void SubscriptionRelay::request_stop() noexcept { impl_->tell_dispatchers(&Dispatcher::request_stop); }
-void SubscriptionRelay::interrupt() noexcept { impl_->tell_dispatchers(&Dispatcher::interrupt); }
+void SubscriptionRelay::request_stop() noexcept { impl_->stop_dispatchers(&Dispatcher::request_stop); }
+void SubscriptionRelay::interrupt() noexcept { impl_->stop_dispatchers(&Dispatcher::interrupt); }
 void SubscriptionRelay::look_everywhere() { impl_->look_everywhere(); }
 std::size_t SubscriptionRelay::under_way() const noexcept { return impl_->under_way(); }
 bool SubscriptionRelay::is_any_down() const { return impl_->is_any_down(); }

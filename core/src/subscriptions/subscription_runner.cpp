@@ -62,6 +62,7 @@ class SubscriptionRunner::Impl {
     const std::lock_guard lock(mutex_);
     give_up_ = std::min<Clock::time_point>(give_up_.value_or(Clock::time_point::max()),
                                            Clock::now() + deadline.value_or(options_.shutdown_deadline));
+    relay_.request_stop();  // The relay's own thread may be waiting for the store.
     store_->wake();
     changed_.notify_all();
   }
@@ -178,7 +179,6 @@ class SubscriptionRunner::Impl {
 
   void finish() {
     stop_within(std::nullopt);
-    relay_.request_stop();
     if (!record_until([&] { return Clock::now() >= give_up_; })) {
       std::unique_lock lock(mutex_);
       summary_.stuck = running_ > 0;
