@@ -5,6 +5,7 @@
 
 #include "../running.hpp"
 #include "deliveries.hpp"
+#include "exchange.hpp"
 #include "fan_out.hpp"
 #include "history.hpp"
 #include "pacing.hpp"
@@ -21,32 +22,6 @@ constexpr std::size_t kClaimsAtOnce = 32;  // so that a transaction stays short
 constexpr Duration kRefreshInterval = std::chrono::milliseconds{50};
 constexpr Duration kPeriodicInterval = std::chrono::minutes{1};
 constexpr int kRestPerRefresh = 10;  // times as long as it took
-
-struct Batch {
-  Id subscription{0};
-  std::int64_t version{0};  ///< The version is the fencing token of its lease.
-  std::shared_ptr<Dispatcher> dispatcher{};
-  Dispatcher::Passes passes{};
-  Claim claim{};
-  Outcomes done{};
-  BatchHistory history{};
-  Timer heartbeat{};  ///< The timer is confined to the relay's thread.
-};
-using Batches = std::vector<std::shared_ptr<Batch>>;
-
-/// Collects what a transaction has done. It takes effect in the relay only after the commit.
-struct Exchange {
-  Batches claimed{};
-  std::vector<std::pair<Id, Timestamp>> work_at{};
-  std::vector<std::pair<const Batch*, std::size_t>> died{};
-  std::vector<const Batch*> fenced{};
-  Batches recovered{};  ///< Their leases had run out.
-  Ids found{};          ///< fan_out() has left these ids for its next call.
-  std::size_t unwanted{0};
-  std::int64_t turn{0};
-  Id last_served{0};
-  bool more_events{false};
-};
 
 std::function<double()> one_at_a_time(std::function<double()> random) {
   return [random = std::move(random), mutex = std::make_shared<std::mutex>()] {
