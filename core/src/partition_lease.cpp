@@ -146,7 +146,11 @@ void PartitionLease::edit_holdings(IEventRepository& store, const std::function<
   steps_.accept();
 }
 
-bool PartitionLease::renew(IEventRepository& store, std::span<const Demand> demands) {
+bool PartitionLease::renew(IEventRepository& store, Partitions busy) {
+  return renew_routes(store, std::vector(routes(), Demand{.busy = busy}));
+}
+
+bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Demand> demands) {
   std::vector<Share> shares(routes());
   std::vector<std::uint64_t> held(routes());
   edit_holdings(store, [&](Holdings& holdings) {
@@ -156,7 +160,7 @@ bool PartitionLease::renew(IEventRepository& store, std::span<const Demand> dema
     bool differs = false;
     bool is_needed = false;
     for (std::size_t route = 0; route < routes(); ++route) {
-      const Demand demand = demands.empty() ? Demand{} : demands[route];
+      const Demand demand = demands[route];
       const int due = demand.wanted ? holdings.share_of(owner_, route) : 0;
       const std::uint64_t had = before.of(route).bits;
       held[route] = balanced(had, ~holdings.taken(route), due);
@@ -205,6 +209,12 @@ Partitions PartitionLease::own_in(std::string_view note, std::size_t route) cons
   const Holdings holdings(note);
   const auto own = holdings.by_owner.find(owner_);
   return {own == holdings.by_owner.end() ? 0 : own->second.of(route).bits};
+}
+
+bool PartitionLease::has_others_in(std::string_view note, Timestamp now) const {
+  const Holdings holdings(note);
+  return std::any_of(holdings.by_owner.begin(), holdings.by_owner.end(),
+                     [&](const auto& one) { return one.first != owner_ && one.second.lease.holds_at(now); });
 }
 
 }  // namespace waybill

@@ -42,7 +42,7 @@ class Sharing {
     const Duration begun = steady_time();
     std::vector<PartitionLease::Demand> demands;
     for (const auto& gate : gates_) demands.push_back({gate->may_deliver(store.now())});
-    const bool whole = lease_.renew(store, demands);
+    const bool whole = lease_.renew_routes(store, demands);
     good_until_ = begun + length_ / 2;
     const std::vector<int> after = counts();
     if (after == before) return whole;

@@ -52,9 +52,9 @@ class TwoHolders : public Engine {
 
   TwoHolders() { REQUIRE(shares() == Counts{32, 32, 32, 32}); }
   /// Lets both renew until nothing changes, and returns the counts of `first` and then those of `second`.
-  Counts shares(const Demands& of_first = {}) {
+  Counts shares(const Demands& of_first = Demands(2)) {
     for (int round = 0; round < 3; ++round) {
-      (void)first.renew(*store, of_first);
+      (void)first.renew_routes(*store, of_first);
       (void)second.renew(*store);
     }
     return {count(first, 0), count(first, 1), count(second, 0), count(second, 1)};
@@ -82,6 +82,22 @@ TEST_CASE_METHOD(TwoHolders,
   wait(6s);
   (void)second.renew(*store);
   CHECK(count(second, 0) == 64);
+}
+
+TEST_CASE_METHOD(Engine, "a lease for one route needs no route named, as in earlier releases") {
+  PartitionLease first("g", "a", 20s);
+  PartitionLease second("g", "b", 20s);
+  const auto note = [&] { return store->note(first.note_name()).value_or(""); };
+  REQUIRE(first.renew(*store));
+  CHECK(first.gained().all());
+  CHECK_FALSE(first.has_others_in(note(), store->now()));
+  CHECK_FALSE(second.renew(*store));
+  (void)first.renew(*store, Partitions{});
+  CHECK(std::popcount(first.held().bits) == 32);
+  CHECK(first.kept().all());
+  CHECK(first.own_in(note()).all());
+  CHECK(first.has_others_in(note(), store->now()));
+  CHECK_FALSE(first.has_others_in(note(), store->now() + 21s));
 }
 
 TEST_CASE_METHOD(TwoHolders, "a relay leaves the partitions of a route that it does not want, and gets them back") {

@@ -45,20 +45,26 @@ class PartitionLease {
   PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes = 1,
                  std::function<Duration()> stopwatch = {});
 
-  /// Call it several times per `length`; it writes only if needed. Pass one demand for each route, or none to want all.
-  /// Returns whether the relay holds its whole share of each.
-  bool renew(IEventRepository& store, std::span<const Demand> demands = {});
+  /// Call it several times per `length`; it writes only if needed. Pass one demand for each route. Returns whether the
+  /// relay holds its whole share of each.
+  bool renew_routes(IEventRepository& store, std::span<const Demand> demands);
+  /// Calls renew_routes() for a relay that wants all its routes, and is `busy` with the same partitions in each.
+  bool renew(IEventRepository& store, Partitions busy = Partitions{0});
   void resign(IEventRepository& store);
   /// Takes nothing, and writes only to correct the leases after a step of the clock.
   [[nodiscard]] Holders look(IEventRepository& store);
 
   [[nodiscard]] std::size_t routes() const noexcept { return shares_.size(); }
   [[nodiscard]] const Share& share(std::size_t route) const { return shares_[route]; }
+  [[nodiscard]] Partitions gained() const noexcept { return shares_.front().gained; }
+  [[nodiscard]] Partitions kept() const noexcept { return shares_.front().kept; }
   /// The result is valid for half of `length` from the start of the last renew() that succeeded.
   [[nodiscard]] Partitions held(std::size_t route = 0) const noexcept { return {held_[route].load()}; }
   [[nodiscard]] const std::string& note_name() const noexcept { return note_; }
   /// Returns the partitions that no other relay has taken from this one, even if the lease has run out.
-  [[nodiscard]] Partitions own_in(std::string_view note, std::size_t route) const;
+  [[nodiscard]] Partitions own_in(std::string_view note, std::size_t route = 0) const;
+  /// Returns whether the note has another relay's lease that has not run out.
+  [[nodiscard]] bool has_others_in(std::string_view note, Timestamp now) const;
 
  private:
   struct Holding;

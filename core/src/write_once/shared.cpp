@@ -78,7 +78,7 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
     if (!flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
   renewed_at_.reset();
   leased_at_ = now;
-  lease.renew(store, demands);
+  lease.renew_routes(store, demands);
   lose_all_but(
       [&](std::size_t route) { return Partitions{lease.share(route).kept.bits & ~lease.share(route).gained.bits}; });
   bool has_gained = false;
