@@ -17,10 +17,7 @@ namespace {
 
 template <class Number>
 Number cut_number(std::string_view& line) {
-  const std::string_view word = detail::cut_word(line, ' ');
-  Number number = 0;
-  std::from_chars(word.data(), word.data() + word.size(), number);
-  return number;
+  return detail::parse_number<Number>(detail::cut_word(line, ' ')).value_or(0);
 }
 
 /// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible.

@@ -41,11 +41,11 @@ struct Place {
 /// nullopt: not the attributes of an event of ours.
 [[nodiscard]] std::optional<Place> parse_place(std::string_view attributes);
 
-/// Sent each second, and to a newcomer at once.
 /// Returns whether the position is a Heartbeat::start. That is a reading of a clock, which may be set back before the
 /// epoch's first event, so it vouches for no event of its epoch.
 [[nodiscard]] inline bool is_start(const Position& position) noexcept { return position.id == 0; }
 
+/// Sent each second, and to a newcomer at once.
 struct Heartbeat {
   std::string epoch;
   std::int64_t beat{0};              ///< 1, 2, 3 … within the epoch: a missing one says that something was lost
