@@ -1,57 +1,18 @@
 # No static object may have a destructor: a service in a global of the host program would outlive it.
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
-waybill_library(backends SOURCES
-  src/builtin.cpp
-  src/open.cpp
-  src/common/adopted_copies.cpp
-  src/common/adopted_copies_init.cpp
-  src/common/adopted_delivery_key.cpp
-  src/common/adopted_fields.cpp
-  src/common/adopted_filters.cpp
-  src/common/adopted_key_reuse.cpp
-  src/common/adopted_keys.cpp
-  src/common/adopted_registration.cpp
-  src/common/adopted_schema.cpp
-  src/common/adopted_show.cpp
-  src/common/adopted_sql.cpp
-  src/common/adopted_store.cpp
-  src/common/adopted_table.cpp
-  src/common/adopted_values.cpp
-  src/common/ages.cpp
-  src/common/backups.cpp
-  src/common/claim_passes.cpp
-  src/common/clock_watch.cpp
-  src/common/column_times.cpp
-  src/common/consuming.cpp
-  src/common/counters.cpp
-  src/common/drift.cpp
-  src/common/drift_findings.cpp
-  src/common/init_run.cpp
-  src/common/new_event_cursor.cpp
-  src/common/positions.cpp
-  src/common/queries.cpp
-  src/common/raw_value.cpp
-  src/common/refused_rows.cpp
-  src/common/repetitions.cpp
-  src/common/requests.cpp
-  src/common/rollup.cpp
-  src/common/saved_cursor.cpp
-  src/common/schema.cpp
-  src/common/sql_template.cpp
-  src/common/statements.cpp
-  src/common/stored_ages.cpp
-  src/common/subscription_changes.cpp
-  src/common/subscription_tables.cpp
-  src/common/table_facts.cpp
-  src/common/table_shape.cpp
-  src/common/time_zone.cpp
-  src/common/unoffered.cpp
-  src/common/write_once_rows.cpp
-  src/common/zone_watch.cpp
-  src/memory/memory_repository.cpp
-  src/memory/memory_subscriptions.cpp
-  src/memory/memory_write_once.cpp)
+waybill_library(backends)
+waybill_sources_in(waybill_backends src builtin open)
+waybill_sources_in(waybill_backends src/common backups consuming counters positions queries raw_value requests rollup
+  sql_template statements subscription_changes subscription_tables unoffered)
+waybill_sources_in(waybill_backends src/common/adopted adopted_copies adopted_copies_init adopted_delivery_key
+  adopted_fields adopted_filters adopted_key_reuse adopted_keys adopted_registration adopted_schema adopted_show
+  adopted_sql adopted_store adopted_table adopted_values)
+waybill_sources_in(waybill_backends src/common/claim claim_passes new_event_cursor refused_rows repetitions saved_cursor
+  write_once_rows)
+waybill_sources_in(waybill_backends src/common/schema drift drift_findings init_run schema table_facts table_shape)
+waybill_sources_in(waybill_backends src/common/times ages clock_watch column_times stored_ages time_zone zone_watch)
+waybill_sources_in(waybill_backends src/memory memory_repository memory_subscriptions memory_write_once)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)
 # Archive and purge heed the subscriptions of a store in every build. Tests need them all.
@@ -63,88 +24,32 @@ if(WAYBILL_WITH_SQLITE)
   if(NOT TARGET SQLiteCpp)  # an outer project may have built it
     find_package(SQLiteCpp REQUIRED)
   endif()
-  target_sources(waybill_backends PRIVATE
-    src/sqlite/sqlite_backup.cpp
-    src/sqlite/sqlite_buffer.cpp
-    src/sqlite/sqlite_claim.cpp
-    src/sqlite/sqlite_clock.cpp
-    src/sqlite/sqlite_connection.cpp
-    src/sqlite/sqlite_delivery.cpp
-    src/sqlite/sqlite_diagnose.cpp
-    src/sqlite/sqlite_dialect.cpp
-    src/sqlite/sqlite_errors.cpp
-    src/sqlite/sqlite_losses.cpp
-    src/sqlite/sqlite_mark.cpp
-    src/sqlite/sqlite_options.cpp
-    src/sqlite/sqlite_outbox.cpp
-    src/sqlite/sqlite_pace.cpp
-    src/sqlite/sqlite_quarantine.cpp
-    src/sqlite/sqlite_queries.cpp
-    src/sqlite/sqlite_repository.cpp
-    src/sqlite/sqlite_reserve.cpp
-    src/sqlite/sqlite_rollup.cpp
-    src/sqlite/sqlite_schema.cpp
-    src/sqlite/sqlite_shape.cpp
-    src/sqlite/sqlite_statement.cpp
-    src/sqlite/sqlite_store.cpp
-    src/sqlite/sqlite_table.cpp
-    src/sqlite/sqlite_time_forms.cpp
-    src/sqlite/sqlite_types.cpp
-    src/sqlite/sqlite_units.cpp
-    src/sqlite/sqlite_upkeep.cpp
-    src/sqlite/sqlite_wakeup.cpp
-    src/sqlite/sqlite_write_once.cpp
-    src/sqlite/sqlite_writer.cpp)
+  waybill_sources_in(waybill_backends src/sqlite sqlite_claim sqlite_connection sqlite_delivery sqlite_dialect
+    sqlite_errors sqlite_options sqlite_outbox sqlite_pace sqlite_queries sqlite_repository sqlite_rollup sqlite_schema
+    sqlite_shape sqlite_statement sqlite_store sqlite_table sqlite_types sqlite_upkeep sqlite_wakeup sqlite_write_once
+    sqlite_writer)
+  waybill_sources_in(waybill_backends src/sqlite/recovery sqlite_backup sqlite_diagnose sqlite_losses sqlite_mark
+    sqlite_quarantine)
+  waybill_sources_in(waybill_backends src/sqlite/space sqlite_buffer sqlite_reserve)
+  waybill_sources_in(waybill_backends src/sqlite/times sqlite_clock sqlite_time_forms sqlite_units)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_SQLITE=1)
   target_link_libraries(waybill_backends PRIVATE SQLiteCpp $<BUILD_INTERFACE:waybill::sql>)
   add_dependencies(waybill_backends waybill_sql_sqlite)
 endif()
 
 if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
-  target_sources(waybill_backends PRIVATE
-    src/remote/remote_claim.cpp
-    src/remote/remote_clock.cpp
-    src/remote/remote_connection.cpp
-    src/remote/remote_delivery.cpp
-    src/remote/remote_dump.cpp
-    src/remote/remote_list.cpp
-    src/remote/remote_locks.cpp
-    src/remote/remote_queries.cpp
-    src/remote/remote_rollup.cpp
-    src/remote/remote_sessions.cpp
-    src/remote/remote_store.cpp
-    src/remote/remote_table.cpp
-    src/remote/remote_upkeep.cpp
-    src/remote/remote_watch.cpp
-    src/remote/remote_write_once.cpp
-    src/remote/remote_writer.cpp)
+  waybill_sources_in(waybill_backends src/remote remote_claim remote_clock remote_connection remote_delivery remote_dump
+    remote_list remote_locks remote_queries remote_rollup remote_sessions remote_store remote_table remote_upkeep
+    remote_watch remote_write_once remote_writer)
 endif()
 
 if(WAYBILL_WITH_MYSQL)
   # Oracle's library or MariaDB's under either name.
   find_package(PkgConfig REQUIRED)
   pkg_search_module(WAYBILL_MYSQL REQUIRED IMPORTED_TARGET mysqlclient libmariadb)
-  target_sources(waybill_backends PRIVATE
-    src/mysql/mysql_backup.cpp
-    src/mysql/mysql_cluster.cpp
-    src/mysql/mysql_connection.cpp
-    src/mysql/mysql_diagnose.cpp
-    src/mysql/mysql_dialect.cpp
-    src/mysql/mysql_digits.cpp
-    src/mysql/mysql_errors.cpp
-    src/mysql/mysql_list.cpp
-    src/mysql/mysql_options.cpp
-    src/mysql/mysql_outbox.cpp
-    src/mysql/mysql_repository.cpp
-    src/mysql/mysql_schema.cpp
-    src/mysql/mysql_setup.cpp
-    src/mysql/mysql_shape.cpp
-    src/mysql/mysql_statement.cpp
-    src/mysql/mysql_store.cpp
-    src/mysql/mysql_times.cpp
-    src/mysql/mysql_tls.cpp
-    src/mysql/mysql_writer.cpp
-    src/mysql/mysql_zone.cpp)
+  waybill_sources_in(waybill_backends src/mysql mysql_backup mysql_cluster mysql_connection mysql_diagnose mysql_dialect
+    mysql_digits mysql_errors mysql_list mysql_options mysql_outbox mysql_repository mysql_schema mysql_setup
+    mysql_shape mysql_statement mysql_store mysql_times mysql_tls mysql_writer mysql_zone)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_MYSQL=1)
   # PUBLIC: mysql_outbox.hpp takes the caller's MYSQL*.
   target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_MYSQL PRIVATE $<BUILD_INTERFACE:waybill::sql>)
@@ -154,23 +59,9 @@ endif()
 if(WAYBILL_WITH_POSTGRES)
   find_package(PkgConfig REQUIRED)
   pkg_check_modules(WAYBILL_POSTGRES REQUIRED IMPORTED_TARGET libpq>=14)
-  target_sources(waybill_backends PRIVATE
-    src/postgres/postgres_access.cpp
-    src/postgres/postgres_backup.cpp
-    src/postgres/postgres_claim.cpp
-    src/postgres/postgres_connection.cpp
-    src/postgres/postgres_diagnose.cpp
-    src/postgres/postgres_dialect.cpp
-    src/postgres/postgres_errors.cpp
-    src/postgres/postgres_floors.cpp
-    src/postgres/postgres_options.cpp
-    src/postgres/postgres_outbox.cpp
-    src/postgres/postgres_pipeline.cpp
-    src/postgres/postgres_schema.cpp
-    src/postgres/postgres_sequences.cpp
-    src/postgres/postgres_shape.cpp
-    src/postgres/postgres_statement.cpp
-    src/postgres/postgres_store.cpp)
+  waybill_sources_in(waybill_backends src/postgres postgres_access postgres_backup postgres_claim postgres_connection
+    postgres_diagnose postgres_dialect postgres_errors postgres_floors postgres_options postgres_outbox
+    postgres_pipeline postgres_schema postgres_sequences postgres_shape postgres_statement postgres_store)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_POSTGRES=1)
   # PUBLIC: a program that uses postgres_outbox.hpp opens the connection itself.
   target_link_libraries(waybill_backends PUBLIC PkgConfig::WAYBILL_POSTGRES PRIVATE $<BUILD_INTERFACE:waybill::sql>)

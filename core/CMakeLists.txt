@@ -1,61 +1,14 @@
 # No static object may have a destructor: a service in a global of the host program would outlive it.
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
-waybill_library(core SOURCES
-  src/appender.cpp
-  src/batch_scheduler.cpp
-  src/binary_body.cpp
-  src/blame.cpp
-  src/breaker.cpp
-  src/cloudevents.cpp
-  src/codec.cpp
-  src/database_url.cpp
-  src/death_runs.cpp
-  src/delivery_policy.cpp
-  src/dispatcher.cpp
-  src/endpoint.cpp
-  src/endpoint_breakers.cpp
-  src/envelope.cpp
-  src/error.cpp
-  src/event.cpp
-  src/event_repository.cpp
-  src/gate.cpp
-  src/janitor.cpp
-  src/json.cpp
-  src/json_grammar.cpp
-  src/json_object.cpp
-  src/json_path.cpp
-  src/lease.cpp
-  src/lifecycle.cpp
-  src/limits.cpp
-  src/memory_budget.cpp
-  src/notes.cpp
-  src/options.cpp
-  src/origin.cpp
-  src/outage_note.cpp
-  src/outage_watch.cpp
-  src/owner.cpp
-  src/partition_lease.cpp
-  src/product_layouts.cpp
-  src/published.cpp
-  src/quick_json.cpp
-  src/quoting.cpp
-  src/rate_limit.cpp
-  src/redaction.cpp
-  src/relay.cpp
-  src/relay_runner.cpp
-  src/relay_runner_leases.cpp
-  src/retry_policy.cpp
-  src/routing.cpp
-  src/snowflake.cpp
-  src/stop_on_signals.cpp
-  src/table_model.cpp
-  src/text_file.cpp
-  src/time.cpp
-  src/url.cpp
-  src/wait.cpp
-  src/wording.cpp
-  src/writer_findings.cpp)
+waybill_library(core)
+waybill_sources_in(waybill_core src appender database_url delivery_policy endpoint error event event_repository janitor
+  lifecycle limits memory_budget notes options origin owner product_layouts published quoting redaction retry_policy
+  routing snowflake table_model text_file time url wait wording writer_findings)
+waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
+  quick_json)
+waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate
+  lease outage_note outage_watch partition_lease rate_limit relay relay_runner relay_runner_leases stop_on_signals)
 waybill_sources_in(waybill_core src/admin cause cures failure_groups health manual_change search)
 waybill_sources_in(waybill_core src/control json_note relay_list route_commands route_history route_state source_notes)
 waybill_sources_in(waybill_core src/service background_maintenance periodic_task predecessors relay_service

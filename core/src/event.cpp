@@ -1,6 +1,6 @@
 #include "waybill/event.hpp"
 
-#include "json_object.hpp"
+#include "codec/json_object.hpp"
 
 namespace waybill {
 namespace {

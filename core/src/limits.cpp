@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <cstring>
 
-#include "envelope.hpp"
+#include "codec/envelope.hpp"
 #include "utf8.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"

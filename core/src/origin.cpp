@@ -4,7 +4,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "envelope.hpp"
+#include "codec/envelope.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill {

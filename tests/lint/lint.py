@@ -24,9 +24,10 @@ def git(*words: str) -> list[str]:
 
 def new_files() -> list[str]:
     added = git("diff", RELEASED, "--name-only", "--find-renames", "-l0", "--diff-filter=A")
-    # The dashboard's files are served by name, so a released one is the same file in any subfolder.
-    released = {Path(name).name for name in git("ls-tree", "--name-only", RELEASED + ":" + DASHBOARD)}
-    added = [name for name in added if not (name.startswith(DASHBOARD) and Path(name).name in released)]
+    # A released file of these folders is the same file in any subfolder, however much it has changed.
+    for folder in (DASHBOARD, "core/src/", "backends/src/common/", "backends/src/sqlite/"):
+        released = set(git("ls-tree", "--name-only", RELEASED + ":" + folder))
+        added = [name for name in added if not (name.startswith(folder) and Path(name).name in released)]
     return sorted(added + git("ls-files", "--others", "--exclude-standard"))
 
 

@@ -35,11 +35,11 @@ target_link_libraries(waybill_simulate PRIVATE waybill_simulation CLI11::CLI11)
 waybill_test(simulation QUICK_UNLESS "[slow]" LIBS waybill_simulation SOURCES simulation_test.cpp)
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources breaker.cpp dispatcher.cpp event_repository.cpp lifecycle.cpp relay.cpp retry_policy.cpp
-  write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp)
+set(core_sources relay/breaker.cpp relay/dispatcher.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp
+  retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
-  sqlite/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
-  sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim_passes.cpp
+  sqlite/space/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
+  sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim/claim_passes.cpp
   memory/memory_subscriptions.cpp)  # The last has no fault, but must include the copy of memory_filter.hpp.
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)

@@ -2,6 +2,7 @@
 
 import posixpath
 import re
+from collections import Counter
 from dataclasses import dataclass
 
 MODULES = ("core", "backends", "transports")
@@ -14,6 +15,7 @@ MAX_FILE = 500
 MAX_PUBLIC_HEADER = 250
 MAX_LINE = 120
 MAX_FUNCTION = 60
+MAX_FOLDER = 40
 
 # Beside core's own headers, which all may include.
 MAY_KNOW = {
@@ -26,7 +28,7 @@ FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_strea
           "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp")
 # Values without a clock, which only a test of their own can run in simulated time, or without a server.
 TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp",
-                   "tests/backends/time_zone_test.cpp": "backends/src/common/time_zone.hpp"}
+                   "tests/backends/time_zone_test.cpp": "backends/src/common/times/time_zone.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 
 # C++20's headers and those of C in C++: all that a public header may name in angle brackets.
@@ -176,6 +178,13 @@ def check_size(sources):
                 yield Finding(source.path, number, f"{len(line)} characters; at most {MAX_LINE}")
 
 
+def check_folder_size(sources):
+    folders = Counter(posixpath.dirname(source.path) for source in sources)
+    for folder, count in folders.items():
+        if count > MAX_FOLDER and folder.startswith(("core/src", "backends/src")):
+            yield Finding(folder, 1, f"{count} files; at most {MAX_FOLDER}: give a subject its own folder")
+
+
 _ACCESS = re.compile(r"\s*(?:public|private|protected)\s*:")
 _NOT_A_FUNCTION = re.compile(
     r"\s*(?:template\s*<[^{}]*>\s*)?(?:inline\s+)?(?:namespace|class|struct|union|enum|extern)\b"
@@ -273,7 +282,7 @@ def check_markup(sources):
                 yield Finding(source.path, line, f"{match.group(0)}: text becomes text nodes, never HTML or code")
 
 
-_TABLES_OWN = re.compile(r"backends/src/(common/(adopted_.*|column_times.cpp)|\w+/\w+_(table|dialect)\.cpp)")
+_TABLES_OWN = re.compile(r"backends/src/(common/(adopted/.*|times/column_times.cpp)|\w+/\w+_(table|dialect)\.cpp)")
 _ADOPTED = re.compile(r"\b[Aa]dopted")
 
 
@@ -306,4 +315,4 @@ def check_dialects(sources):
 
 
 CHECKS = (check_includes, check_size, check_functions, check_language, check_ambient, check_test_names, check_markup,
-          check_adopted, check_dialects)
+          check_adopted, check_dialects, check_folder_size)

@@ -121,10 +121,17 @@ class MarkupRules(unittest.TestCase):
 
 
 class AdoptedRules(unittest.TestCase):
+    def test_a_folder_of_the_libraries_has_at_most_40_files(self):
+        def folder(path, count):
+            return [Source(f"{path}/{number}.cpp", "") for number in range(count)]
+
+        sources = folder("core/src", 40) + folder("core/src/relay", 41) + folder("tests/core", 41)
+        self.assertEqual(found(rules.check_folder_size, *sources), [("core/src/relay", 1)])
+
     def test_only_a_tables_own_files_know_whether_it_is_adopted(self):
-        text = '#include "common/adopted_store.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
+        text = '#include "adopted/adopted_store.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
         for path, lines in (("mysql/mysql_claim.cpp", [1, 2, 4]), ("mysql/mysql_table.cpp", []),
-                            ("common/adopted_sql.cpp", [])):
+                            ("common/adopted/adopted_sql.cpp", [])):
             findings = found(rules.check_adopted, Source(f"backends/src/{path}", text))
             self.assertEqual([line for _, line in findings], lines)
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/table_facts.hpp"
+#include "common/schema/table_facts.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/table_model.hpp"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "common/schema.hpp"
+#include "common/schema/schema.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/wait.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // An open SQL store: a connection that reopens itself, its transactions and its table.
 
-#include "common/passed_rows.hpp"
+#include "common/claim/passed_rows.hpp"
 #include "common/table.hpp"
 
 namespace waybill::backends {

@@ -1,11 +1,11 @@
 #pragma once
 // Waybill's own table, biz_outbox_event, in which an event and its delivery state are one row.
 
+#include "common/claim/repetitions.hpp"
+#include "common/claim/write_once_rows.hpp"
 #include "common/event_row.hpp"
 #include "common/positions.hpp"
-#include "common/repetitions.hpp"
 #include "common/table.hpp"
-#include "common/write_once_rows.hpp"
 
 namespace waybill::backends {
 

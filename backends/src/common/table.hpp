@@ -3,7 +3,7 @@
 
 #include <set>
 
-#include "common/schema.hpp"
+#include "common/schema/schema.hpp"
 #include "common/statements.hpp"
 #include "waybill/event_repository.hpp"
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "common/ages.hpp"
+#include "common/times/ages.hpp"
 #include "memory_stats.hpp"
 #include "memory_subscription_rows.hpp"
 #include "waybill/backends/memory.hpp"

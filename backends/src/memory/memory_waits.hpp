@@ -1,7 +1,7 @@
 #pragma once
 // Implements WaitRows (clock_watch.hpp) for an in-memory database.
 
-#include "common/clock_watch.hpp"
+#include "common/times/clock_watch.hpp"
 #include "memory_database.hpp"
 
 namespace waybill {

@@ -4,7 +4,7 @@
 
 #include "common/backups.hpp"
 #include "common/findings.hpp"
-#include "common/table_facts.hpp"
+#include "common/schema/table_facts.hpp"
 #include "mysql/mysql_cluster.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_setup.hpp"

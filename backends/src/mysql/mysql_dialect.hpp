@@ -2,7 +2,7 @@
 // MySQL's forms of the SQL that is built at run time.
 
 #include "common/dialect.hpp"
-#include "common/time_zone.hpp"
+#include "common/times/time_zone.hpp"
 
 namespace waybill::mysql {
 

@@ -6,7 +6,7 @@
 #include <limits>
 
 #include "common/requests.hpp"
-#include "common/schema.hpp"
+#include "common/schema/schema.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "common/init_run.hpp"
+#include "common/schema/init_run.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_zone.hpp"
 #include "waybill/backends/schema_tools.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // The intended shape of waybill's tables in MySQL, and the repair of a table that differs.
 
-#include "common/drift.hpp"
+#include "common/schema/drift.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <utility>
 
-#include "common/time_zone.hpp"
+#include "common/times/time_zone.hpp"
 #include "mysql/mysql_errors.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "waybill/fitted.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // An open MySQL or MariaDB database, and the operations that remote/remote_operations.hpp leaves to it.
 
-#include "common/store_times.hpp"
+#include "common/times/store_times.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "remote/remote_operations.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "common/column_times.hpp"
+#include "common/times/column_times.hpp"
 #include "mysql/mysql_store.hpp"
 #include "mysql/mysql_zone.hpp"
 #include "waybill_sql_mysql.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "common/time_zone.hpp"
+#include "common/times/time_zone.hpp"
 #include "mysql/mysql_statement.hpp"
 
 namespace waybill::mysql {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "common/text_lists.hpp"
-#include "common/time_zone.hpp"
+#include "common/times/time_zone.hpp"
 #include "postgres/postgres_access.hpp"
 #include "remote/remote_writer.hpp"
 #include "waybill_sql_postgres.hpp"

@@ -3,10 +3,10 @@
 
 #include "postgres/postgres_dialect.hpp"
 
-#include "common/adopted_columns.hpp"
-#include "common/column_times.hpp"
+#include "common/adopted/adopted_columns.hpp"
 #include "common/raw_value.hpp"
-#include "common/time_patterns.hpp"
+#include "common/times/column_times.hpp"
+#include "common/times/time_patterns.hpp"
 
 namespace waybill::postgres {
 namespace {

@@ -3,7 +3,7 @@
 #include "waybill/backends/postgres_outbox.hpp"
 
 #include "common/requests.hpp"
-#include "common/schema.hpp"
+#include "common/schema/schema.hpp"
 #include "postgres/postgres_connection.hpp"
 #include "remote/remote_writer.hpp"
 #include "waybill_sql_postgres.hpp"

@@ -2,7 +2,7 @@
 // CREATE INDEX IF NOT EXISTS would wait for writers, and hold up those behind it.
 
 #include "common/backups.hpp"
-#include "common/init_run.hpp"
+#include "common/schema/init_run.hpp"
 #include "common/text_lists.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // The intended shape of waybill's tables in PostgreSQL, and the repair of a table that differs.
 
-#include "common/drift.hpp"
+#include "common/schema/drift.hpp"
 #include "postgres/postgres_statement.hpp"
 
 namespace waybill::postgres {

@@ -4,8 +4,8 @@
 #include <array>
 #include <cstdlib>
 
-#include "common/column_times.hpp"
 #include "common/sql_repository.hpp"
+#include "common/times/column_times.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "remote/remote_list.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // An open PostgreSQL database, and the operations that it does otherwise than remote/remote_operations.hpp.
 
-#include "common/store_times.hpp"
+#include "common/times/store_times.hpp"
 #include "postgres/postgres_connection.hpp"
 #include "remote/remote_operations.hpp"
 

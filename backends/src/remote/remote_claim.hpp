@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/claim_passes.hpp"
+#include "common/claim/claim_passes.hpp"
 #include "common/table.hpp"
 #include "remote/remote_connection.hpp"
 #include "remote/remote_watch.hpp"

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "common/queries.hpp"
-#include "common/stored_waits.hpp"
+#include "common/times/stored_waits.hpp"
 #include "remote/remote_operations.hpp"
 
 namespace waybill::remote {

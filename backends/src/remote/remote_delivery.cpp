@@ -7,7 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "common/settling.hpp"
+#include "common/claim/settling.hpp"
 #include "common/subscription_changes.hpp"
 #include "remote/remote_locks.hpp"
 #include "remote/remote_operations.hpp"

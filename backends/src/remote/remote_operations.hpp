@@ -1,7 +1,7 @@
 #pragma once
 // The operations of a store on a server. common/sql_repository.hpp calls them and describes their contract.
 
-#include "common/clock_watch.hpp"
+#include "common/times/clock_watch.hpp"
 #include "remote/remote_store.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/glance.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // The URL options that all stores on a server have.
 
-#include "common/time_zone.hpp"
+#include "common/times/time_zone.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/text_file.hpp"
 

@@ -1,6 +1,6 @@
 // Waybill's own table and an adopted table on a server.
 
-#include "common/adopted_store.hpp"
+#include "common/adopted/adopted_store.hpp"
 #include "common/own_table.hpp"
 #include "remote/remote_locks.hpp"
 #include "remote/remote_operations.hpp"

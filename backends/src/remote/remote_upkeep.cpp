@@ -1,5 +1,5 @@
+#include "common/claim/repetitions.hpp"
 #include "common/counters.hpp"
-#include "common/repetitions.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"

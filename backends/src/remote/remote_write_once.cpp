@@ -2,7 +2,7 @@
 
 #include <limits>
 
-#include "common/write_once_rows.hpp"
+#include "common/claim/write_once_rows.hpp"
 #include "remote/remote_operations.hpp"
 
 namespace waybill::remote {

@@ -5,7 +5,7 @@
 #include "common/counters.hpp"
 #include "common/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
-#include "sqlite/sqlite_units.hpp"
+#include "sqlite/times/sqlite_units.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill_sql_sqlite.hpp"
 

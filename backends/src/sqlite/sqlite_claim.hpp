@@ -7,7 +7,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "common/claim_passes.hpp"
+#include "common/claim/claim_passes.hpp"
 #include "sqlite/sqlite_statement.hpp"
 
 namespace waybill::sqlite {

@@ -13,7 +13,7 @@
 
 #include "common/counters.hpp"
 #include "sqlite/sqlite_errors.hpp"
-#include "sqlite/sqlite_time_forms.hpp"
+#include "sqlite/times/sqlite_time_forms.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
 #include "waybill/quoting.hpp"
 

@@ -4,11 +4,11 @@
 #include <array>
 #include <thread>
 
+#include "common/claim/settling.hpp"
+#include "common/claim/write_once_rows.hpp"
 #include "common/counters.hpp"
 #include "common/event_row.hpp"
-#include "common/settling.hpp"
 #include "common/subscription_changes.hpp"
-#include "common/write_once_rows.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_types.hpp"

@@ -2,9 +2,9 @@
 
 #include "sqlite/sqlite_dialect.hpp"
 
-#include "common/adopted_columns.hpp"
-#include "common/column_times.hpp"
+#include "common/adopted/adopted_columns.hpp"
 #include "common/raw_value.hpp"
+#include "common/times/column_times.hpp"
 
 namespace waybill::sqlite {
 namespace {

@@ -1,8 +1,8 @@
 #pragma once
 // The operations of the SQLite store. common/sql_repository.hpp calls them and describes their contract.
 
-#include "common/clock_watch.hpp"
-#include "common/store_times.hpp"
+#include "common/times/clock_watch.hpp"
+#include "common/times/store_times.hpp"
 #include "sqlite/sqlite_store.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/glance.hpp"

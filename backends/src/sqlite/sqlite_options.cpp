@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "common/time_zone.hpp"
+#include "common/times/time_zone.hpp"
 #include "waybill/backends/sqlite.hpp"
 
 namespace waybill {

@@ -3,7 +3,7 @@
 #include <sqlite3.h>
 
 #include "common/requests.hpp"
-#include "common/schema.hpp"
+#include "common/schema/schema.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_writer.hpp"

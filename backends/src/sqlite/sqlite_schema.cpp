@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <map>
 
-#include "common/init_run.hpp"
+#include "common/schema/init_run.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_sqlite.hpp"

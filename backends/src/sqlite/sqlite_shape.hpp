@@ -1,7 +1,7 @@
 #pragma once
 // The intended shape of waybill's tables in SQLite, and the rebuild of a table that differs.
 
-#include "common/drift.hpp"
+#include "common/schema/drift.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "common/counters.hpp"
-#include "sqlite/sqlite_buffer.hpp"
-#include "sqlite/sqlite_losses.hpp"
-#include "sqlite/sqlite_quarantine.hpp"
+#include "sqlite/recovery/sqlite_losses.hpp"
+#include "sqlite/recovery/sqlite_quarantine.hpp"
+#include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_schema.hpp"
 #include "waybill_sql_sqlite.hpp"
 

@@ -2,10 +2,10 @@
 // An open SQLite file: how a write gets the lock without starving others, and gets room on a full disk.
 
 #include "common/open_store.hpp"
+#include "sqlite/recovery/sqlite_mark.hpp"
+#include "sqlite/space/sqlite_reserve.hpp"
 #include "sqlite/sqlite_claim.hpp"
 #include "sqlite/sqlite_connection.hpp"
-#include "sqlite/sqlite_mark.hpp"
-#include "sqlite/sqlite_reserve.hpp"
 #include "sqlite/sqlite_wakeup.hpp"
 
 namespace waybill::sqlite {

@@ -2,7 +2,7 @@
 
 #include <new>
 
-#include "common/adopted_store.hpp"
+#include "common/adopted/adopted_store.hpp"
 #include "common/own_table.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_operations.hpp"

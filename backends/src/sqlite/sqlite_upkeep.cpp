@@ -1,12 +1,12 @@
 #include <algorithm>
 #include <thread>
 
+#include "common/claim/repetitions.hpp"
 #include "common/counters.hpp"
-#include "common/repetitions.hpp"
-#include "common/stored_ages.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
-#include "sqlite/sqlite_buffer.hpp"
+#include "common/times/stored_ages.hpp"
+#include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"

@@ -1,9 +1,9 @@
 // Write-once delivery from SQLite: see common/write_once_rows.hpp. Its write is with the others in sqlite_delivery.cpp.
 
-#include "common/write_once_rows.hpp"
+#include "common/claim/write_once_rows.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_types.hpp"
-#include "sqlite/sqlite_units.hpp"
+#include "sqlite/times/sqlite_units.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

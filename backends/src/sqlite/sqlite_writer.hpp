@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "common/table.hpp"
-#include "sqlite/sqlite_buffer.hpp"
+#include "sqlite/space/sqlite_buffer.hpp"
 
 namespace waybill::sqlite {
 

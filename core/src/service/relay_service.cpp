@@ -5,7 +5,7 @@
 #include <mutex>
 #include <thread>
 
-#include "running.hpp"
+#include "relay/running.hpp"
 #include "service/store_supervisor.hpp"
 
 namespace waybill {

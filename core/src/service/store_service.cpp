@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "running.hpp"
+#include "relay/running.hpp"
 #include "service/predecessors.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"

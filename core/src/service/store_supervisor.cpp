@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "running.hpp"
+#include "relay/running.hpp"
 
 namespace waybill {
 

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <thread>
 
-#include "running.hpp"
+#include "relay/running.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/health.hpp"
 #include "waybill/subscription_runner.hpp"

@@ -5,10 +5,10 @@
 #include <utility>
 #include <vector>
 
-#include "../dispatcher.hpp"
 #include "history.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
+#include "relay/dispatcher.hpp"
 
 namespace waybill::subscribed {
 

@@ -4,8 +4,8 @@
 #include <array>
 
 #include "../ascii.hpp"
-#include "../json_object.hpp"
 #include "../utf8.hpp"
+#include "codec/json_object.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"

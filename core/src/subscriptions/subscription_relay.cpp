@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <mutex>
 
-#include "../running.hpp"
 #include "deliveries.hpp"
 #include "exchange.hpp"
 #include "fan_out.hpp"
 #include "history.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
+#include "relay/running.hpp"
 #include "scans.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/wait.hpp"

@@ -5,7 +5,7 @@
 #include <system_error>
 #include <thread>
 
-#include "../running.hpp"
+#include "relay/running.hpp"
 #include "transaction.hpp"
 #include "waybill/owner.hpp"
 

@@ -1,8 +1,8 @@
 #pragma once
 // A worker connects a relay to one subscription's destination, and remembers when that subscription has work.
 
-#include "../dispatcher.hpp"
 #include "records.hpp"
+#include "relay/dispatcher.hpp"
 #include "waybill/subscription_relay.hpp"
 
 namespace waybill::subscribed {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "running.hpp"
+#include "relay/running.hpp"
 #include "write_once/connection.hpp"
 
 namespace waybill::write_once {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "running.hpp"
+#include "relay/running.hpp"
 
 namespace waybill::write_once {
 

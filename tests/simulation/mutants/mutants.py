@@ -10,8 +10,8 @@ import pathlib
 import sys
 from dataclasses import dataclass, field
 
-RELAY = "core/src/relay.cpp"
-DISPATCHER = "core/src/dispatcher.cpp"
+RELAY = "core/src/relay/relay.cpp"
+DISPATCHER = "core/src/relay/dispatcher.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
@@ -19,7 +19,7 @@ WAITS = "backends/src/memory/memory_waits.hpp"
 FILTER = "backends/src/memory/memory_filter.hpp"
 STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
-PASSES = "backends/src/common/claim_passes.cpp"
+PASSES = "backends/src/common/claim/claim_passes.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
 QUEUE = "core/src/write_once/new_event_queue.cpp"
 SETTLEMENTS = "core/src/write_once/settlements.cpp"
@@ -104,7 +104,7 @@ MUTANTS = [
             ("{others}, ?3 FROM biz_outbox_event WHERE id = ?4",
              "{others}, ?3 FROM biz_outbox_event WHERE id = ?4 AND publish_status <> 4")]),
     Mutant("events dropped by a full buffer are not counted", "sums", "sqlite",
-           [("backends/src/sqlite/sqlite_buffer.cpp", "add_to_counter(statements, \"dropped\"",
+           [("backends/src/sqlite/space/sqlite_buffer.cpp", "add_to_counter(statements, \"dropped\"",
              "if (!MUTANT) add_to_counter(statements, \"dropped\"")]),
     Mutant("the daily counts forget earlier purges", "days", "sqlite", [],
            [("SET purged_count = purged_count + excluded.purged_count", "SET purged_count = excluded.purged_count")]),
@@ -156,7 +156,7 @@ MUTANTS = [
     Mutant("recovery rests until the clock is where it was", "recovery",
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
     Mutant("a route stays shut until the clock is where it was", "drain",
-           code=[("core/src/breaker.cpp", "&& open_until_ - now <= pause_",
+           code=[("core/src/relay/breaker.cpp", "&& open_until_ - now <= pause_",
                   "&& (MUTANT || open_until_ - now <= pause_)")]),
     Mutant("events overtake those that are in flight without a claim", "order", seed=WRITE_ONCE + 1,
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",

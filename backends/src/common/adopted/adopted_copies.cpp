@@ -1,0 +1,240 @@
+#include "common/adopted/adopted_copies.hpp"
+
+#include "common/adopted/adopted_table.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::size_t kMostCaughtUp = 50'000;
+/// What a writer is told whose row can't be copied. MySQL takes 128 characters, and no quote is escaped.
+constexpr const char* kWritersCure =
+    "Waybill cannot keep this event, because a column that it maps has changed: correct the mapping, and run waybill "
+    "init";
+
+/// Returns whether the SQL has the name as a word, in any letter case.
+bool mentions(std::string sql, std::string name) {
+  const auto lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
+  for (std::string* text : {&sql, &name}) std::transform(text->begin(), text->end(), text->begin(), lower);
+  return contains("_" + identifier_of(sql) + "_", "_" + identifier_of(name) + "_");
+}
+
+}  // namespace
+
+RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts original)
+    : statements_(statements.driver()),
+      dialect_(*statements.driver().dialect),
+      model_(std::move(model)),
+      original_(std::move(original)),
+      table_(name_beside(model_.delivery_table)),
+      key_(key_of(original_, model_)),
+      copied_(key_) {
+  for (const auto& [ours, theirs] : model_.columns)
+    if (std::count(copied_.begin(), copied_.end(), theirs) == 0) copied_.push_back(theirs);
+  describe();
+  triggers_text_ = render("copy_triggers");
+}
+
+void RowCopies::describe() {
+  facts_ = read_facts(statements_, table_);
+  for (Column& copy : facts_.columns)
+    if (const Column* original = original_.column(copy.name)) copy.copies_integers = holds_integers(*original);
+  std::vector<std::string> order = key_;
+  if (!model_.order.empty()) order.insert(order.begin(), model_.order);
+  std::vector<std::string> values;
+  std::vector<std::string> links;
+  std::vector<std::string> back_links;
+  std::vector<std::string> indexed;
+  std::string definitions;
+  for (const std::string& name : copied_) {
+    const Column& original = *original_.column(name);
+    const Column copy = copy_named(name);
+    definitions += dialect_.quoted(name) + " " + wanted_copy(original).definition + ",\n    ";
+    values.push_back(dialect_.as_copy(dialect_.in_row(original), copy));
+    if (values.size() > key_.size()) continue;
+    links.push_back("c." + dialect_.quoted(name) + " = " + values.back());
+    back_links.push_back(dialect_.is_original(original, copy));
+    indexed.push_back(dialect_.indexed(copy));
+  }
+  const auto number = model_.columns.find("event_no");
+  const bool finds_number = number != model_.columns.end() && number->second != key_.front();
+  // A row with the key of a copy and another event number is a new event.
+  if (finds_number) {
+    const std::string theirs = dialect_.in_row(*original_.column(number->second));
+    links.push_back("COALESCE(c." + dialect_.quoted(number->second) + " = " +
+                    dialect_.as_copy(theirs, copy_named(number->second)) + ", 1 = 1)");
+    back_links.push_back(links.back());
+  }
+  parts_ = {
+      {"copy", table_},
+      {"original", dialect_.quoted_table(original_.name)},
+      {"definitions", definitions},
+      {"copied", each_of(copied_, "{name}")},
+      {"copied_values", list_of(values)},
+      {"keys", each_of(key_, "t.{name}")},
+      {"keys_downwards", each_of(key_, "t.{name} DESC")},
+      {"indexed_key", list_of(indexed)},
+      {"copy_key", each_of(key_, "{name}")},
+      {"copy_key_values", each_of(key_, "c.{name}")},
+      {"copy_of", list_of(links, " AND ")},
+      {"original_of", list_of(back_links, " AND ")},
+      {"newer_copy", each_of(key_, "newer.{name} = c.{name}", " AND ")},
+      {"copy_order", each_of(order, "t.{name}")},
+      {"filter", model_.filter.empty() ? "1 = 1" : "(" + dialect_.filter_on(original_, model_.filter) + ")"},
+  };
+  parts_["number_index"] =
+      finds_number ? render("copy_number_index", {{"number", dialect_.indexed(copy_named(number->second))}}) : "";
+  describe_trigger();
+}
+
+void RowCopies::describe_trigger() {
+  const char* const statement = model_.filter.empty() ? "copy_new_row" : "copy_new_row_if";
+  Names names{{"copied_values", each_of(copied_, "t.{name}")},
+              {"new_values", each_of(copied_, "NEW.{name}")},
+              {"is_new", each_of(key_, "t.{name} = NEW.{name}", " AND ")}};
+  parts_["trigger"] = table_ + "_" + tag_of(render(statement, names));
+  // A trigger that read its row from the table would fail every INSERT once the table has another name.
+  if (!dialect_.traits().triggers_follow_renames) {
+    std::vector<std::string> needed = copied_;
+    for (const Column& column : original_.columns)
+      if (std::count(copied_.begin(), copied_.end(), column.name) == 0 && mentions(model_.filter, column.name))
+        needed.push_back(column.name);
+    names["original"] = "(SELECT " + each_of(needed, "NEW.{name} AS {name}") + ")";
+    names["is_new"] = "1 = 1";
+  }
+  parts_["copying"] = render(statement, names);
+  parts_["variables"] = each_of(copied_, "waybill_row.{name}");
+  parts_["lacks_replicated_rows"] = render("copy_lacks_replicated_rows");
+  parts_["cure"] = kWritersCure;
+}
+
+// The result is empty if the dialect has no such text.
+std::string RowCopies::render(std::string_view name, Names more) const {
+  more.insert(parts_.begin(), parts_.end());
+  return replaced(statements_.driver().text(name), more);
+}
+
+std::string RowCopies::each_of(const std::vector<std::string>& names, const char* form, const char* separator) const {
+  std::vector<std::string> parts;
+  parts.reserve(names.size());
+  for (const std::string& name : names) parts.push_back(replaced(form, {{"name", dialect_.quoted(name)}}));
+  return list_of(parts, separator);
+}
+
+bool RowCopies::is_calculated_with(const Column& original) const {
+  return std::any_of(model_.columns.begin(), model_.columns.end(), [&](const auto& one) {
+    const auto& [field, name] = one;
+    return name == original.name && (is_time(field) || (is_number(field) && field != "event_version"));
+  });
+}
+
+RowCopies::Column RowCopies::copy_named(const std::string& name) const {
+  const Column* there = facts_.column(name);
+  return there != nullptr ? *there : wanted_copy(*original_.column(name));
+}
+
+// Earlier releases gave a copy the type of its original. Changing that rewrites the table while writers wait, so it
+// stays for as long as it serves.
+bool RowCopies::has_outgrown_copy(const Column& original) const {
+  const Column* copy = facts_.column(original.name);
+  if (copy == nullptr || !dialect_.traits().enforces_types) return false;
+  const auto has_type_of = [&](const Column& other) {
+    return copy->type == other.type || copy->type.starts_with(other.type + "(");  // MariaDB says bigint(20).
+  };
+  if (has_type_of(wanted_copy(original))) return false;
+  if (copy->definition == original.definition && copy->collation == original.collation) return false;
+  if (is_calculated_with(original)) return true;
+  if (has_type_of(dialect_.copy_of({}, false))) return dialect_.may_hold_bytes(original);  // The copy is a text.
+  const bool takes_any_bytes = dialect_.may_hold_bytes(*copy) && has_type_of(dialect_.copy_of(*copy, false));
+  return !takes_any_bytes && !has_type_of(dialect_.copy_of(original, true));
+}
+
+TableModel RowCopies::model() const {
+  TableModel model = model_;
+  const bool has_times = std::any_of(kTimes.begin(), kTimes.end(),
+                                     [&](std::string_view name) { return model.columns.contains(std::string(name)); });
+  if (!has_times && !has_time_in_json(model)) model.time_zone = "+00:00";
+  if (model.time_zone == "+00:00") model.columns.emplace("create_time", "waybill_created");
+  model.columns.emplace("update_time", "waybill_changed");
+  model.columns["id"] = "waybill_id";
+  model.columns["publish_status"] = "waybill_status";
+  model.status = {{"0"}, {}, {}, {"2"}, {"3"}, {"4"}, false};
+  model.key.clear();
+  model.order.clear();
+  model.filter.clear();
+  return model;
+}
+
+std::string RowCopies::copy_all(bool as_delivered) const {
+  return render("copy_rows", {{"status", as_delivered ? "2" : "0"}, {"limit", ""}});
+}
+
+std::vector<RowCopies::Trigger> RowCopies::triggers() {
+  std::vector<Trigger> found = rows_of(statements_.get(triggers_text_).add(original_.name), [](const Statement& row) {
+    return Trigger{std::string(row.text(0)), row.integer(1) != 0, row.integer(2) != 0};
+  });
+  const std::size_t size = parts_.at("trigger").size();
+  std::erase_if(found,
+                [&](const Trigger& one) { return one.name.size() != size || !one.name.starts_with(table_ + "_"); });
+  return found;
+}
+
+bool RowCopies::is_copying(const std::vector<Trigger>& all) const {
+  return std::any_of(all.begin(), all.end(),
+                     [&](const Trigger& one) { return one.runs && one.name == parts_.at("trigger"); });
+}
+
+void RowCopies::require_current() {
+  const std::vector<Trigger> all = triggers();
+  if (!is_copying(all) && std::any_of(all.begin(), all.end(), [](const Trigger& one) { return one.runs; }))
+    refuse_table(model_,
+                 "its rows are copied by a trigger for another mapping or filter; renew it with `waybill init`");
+}
+
+Finding RowCopies::missing_trigger() const {
+  return {Finding::Level::warning, "trigger",
+          "table '" + original_.name +
+              "' has no trigger that copies its rows, so each search for new rows reads the whole "
+              "table, and misses a row that was deleted before or has the key of a deleted one",
+          std::string(dialect_.traits().trigger_advice)};
+}
+
+Finding RowCopies::finding(std::int64_t among) {
+  if (!is_copying(triggers())) return missing_trigger();
+  // Both tables may have changed since this connection was opened.
+  const TableFacts now = read_facts(statements_, original_.name);
+  RowCopies current(statements_, spelt_as_in(now, model_), now);
+  for (const std::string& name : current.copied_)
+    if (current.has_outgrown_copy(*now.column(name)))
+      return {Finding::Level::warning, "trigger",
+              "column " + name + " of table '" + now.name + "' is " + now.column(name)->definition +
+                  ", but its copy in " + table_ + " is " + current.copy_named(name).definition +
+                  ": an INSERT whose value does not fit the copy fails",
+              "run `waybill init`, which alters the copy"};
+  const auto count = statements_.prepare(current.render("copy_missed_rows"));
+  const std::int64_t missed = first_integer(count->add(among)).value_or(0);
+  if (missed == 0) return {Finding::Level::ok, "trigger", parts_.at("trigger") + " copies new rows to " + table_, {}};
+  return {Finding::Level::warning, "trigger",
+          "table '" + now.name +
+              "' has rows that are not delivered, because its trigger did not run for them (at least " +
+              std::to_string(missed) + "); replication and imports can bypass triggers",
+          "run `waybill init`, which copies them; for rows that keep coming that way, drop the trigger " +
+              parts_.at("trigger") + ", and relays compare the tables"};
+}
+
+void RowCopies::catch_up() {
+  if (const auto now = std::chrono::steady_clock::now(); now >= ask_again_) {
+    was_triggered_ = is_copying(triggers());
+    ask_again_ = now + dialect_.traits().trigger_check_interval;
+  }
+  if (was_triggered_) return;
+  if (catch_up_text_.empty())
+    catch_up_text_ = render("copy_rows", {{"status", "0"}, {"limit", " LIMIT " + std::to_string(kMostCaughtUp)}});
+  statements_.get(catch_up_text_).run();
+}
+
+void RowCopies::remove_originals(std::span<const std::int64_t> ids) {
+  if (remove_text_.empty()) remove_text_ = render("copy_remove_originals");
+  in_parts(ids, [&](auto part) { statements_.get_list(remove_text_, part.size()).add_list(part).run(); });
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,102 @@
+#pragma once
+// A table without a status column can't record which rows were delivered, and its writers may delete a row in the
+// transaction that inserts it. So a trigger copies each new row to a second table, and waybill adopts that one.
+
+#include "common/adopted/adopted_columns.hpp"
+#include "common/dialect.hpp"
+#include "waybill/finding.hpp"
+#include "waybill/telemetry.hpp"
+
+namespace waybill::backends {
+
+/// Manages that table and its trigger on one connection. Without the trigger, it finds new rows by comparing tables.
+class RowCopies {
+ public:
+  [[nodiscard]] static bool are_needed(const TableModel& model) {
+    return !model.columns.contains("publish_status") && !model.columns.contains("published_time");
+  }
+  [[nodiscard]] static std::string name_beside(const std::string& delivery_table) { return delivery_table + "_copy"; }
+  /// `model` must spell the columns as the table does. Throws StorageError `schema` if the table has no key.
+  RowCopies(Statements& statements, TableModel model, TableFacts original);
+
+  [[nodiscard]] const std::string& table() const noexcept { return table_; }
+  /// Describes the table of copies, which has no columns if it is not there.
+  [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
+  /// Returns the key columns of the user's table, which the copies also have.
+  [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
+  /// Returns the model under which the table of copies is adopted.
+  [[nodiscard]] TableModel model() const;
+
+  /// Creates the table and the trigger or fits them to the user's table, and copies the rows that have no copy yet.
+  /// Changes are logged. `is_first` says that no `init` has completed before.
+  void create(bool is_first, const LogSink& log);
+  /// Returns the statements that do what create() does in a database without the table and the trigger.
+  [[nodiscard]] std::vector<std::string> script() const;
+  /// Throws StorageError `schema` when the trigger was made for another mapping or filter.
+  void require_current();
+  /// Returns whether the user's table has a trigger for this table of copies, of whatever mapping.
+  [[nodiscard]] bool has_any_trigger() { return !triggers().empty(); }
+
+  /// Tells whether new rows get their copies, judged by the `among` rows with the highest keys.
+  [[nodiscard]] Finding finding(std::int64_t among);
+  /// Copies new rows unless the trigger exists. Call it in a transaction, on one connection at a time.
+  void catch_up();
+  /// Deletes the originals before their copies are deleted, since a row without a copy would be delivered again.
+  void remove_originals(std::span<const std::int64_t> ids);
+
+ private:
+  using Column = TableFacts::Column;
+  struct Trigger {
+    std::string name;
+    bool runs{false};  ///< The trigger is enabled for those who write the table.
+    bool is_up_to_date{false};
+  };
+
+  /// Reads the table of copies, and derives the parts of the SQL from both tables.
+  void describe();
+  void describe_trigger();
+  [[nodiscard]] std::string render(std::string_view name, Names more = {}) const;
+  [[nodiscard]] std::string each_of(const std::vector<std::string>& names, const char* form,
+                                    const char* separator = ", ") const;
+  [[nodiscard]] std::string copy_all(bool as_delivered) const;
+  [[nodiscard]] bool is_calculated_with(const Column& original) const;
+  /// Returns the column's copy as a new table gets it.
+  [[nodiscard]] Column wanted_copy(const Column& original) const {
+    return dialect_.copy_of(original, is_calculated_with(original));
+  }
+  /// Returns the column's copy as it is, or as it will be created.
+  [[nodiscard]] Column copy_named(const std::string& name) const;
+  /// Returns whether the column's copy is there, and can't hold all its values.
+  [[nodiscard]] bool has_outgrown_copy(const Column& original) const;
+  /// Returns the triggers that `init` created on the user's table for this table of copies.
+  [[nodiscard]] std::vector<Trigger> triggers();
+  /// Returns whether the trigger for the present mapping and filter is among them, and runs.
+  [[nodiscard]] bool is_copying(const std::vector<Trigger>& all) const;
+  [[nodiscard]] Finding missing_trigger() const;
+
+  // The steps of create(): adopted_copies_init.cpp.
+  void execute(const std::string& sql, const std::string& doing);
+  /// Returns the columns that it has added.
+  [[nodiscard]] std::vector<std::string> add_or_rename_columns(const LogSink& log);
+  /// Returns the columns that it has changed.
+  [[nodiscard]] std::vector<std::string> widen_columns(const LogSink& log);
+  /// Returns whether it has created the trigger.
+  bool renew_trigger(bool columns_changed, const LogSink& log);
+
+  Statements statements_;
+  const Dialect& dialect_;
+  TableModel model_;
+  TableFacts original_;
+  std::string table_;
+  TableFacts facts_;
+  std::vector<std::string> key_;
+  std::vector<std::string> copied_;  ///< The key's columns, followed by the other mapped ones.
+  Names parts_;
+  std::string triggers_text_;
+  std::string catch_up_text_;
+  std::string remove_text_;
+  bool was_triggered_{false};
+  std::chrono::steady_clock::time_point ask_again_{};
+};
+
+}  // namespace waybill::backends

@@ -1,0 +1,59 @@
+#include "common/adopted/adopted_delivery_key.hpp"
+
+#include "common/adopted/adopted_columns.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// A column of the key, and the one that keeps it in the delivery table.
+struct KeyPart {
+  TableFacts::Column theirs;
+  TableFacts::Column ours;
+};
+
+std::vector<KeyPart> differing_key_parts(Statements& statements, const AdoptedTable& table) {
+  const TableModel& model = table.model();
+  if (is_message_table(model)) return {};
+  std::vector<TableFacts::Column> kept = read_facts(statements, model.delivery_table).columns;
+  if (kept.empty()) return {};  // A missing table has a finding of its own.
+  std::erase_if(kept, [](const TableFacts::Column& one) { return !one.name.starts_with("source_key"); });
+  if (kept.size() != (table.key_is_id() ? 0 : table.key().size()))
+    refuse_table(model, "its key or order is of another kind than when " + model.delivery_table +
+                            " was created. To start anew from the rows' status, remove the table's subscriptions, "
+                            "DROP TABLE " +
+                            model.delivery_table + ", and run `waybill init`");
+  std::vector<KeyPart> parts;
+  if (!statements.driver().dialect->traits().enforces_types) return parts;
+  for (std::size_t at = 0; at < kept.size(); ++at) {
+    const TableFacts::Column& theirs = *table.facts().column(table.key()[at]);
+    if (theirs.definition != kept[at].definition || theirs.collation != kept[at].collation)
+      parts.push_back({theirs, kept[at]});
+  }
+  return parts;
+}
+
+}  // namespace
+
+std::vector<Finding> delivery_key_findings(Statements& statements, const AdoptedTable& table) {
+  std::vector<Finding> findings;
+  for (const auto& [theirs, ours] : differing_key_parts(statements, table))
+    findings.push_back({Finding::Level::warning, "key",
+                        "column " + theirs.name + " of " + table.name() + " is " + theirs.definition +
+                            theirs.collation + ", but " + table.model().delivery_table + " keeps it as " +
+                            ours.definition + ours.collation + ": delivery stops at a key that does not fit",
+                        "run `waybill init`, which alters " + table.model().delivery_table});
+  return findings;
+}
+
+void fit_delivery_key(Statements& statements, const AdoptedTable& table, const LogSink& log) {
+  const std::string& delivery = table.model().delivery_table;
+  for (const auto& [theirs, ours] : differing_key_parts(statements, table)) {
+    const Names names{
+        {"delivery", delivery}, {"column", ours.name}, {"type", theirs.definition}, {"collation", theirs.collation}};
+    statements.driver().execute(replaced(statements.text("change_delivery_key"), names),
+                                "change the type of a column of " + delivery);
+    if (log) log(LogLevel::info, "changed the column " + ours.name + " of " + delivery + " to " + theirs.definition);
+  }
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,118 @@
+#include "common/adopted/adopted_filters.hpp"
+
+#include "common/adopted/adopted_columns.hpp"
+#include "common/dialect.hpp"
+#include "common/schema/schema.hpp"
+#include "waybill/fitted.hpp"
+
+namespace waybill::backends {
+namespace {
+
+// Braces can separate the entries, because no name and no filter contains one.
+constexpr const char* kBetweenFilters = "}";
+constexpr const char* kBetweenFields = "{";
+
+struct KnownFilter {
+  std::string named;  ///< The delivery table that the model asked for.
+  std::string delivery_table;
+  std::string scope;
+  std::string filter;
+};
+using KnownFilters = std::vector<KnownFilter>;
+
+std::string filters_note(const Driver& driver, const TableModel& model) {
+  return driver.kept_name("filters of " + model.table);
+}
+
+/// Parses the note, which lists the newest filter first.
+KnownFilters filters_in(std::string_view note) {
+  KnownFilters filters;
+  for (const std::string& entry : split_at(note, kBetweenFilters))
+    if (const auto fields = split_at(entry, kBetweenFields); fields.size() == 4)
+      filters.push_back({fields[0], fields[1], fields[2], fields[3]});
+  return filters;
+}
+
+template <class Fits>
+const KnownFilter* first_filter(const KnownFilters& filters, const TableModel& model, Fits fits) {
+  const auto found = std::find_if(filters.begin(), filters.end(), [&](const KnownFilter& one) {
+    return one.named == model.delivery_table && fits(one);
+  });
+  return found == filters.end() ? nullptr : &*found;
+}
+
+bool have_a_row_in_common(Statements& statements, const TableFacts& facts, const std::string& a, const std::string& b) {
+  const Dialect& dialect = *statements.driver().dialect;
+  const std::string text =
+      replaced(statements.text("adopted_row_of_both"), {{"source", dialect.quoted_table(facts.name)},
+                                                        {"filter", dialect.filter_on(facts, a)},
+                                                        {"other_filter", dialect.filter_on(facts, b)}});
+  try {
+    return first_integer(*statements.driver().prepare(text)).has_value();
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::schema) throw;
+    return true;  // The old filter names a column that is gone, so nobody uses it.
+  }
+}
+
+}  // namespace
+
+FilterState state_of_filter(Statements& statements, const TableModel& model) {
+  const KnownFilters filters =
+      filters_in(first_text(statements.named("note").add(filters_note(statements.driver(), model))).value_or(""));
+  const KnownFilter* own =
+      first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; });
+  const KnownFilter* used = own != nullptr ? own : first_filter(filters, model, [](const KnownFilter& one) {
+    return one.delivery_table == one.named;
+  });
+  if (used == nullptr) return {model.delivery_table, model.table};
+  FilterState state{used->delivery_table, used->scope};
+  const auto warn = [&](const KnownFilter& other, const char* advice) {
+    state.findings = {{Finding::Level::warning, "filter",
+                       "table '" + model.table +
+                           "': this filter shares pauses, partitions and subscriptions with the filter " + other.filter,
+                       advice}};
+  };
+  for (const KnownFilter& other : filters)
+    if (other.scope == used->scope && other.delivery_table != used->delivery_table)
+      warn(other,
+           "let one of them deliver all it has, give it a new delivery_table, run `waybill init`, and add its "
+           "subscriptions anew");
+  if (own == nullptr && !model.filter.empty()) warn(*used, "run `waybill init` with this filter");
+  return state;
+}
+
+FilterState decide_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
+  const bool has_notes = has_table(statements, "waybill_note");
+  FilterState state = has_notes ? state_of_filter(statements, model) : FilterState{model.delivery_table, model.table};
+  state.note_name = filters_note(statements.driver(), model);
+  const std::string note = has_notes ? first_text(statements.named("note").add(state.note_name)).value_or("") : "";
+  const KnownFilters filters = filters_in(note);
+  if (model.filter.empty() ||
+      first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; }))
+    return state;
+  const auto is_edited = [&](const KnownFilter& one) {
+    return have_a_row_in_common(statements, facts, model.filter, one.filter);
+  };
+  const auto is_served = [&] {
+    return first_text(statements.named("note").add(served_note(statements.driver(), model.delivery_table)));
+  };
+  if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
+    state.delivery_table = edited->delivery_table;
+    state.scope = edited->scope;
+    state.remarks = "has rows in common with the filter " + edited->filter + ", so it keeps that filter's state";
+  } else if (const KnownFilter* other = first_filter(filters, model, [](const KnownFilter&) { return true; })) {
+    state.delivery_table = model.delivery_table.substr(0, 40) + "_" + tag_of(model.delivery_table + model.filter);
+    state.scope = fitted(model.table + "/" + state.delivery_table);
+    state.remarks = "has no row in common with the filter " + other->filter + ", so it gets " + state.delivery_table +
+                    ", and pauses and subscriptions of its own";
+  } else if (has_notes && !is_served() && first_integer(statements.named("adopted_is_served").add(model.table))) {
+    state.scope = fitted(model.table + "/" + state.delivery_table);
+    state.remarks = "gets pauses and subscriptions of its own";
+  }
+  state.note = list_of({model.delivery_table, state.delivery_table, state.scope, model.filter}, kBetweenFields) +
+               kBetweenFilters + note;
+  return state;
+}
+
+}  // namespace waybill::backends

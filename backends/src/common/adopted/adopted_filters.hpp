@@ -1,0 +1,30 @@
+#pragma once
+// Decides where an adopted table's delivery state is kept when several filters divide its rows.
+
+#include "common/schema/table_facts.hpp"
+#include "waybill/finding.hpp"
+#include "waybill/table_model.hpp"
+
+namespace waybill::backends {
+
+struct FilterState {
+  std::string delivery_table;
+  std::string scope;                ///< The name under which notes, attempts, counters and subscriptions are kept.
+  std::vector<Finding> findings{};  ///< Warnings that the state is shared with another filter.
+  std::string note_name{};
+  std::string note{};     ///< The value that `init` must write to that note, or empty.
+  std::string remarks{};  ///< What `init` logs about the decision.
+};
+
+/// Returns the state that `init` assigned to the model's filter. A note lists all filters that `init` has seen.
+[[nodiscard]] FilterState state_of_filter(Statements& statements, const TableModel& model);
+/// Assigns a state to the filter; the caller writes the note. A new filter that shares a row with a known one counts as
+/// an edit of it and continues with its state. Any other filter gets a state of its own.
+[[nodiscard]] FilterState decide_filter(Statements& statements, const TableModel& model, const TableFacts& facts);
+
+/// Returns the name of the note that records which table a delivery table serves.
+[[nodiscard]] inline std::string served_note(const Driver& driver, const std::string& delivery_table) {
+  return driver.kept_name("table of " + delivery_table);
+}
+
+}  // namespace waybill::backends

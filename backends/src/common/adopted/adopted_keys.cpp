@@ -1,0 +1,197 @@
+// Identifies the rows of an adopted table: their keys, their event numbers, and the fingerprint that tells a row from
+// an earlier one with the same key.
+
+#include <algorithm>
+
+#include "common/adopted/adopted_columns.hpp"
+#include "common/adopted/adopted_key_reuse.hpp"
+#include "common/adopted/adopted_table.hpp"
+
+namespace waybill::backends {
+namespace {
+
+using Columns = std::vector<std::string>;
+
+/// Returns an index that finds one row by these columns, or nullptr.
+const TableFacts::Index* index_of_key(const TableFacts& facts, const Columns& key) {
+  const auto find = [&](auto fits) {
+    const auto found = std::find_if(facts.indexes.begin(), facts.indexes.end(), fits);
+    return found == facts.indexes.end() ? nullptr : &*found;
+  };
+  const TableFacts::Index* unique = find([&](const TableFacts::Index& one) {
+    return one.unique && std::is_permutation(one.columns.begin(), one.columns.end(), key.begin(), key.end());
+  });
+  // In a partitioned table the primary key must hold the date too, but the server still gives each row its own id.
+  if (unique != nullptr || key.size() != 1 || !facts.column(key.front())->auto_increment) return unique;
+  return find([&](const TableFacts::Index& one) { return one.columns.front() == key.front(); });
+}
+
+bool is_whole_number(const TableFacts& facts, const Columns& key) {
+  const TableFacts::Column& first = *facts.column(key.front());
+  return key.size() == 1 && (first.copies_integers || contains(first.type, "int"));
+}
+
+}  // namespace
+
+Columns key_of(const TableFacts& facts, const TableModel& model) {
+  const Columns& primary = facts.primary_key;
+  Columns key = model.key;
+  if (const auto id = model.columns.find("id"); key.empty() && id != model.columns.end()) key = {id->second};
+  for (const std::string& name : primary)
+    if (key.empty() && facts.column(name)->auto_increment) key = {name};
+  const auto is_nullable = [&](const std::string& name) { return facts.column(name)->nullable; };
+  if (!key.empty() &&
+      (key == primary || (index_of_key(facts, key) && std::none_of(key.begin(), key.end(), is_nullable))))
+    return key;
+  const auto is_primary = [&](const std::string& name) {
+    return std::count(primary.begin(), primary.end(), name) != 0;
+  };
+  if (!primary.empty() && std::all_of(key.begin(), key.end(), is_primary)) return primary;
+  if (key.empty()) refuse_table(model, "it has no primary key; name a unique column with id = \"…\"");
+  refuse_table(
+      model, "its column '" + list_of(key, "' with '") +
+                 "' is not unique and NOT NULL, so it can't be the key; add both constraints, or name another column");
+}
+
+void AdoptedTable::find_key() {
+  key_ = key_of(facts_, model_);
+  if (named_by_.empty()) named_by_ = key_;
+  if (const TableFacts::Index* index = index_of_key(facts_, key_)) key_index_ = index->name;
+  key_is_id_ = is_whole_number(facts_, key_) && (model_.order.empty() || model_.order == key_.front());
+  is_numbered_by_key_ =
+      origin("event_no") == nullptr && setting("event_no").empty() && is_whole_number(facts_, named_by_);
+}
+
+/// Joins the parts of the key with colons. Colons in all parts but the last are escaped.
+std::string AdoptedTable::key_as_text() const {
+  std::string text = dialect_->as_text(*column(named_by_.back()));
+  for (auto part = std::next(named_by_.rbegin()); part != named_by_.rend(); ++part)
+    text = dialect_->joined(dialect_->joined("REPLACE(" + dialect_->as_text(*column(*part)) + ", ':', '%3A')", "':'"),
+                            text);
+  return text;
+}
+
+std::string AdoptedTable::number_by_key() const {
+  std::string number = dialect_->joined("'" + model_.table + ":'", key_as_text());
+  if (!is_numbered_by_key_) return number;
+  // The user's table may reuse a key at any time, but the table of its copies never does.
+  if (named_by_ != key_) {
+    const std::string id = dialect_->text_of(in_row(first_key()));
+    number = dialect_->joined(number, "CASE WHEN " + dialect_->text_of(in_row(*column(named_by_.front()))) + " = " +
+                                          id + " THEN '' ELSE " + dialect_->joined("'@'", id) + " END");
+  }
+  return dialect_->joined(number, generation());
+}
+
+/// Returns SQL for the suffix of an event number (see KeyReuse). The statement must join {generations}.
+std::string AdoptedTable::generation() const {
+  const auto field = [](std::size_t range, std::size_t place) {
+    return "SUBSTR(waybill_generations, " + std::to_string(1 + (3 * range + place) * KeyReuse::kFieldWidth) + ", " +
+           std::to_string(KeyReuse::kFieldWidth) + ")";
+  };
+  const std::string as_number = " AS " + std::string(dialect_->traits().integer_type) + ")";
+  std::string text = "CASE";
+  for (std::size_t range = 0; range < KeyReuse::kMostRanges; ++range)
+    text += " WHEN COALESCE(" + field(range, 0) + ", '') = '' THEN '' WHEN " + in_row(first_key()) + " BETWEEN CAST(" +
+            field(range, 0) + as_number + " AND CAST(" + field(range, 1) + as_number + " THEN " +
+            dialect_->joined("'@'", "TRIM(" + field(range, 2) + ")");
+  return dialect_->unicode(text + " ELSE '' END");
+}
+
+bool AdoptedTable::has_number_beside_key() const { return has("event_no") && key_ != Columns{mapped("event_no").name}; }
+
+/// Rows are compared by event number, unless that is made of the key. They also need a fingerprint where an UPDATE
+/// can't read the number as text.
+bool AdoptedTable::keeps_fingerprint() const {
+  return !has_number_beside_key() || !dialect_->is_text_in_updates(mapped("event_no"));
+}
+
+/// Returns SQL for a text that changes when another row takes over the key, and the prefix of that text, which
+/// identifies the columns that went into it.
+std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
+  Columns names;
+  const auto add = [&](const std::string& name) {
+    const auto writes_it = [&](std::string_view ours) { return has(ours) && mapped(ours).name == name; };
+    if (!column(name)->auto_updated && std::none_of(kWritten.begin(), kWritten.end(), writes_it)) names.push_back(name);
+  };
+  if (has_number_beside_key()) {
+    add(mapped("event_no").name);
+  } else {
+    if (has("create_time")) add(mapped("create_time").name);
+    if (!model_.order.empty()) add(model_.order);
+    // A changed row passes for a new one. Where that would move it behind later rows, its content must not count.
+    if (key_is_id_ || names.empty())
+      for (const std::string_view name : {"aggregate_type", "aggregate_id", "event_type", "event_payload"})
+        if (has(name)) add(mapped(name).name);
+  }
+  std::string types;
+  std::vector<const Column*> columns;
+  for (const std::string& name : names) {
+    columns.push_back(column(name));
+    types += name + column(name)->type + column(name)->collation;
+  }
+  const std::string front = "row " + tag_of(types);
+  return {dialect_->fingerprint("'" + front + "'", columns), front};
+}
+
+/// Returns the condition that the delivery row `d` belongs to the row `t`, not to an earlier row with its key. Only a
+/// pending row can be a new one. The condition also holds where the delivery row can't tell, because it was made under
+/// another mapping or for an invalid row.
+std::string AdoptedTable::is_same_row() const {
+  const bool is_copy = named_by_ != key_;
+  // A writer that repeats an event number means the same event. A key that the database repeats implies nothing.
+  const bool key_is_writers_number = has("event_no") && !has_number_beside_key() && !is_whole_number(facts_, key_);
+  if (is_copy || key_is_writers_number) return "1 = 1";
+  const std::string is_old = "(NOT (" + status_list({&model_.status.pending}) + ") OR ";
+  if (!keeps_fingerprint())
+    return is_old + "d.event_no = " + registered("event_no") + " OR d.event_no LIKE '" + model_.table +
+           ":%' OR COALESCE(d.fail_reason, '') LIKE 'column %event_no%')";
+  const auto [text, front] = fingerprint();
+  return is_old + "COALESCE(d.remark, '') NOT LIKE '" + front + "%' OR d.remark = " + text + ")";
+}
+
+void AdoptedTable::name_key() {
+  Columns in_table, beside, links, lookups, places, texts;
+  for (const std::string& name : key_) {
+    const std::string ours =
+        key_is_id_ ? "id" : "source_key" + (beside.empty() ? "" : "_" + std::to_string(beside.size() + 1));
+    const std::string theirs = in_row(*column(name));
+    in_table.push_back(theirs);
+    beside.push_back(ours);
+    links.push_back("d." + ours + " = " + theirs);
+    lookups.push_back(theirs + " = " + dialect_->quoted(model_.delivery_table) + "." + ours);
+    places.push_back(dialect_->quoted(name) + " = ?");
+    texts.push_back(dialect_->as_parameter(*column(name)));
+    if (!key_is_id_)
+      parts_["key_definition"] += ours + " " + column(name)->definition + column(name)->collation + " NOT NULL" +
+                                  (key_.size() == 1 ? " UNIQUE" : "") + ",\n    ";
+  }
+  parts_.try_emplace("key_definition");
+  parts_["key_constraint"] = key_.size() == 1 ? "" : ",\n    UNIQUE (" + list_of(beside) + ")";
+  parts_["key"] = in_table.front();
+  parts_["keys"] = list_of(in_table);
+  parts_["key_column"] = list_of(beside);
+  parts_["key_is"] = list_of(places, " AND ");
+  parts_["key_text"] = list_of(texts);
+  Columns names;
+  for (const std::string& name : key_) names.push_back(dialect_->quoted(name));
+  parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
+  // Where ids are unsigned, a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
+  const bool recast = dialect_->traits().unsigned_ids && has_signed_ids();
+  const std::string as_signed = " AS " + std::string(dialect_->traits().integer_type) + ")";
+  parts_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);
+  parts_["link"] = recast ? render("d.id = {kept_key} AND {key} = CAST(d.id" + as_signed) : list_of(links, " AND ");
+  parts_["lookup"] = recast ? render("{key} = CAST({delivery}.id" + as_signed) : list_of(lookups, " AND ");
+  parts_["up_to"] = key_is_id_ ? " AND " + in_table.front() + " <= ?" : "";
+  parts_["shown_key"] = key_as_text();
+  parts_["has_key"] = has_key();
+  parts_["same"] = is_same_row();
+  parts_["fingerprint"] = fingerprint().first;
+  // The column is renamed so that no column in the user's filter becomes ambiguous.
+  parts_["generations"] = !is_numbered_by_key_
+                              ? ""
+                              : " LEFT JOIN (SELECT value AS waybill_generations FROM waybill_note WHERE name = '" +
+                                    KeyReuse::ranges_note(model_) + "') AS g ON 1 = 1";
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,229 @@
+// Works out which tables serve a model, and creates them for `init`.
+
+#include "common/adopted/adopted_delivery_key.hpp"
+#include "common/adopted/adopted_filters.hpp"
+#include "common/adopted/adopted_key_reuse.hpp"
+#include "common/adopted/adopted_store.hpp"
+#include "common/backups.hpp"
+#include "common/schema/schema.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// The script that creates the functions which a dialect's SQL calls, if the database has to keep any.
+constexpr std::string_view kFunctions = "adopted_functions";
+
+/// A model with its layout resolved and its names spelt as in the table.
+struct Described {
+  TableModel model;
+  TableFacts facts;
+  std::string new_name{};  ///< The table's name, if `init` is to record that it was renamed.
+};
+
+std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
+  return first_text(statements.named("note").add(served_note(statements.driver(), model.delivery_table)));
+}
+
+[[noreturn]] void refuse_taken(const TableModel& model, const std::string& owner) {
+  refuse_table(model, model.delivery_table + " belongs to table '" + owner +
+                          "'; give this one a delivery_table of another name, or run `waybill init` if it is that "
+                          "table under a new name");
+}
+
+/// Returns the note with the present name of a table that was renamed.
+std::string renamed_note(const Driver& driver, const TableModel& model) {
+  return served_note(driver, model.delivery_table + " now");
+}
+
+/// A table's state stays under the name that it had at the first `init`. No catalogue records a rename, so `init` takes
+/// a table for renamed if the one that the delivery table serves is gone. Copies would hide the rows of an unrelated
+/// table that have the same keys, so there the trigger must have moved along.
+void follow_rename(Statements& statements, Described& found, bool is_init) {
+  TableModel& model = found.model;
+  if (is_message_table(model) || (is_init && !has_table(statements, "waybill_note"))) return;
+  const std::optional<std::string> first = served_table(statements, model);
+  if (!first) return;
+  const std::string owner =
+      first_text(statements.named("note").add(renamed_note(statements.driver(), model))).value_or(*first);
+  if (owner != model.table) {
+    if (!is_init || !read_facts(statements, owner).columns.empty() ||
+        (RowCopies::are_needed(model) && !RowCopies(statements, model, found.facts).has_any_trigger()))
+      refuse_taken(model, owner);
+    found.new_name = model.table;
+  }
+  model.table = *first;
+}
+
+/// Picks the first of the product's layouts that fits. If none does, errors refer to the last, which needs the least.
+/// With `as_copied`, a layout must fit the existing copies too, so that only `init` changes to one with more columns.
+Described describe(Statements& statements, const TableModel& given, bool as_copied = false) {
+  statements.driver().dialect->check_delivery_table(given);
+  std::vector<TableModel> models;
+  for (TableModel& layout : product_layouts(given.layout)) {
+    if (statements.driver().writers_zone)
+      layout.time_zone.clear();  // The user knows better than the product's default.
+    models.push_back(with_layout(given, std::move(layout)));
+  }
+  if (models.empty()) models.push_back(given);
+  const auto fits = [](const TableFacts& facts, const TableModel& model) {
+    return std::all_of(model.columns.begin(), model.columns.end(),
+                       [&](const auto& one) { return facts.column(one.second) != nullptr; });
+  };
+  const auto fits_copies = [&](TableModel model) {
+    if (!as_copied || !RowCopies::are_needed(model)) return true;
+    model.table = models.back().table;
+    const TableFacts copies =
+        read_facts(statements, RowCopies::name_beside(state_of_filter(statements, model).delivery_table));
+    return copies.columns.empty() || fits(copies, model);
+  };
+  for (auto model = models.begin();; ++model) {
+    TableFacts facts = read_facts(statements, model->table);
+    if (std::next(model) != models.end() && !(fits(facts, *model) && fits_copies(*model))) continue;
+    if (!given.layout.empty()) require_valid(*model);
+    if (!given.layout.empty() && given.table.empty() && facts.columns.empty())
+      refuse_table(*model, "there is no such table; if yours has another name, write [table] with layout = \"" +
+                               given.layout + "\" and its name in a file, and pass it with --config FILE");
+    // State is kept under the table's name, which must not depend on which of the layouts fits today.
+    model->table = models.back().table;
+    return {spelt_as_in(facts, *model), std::move(facts)};
+  }
+}
+
+AdoptedTable adopted(Statements& statements, const TableModel& model, TableFacts facts,
+                     std::vector<std::string> original_key = {}) {
+  const Dialect& dialect = *statements.driver().dialect;
+  std::shared_ptr<const ColumnTimes> times = dialect.times_of(statements, model, facts);
+  return {model, std::move(facts), std::move(times), dialect, std::move(original_key)};
+}
+
+[[noreturn]] void refuse_without(const TableModel& model, const std::string& side_table) {
+  throw StorageError(ErrorCode::schema,
+                     "table '" + model.table + "' has no " + side_table + " beside it; create it with `waybill init`");
+}
+
+void require_served(const TableModel& model, const std::optional<std::string>& served) {
+  if (!served) refuse_without(model, model.delivery_table);
+  if (*served != model.table) refuse_taken(model, *served);
+}
+
+/// The tables and notes that `init` creates for a model.
+struct Plan {
+  Plan(Statements& statements, const TableModel& given) {
+    Described found = describe(statements, given);
+    follow_rename(statements, found, true);
+    if (!found.new_name.empty()) rename = {renamed_note(statements.driver(), found.model), found.new_name};
+    filter = decide_filter(statements, found.model, found.facts);
+    model = std::move(found.model);
+    model.delivery_table = filter.delivery_table;
+    const std::string_view create = statements.text("create_delivery_table");
+    if (RowCopies::are_needed(model)) {
+      assumption = statements.driver().dialect->times_of(statements, model, found.facts)->assumption();
+      copies = std::make_unique<RowCopies>(statements, model, found.facts);
+      script = AdoptedTable::render_delivery(create, model);
+    } else {
+      script = table.emplace(adopted(statements, model, std::move(found.facts))).render_delivery(create);
+      assumption = table->times().assumption();
+    }
+  }
+
+  TableModel model;
+  FilterState filter;
+  std::optional<std::pair<std::string, std::string>> rename;  ///< The note to be set, and its value.
+  std::optional<AdoptedTable> table;
+  std::unique_ptr<RowCopies> copies;
+  std::string script;      ///< Creates the delivery table.
+  std::string assumption;  ///< Says which time zone is assumed, if any.
+};
+
+}  // namespace
+
+ServedTable read_served_table(Statements& statements, const TableModel& given) {
+  Described found = describe(statements, given, true);
+  follow_rename(statements, found, false);
+  TableModel& model = found.model;
+  TableFacts& facts = found.facts;
+  FilterState filter = state_of_filter(statements, model);
+  model.delivery_table = filter.delivery_table;
+  if (!RowCopies::are_needed(model)) {
+    AdoptedTable table = adopted(statements, model, std::move(facts));
+    require_served(model, served_table(statements, model));
+    for (Finding& finding : delivery_key_findings(statements, table)) filter.findings.push_back(std::move(finding));
+    return {std::move(table), std::move(filter.scope), std::move(filter.findings), nullptr};
+  }
+  auto copies = std::make_unique<RowCopies>(statements, model, facts);
+  require_served(model, served_table(statements, model));
+  copies->require_current();
+  facts = copies->facts();
+  if (facts.columns.empty()) refuse_without(model, copies->table());
+  AdoptedTable table = adopted(statements, copies->model(), std::move(facts), copies->key());
+  return {std::move(table), std::move(filter.scope), std::move(filter.findings), std::move(copies)};
+}
+
+std::vector<std::string> tables_of(Statements& statements, const TableModel& given) {
+  Described found = describe(statements, given);
+  follow_rename(statements, found, false);
+  const std::string delivery = state_of_filter(statements, found.model).delivery_table;
+  if (!RowCopies::are_needed(found.model)) return {delivery, found.facts.name};
+  return {delivery, found.facts.name, RowCopies::name_beside(delivery)};
+}
+
+void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
+                            const MissingOf& missing_of,
+                            const std::function<void(const std::function<void()>&)>& at_once) {
+  const auto create = [&](const TableModel& given) {
+    at_once([&] {
+      const Plan plan(statements, given);
+      const auto served = served_table(statements, plan.model);
+      if (served) require_served(plan.model, served);
+      const std::string_view functions = statements.driver().text(kFunctions);
+      if (!functions.empty() && first_integer(statements.named("adopted_has_functions")) != 1)
+        statements.driver().execute(std::string(functions), "create the functions that read existing tables");
+      make_parts(statements, missing_of(plan.script), served ? log : LogSink{});
+      if (plan.copies) plan.copies->create(!served, log);
+      if (plan.table) fit_delivery_key(statements, *plan.table, log);
+      if (plan.table) KeyReuse::start(statements, *plan.table);
+      if (plan.rename) statements.named("set_note").add(plan.rename->first, plan.rename->second).run();
+      if (!plan.filter.note.empty()) statements.named("set_note").add(plan.filter.note_name, plan.filter.note).run();
+      statements.named("set_note")
+          .add(served_note(statements.driver(), plan.model.delivery_table), plan.model.table)
+          .run();
+      if (log && !plan.filter.remarks.empty())
+        log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.remarks);
+      if (log && !plan.assumption.empty()) log(LogLevel::info, plan.assumption);
+    });
+  };
+  try {
+    create(*known_table("biz_message_event"));
+  } catch (const StorageError& error) {
+    // A user's own table of that name must not prevent the outbox from being created.
+    if (error.code() != ErrorCode::schema) throw;
+    if (log) log(LogLevel::warning, std::string("`waybill work` is not possible here: ") + error.what());
+  }
+  if (chosen) create(*chosen);
+}
+
+std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
+                                const std::optional<TableModel>& chosen, const std::function<Statements&()>& connect) {
+  const auto note = [&](const std::string& name, const std::string& value) {
+    return "INSERT INTO waybill_note (name, value)\nVALUES ('" + name + "', " + value + ")" + std::string(if_there) +
+           ";\n\n";
+  };
+  const auto served = [&](const TableModel& model) {
+    return note(served_note(driver, model.delivery_table), "'" + model.table + "'");
+  };
+  const TableModel& message = *known_table("biz_message_event");
+  std::string text(driver.text(kFunctions));
+  text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
+          "\n\n" + served(message);
+  if (!chosen || chosen->table == message.table) return text;
+  const Plan plan(connect(), *chosen);
+  text += plan.script + "\n\n";
+  if (plan.copies)
+    for (const std::string& statement : plan.copies->script()) text += statement + ";\n\n";
+  // In hexadecimal, no tool that runs the script finds a quote or a delimiter in the filter.
+  if (!plan.filter.note.empty())
+    text += note(plan.filter.note_name, driver.dialect->text_from_hex(hex_digits_of(plan.filter.note)));
+  return text + served(plan.model);
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,351 @@
+#include "common/adopted/adopted_store.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <limits>
+
+#include "common/adopted/adopted_columns.hpp"
+#include "common/claim/repetitions.hpp"
+#include "common/event_row.hpp"
+#include "common/findings.hpp"
+#include "common/subscription_changes.hpp"
+#include "common/subscription_tables.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::size_t kRowsJudgedAtStart = 1000;
+constexpr std::size_t kPageOfAggregate = 1000;
+constexpr std::size_t kMostUnmarked = 10000;
+
+/// A value of a key, with its type: SQLite finds no bytes by a text.
+struct KeyValue {
+  Statement::Type type;
+  std::string text;
+};
+
+std::vector<KeyValue> read_key(const Statement& row) {
+  std::vector<KeyValue> key;
+  for (int column = 0; column < row.columns(); ++column) {
+    const Statement::Type type = row.type(column);
+    key.push_back({type, std::string(row.text(column))});
+  }
+  return key;
+}
+
+/// A row of adopted_bad_rows, in words.
+std::string read_bad_rows(const Statement& row) {
+  const std::string which = row.integer(1) == 1 ? "the row" : std::to_string(row.integer(1)) + " rows, as that";
+  return std::string(row.text(0)) + " in " + which + " with key " + row.optional_text(2).value_or("NULL");
+}
+
+}  // namespace
+
+AdoptedStore::AdoptedStore(const Driver& driver, ServedTable served, Setting setting)
+    : Table({.name = served.scope,
+             .archive = served.table.has_archive(),
+             .bounded = setting.has_bounds && served.table.has_archive(),  // other tables are the user's
+             .other_writers = false,
+             .search_writes = true,
+             .signed_ids = served.table.has_signed_ids(),
+             .late_ids = !served.table.key_is_id()}),
+      table_(std::move(served.table)),
+      filter_findings_(std::move(served.findings)),
+      copies_(std::move(served.copies)),
+      log_(std::move(setting.log)),
+      rows_(driver, table_.delivery_texts()),
+      upkeep_(driver, table_.upkeep_texts(served.scope)) {
+  if (!setting.writable) return;
+  // Prepared once, so that a column that can't be written is told now.
+  (void)rows_.get_list(text("adopted_show"), 1);
+  if (!driver.text("adopted_try_show").empty()) named("adopted_try_show").run();
+  if (setting.has_bounds && !traits().bounded && log_)
+    log_(LogLevel::warning,
+         "max_events and max_bytes do not hold for " + table_.name() + ", which your own programs fill");
+}
+
+Statements& AdoptedStore::view(View which) {
+  if (!views_.contains(which)) views_.try_emplace(which, rows_.driver(), table_.view_texts(which));
+  return views_.at(which);
+}
+
+Statements& AdoptedStore::require(Use use) {
+  table_.require(use);
+  return upkeep_;
+}
+
+std::string_view AdoptedStore::text(std::string_view name) {
+  std::string& kept = texts_[name];
+  if (kept.empty()) kept = table_.render(rows_.text(name));
+  return kept;
+}
+
+Statement& AdoptedStore::finished_rows(std::string_view name) {
+  std::string free = unowed(*this, table_.key_is_id() ? "{kept_key}" : "d.id");
+  if (!free.empty() && !table_.key_is_id())
+    free = "(SELECT 1 FROM {delivery} AS d WHERE {link} AND NOT (" + free + ")) IS NULL";
+  // If the highest key were given again, its mark would hide the new event.
+  if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
+    free += " AND {key} < (SELECT max({key_name}) FROM {source})";
+  return unless_owed(rows_, text(name), table_.render(free));
+}
+
+std::optional<std::vector<std::int64_t>> AdoptedStore::unmarked_rows() {
+  if (!table_.key_is_id()) return std::nullopt;
+  return integers(named("adopted_unmarked").add(traits().name, kMostUnmarked));
+}
+
+std::optional<Timestamp> AdoptedStore::latest_change() {
+  constexpr std::chrono::hours kFarthestZone{14};  // its writers may use their local time
+  const std::optional<Timestamp> time = first_time(named("adopted_latest_change"));
+  return time && *time > Timestamp{} ? std::optional(*time - kFarthestZone) : std::nullopt;
+}
+
+std::size_t AdoptedStore::count_finished(Timestamp before, std::size_t most) {
+  table_.require_finished_time();
+  return static_cast<std::size_t>(first_integer(finished_rows("adopted_count_finished").add(before, most)).value_or(0));
+}
+
+// The search locks what it finds, so a row that was set to pending meanwhile is not among it.
+std::size_t AdoptedStore::remove_finished(Timestamp before, std::size_t limit) {
+  table_.require_finished_time();
+  if (has_subscriptions(rows_, traits().name)) lock_subscriptions(*this);  // No replay may queue a row meanwhile.
+  const std::vector<std::vector<KeyValue>> keys =
+      rows_of(finished_rows("adopted_finished").add(before, limit), read_key);
+  std::vector<std::string> firsts;
+  for (const std::vector<KeyValue>& key : keys) firsts.push_back(key.front().text);
+  if (copies_) {
+    std::vector<std::int64_t> ids;
+    for (const std::string& id : firsts) ids.push_back(std::stoll(id));
+    copies_->remove_originals(ids);
+  }
+  if (rows_.driver().list_places && table_.key().size() == 1) {
+    rows_.remove(text("adopted_delete"), firsts);
+    return keys.size();
+  }
+  for (const std::vector<KeyValue>& key : keys) {
+    Statement& row = named("adopted_delete_row");
+    for (const KeyValue& value : key) {
+      if (value.type == Statement::Type::integer)
+        row.add(std::stoll(value.text));
+      else
+        value.type == Statement::Type::bytes ? row.add_bytes(value.text) : row.add(value.text);
+    }
+    row.run();
+  }
+  return keys.size();
+}
+
+std::size_t AdoptedStore::redate(const WrongTimes& wrong, Timestamp time, std::size_t most) {
+  if (table_.render("{redated}").empty()) return 0;
+  // The column may keep less than microseconds, and a row must not fall among the wrong ones again.
+  const Timestamp until = std::min<Timestamp>(wrong.until, time - std::chrono::seconds{1});
+  return named("adopted_redate").add(time, wrong.from, until, most).run();
+}
+
+std::size_t AdoptedStore::run_on(std::string_view name, std::span<const std::int64_t> ids) {
+  std::size_t changed = 0;
+  in_parts(ids, [&](auto part) { changed += rows_.get_list(text(name), part.size()).add_list(part).run(); });
+  return changed;
+}
+
+// Only waybill writes the status of a copy.
+std::optional<std::string> AdoptedStore::unknown_status() {
+  return copies_ ? std::nullopt : first_text(named("adopted_unknown_status"));
+}
+
+std::vector<Finding> AdoptedStore::table_findings() {
+  if (table_.facts().partial_indexes.empty()) return table_.findings({});
+  return table_.findings(
+      list_of(rows_of(named("adopted_search_plan"), [](const Statement& row) { return std::string(row.text(0)); })));
+}
+
+std::vector<std::string> AdoptedStore::mapping_warnings() {
+  std::vector<std::string> warnings;
+  const TableModel& model = table_.model();
+  const auto has_row = [&](const char* condition) {
+    const Names names{{"filter", condition}, {"other_filter", "1 = 1"}};
+    return first_integer(*rows_.prepare(table_.render(replaced(rows_.text("adopted_row_of_both"), names)))).has_value();
+  };
+  if (!model.filter.empty() && !has_row("{filter}") && has_row("{live}"))
+    warnings.push_back(table_.name() + " has unfinished rows, but no row satisfies the filter " + model.filter +
+                       "; to deliver them, say which with `filter` in [table]");
+  const std::string type(detail::kContentTypeField);
+  if (table_.has("event_payload") && !table_.has(type) && !model.constants.contains(type) &&
+      !model.paths.contains(type)) {
+    const TableFacts::Column& payload = *table_.facts().column(model.columns.at("event_payload"));
+    if (contains(payload.type, "blob") || contains(payload.type, "binary") || payload.type == "bytea")
+      warnings.push_back(table_.name() + ": bytes in column " + payload.name +
+                         " that look like text are delivered as a JSON string; to keep them, give their content_type "
+                         "in [table.constants]");
+  }
+  return warnings;
+}
+
+void AdoptedStore::check_at_start(const LogSink& log) {
+  if (const auto status = unknown_status()) table_.refuse_status(*status);
+  if (!log) return;
+  for (const Finding& finding : table_findings())
+    if (finding.level == Finding::Level::warning)
+      log(LogLevel::warning, finding.detail + "; better: " + finding.advice);
+  for (const std::string& warning : mapping_warnings()) log(LogLevel::warning, warning);
+  if (const Finding rows = row_finding(kRowsJudgedAtStart); rows.level != Finding::Level::ok)
+    log(LogLevel::warning, rows.detail + "; " + rows.advice);
+}
+
+std::vector<Finding> AdoptedStore::findings() {
+  std::vector<Finding> findings = table_findings();
+  for (Finding& finding : table_.times().findings()) findings.push_back(std::move(finding));
+  // What the quick look finds is among the findings about writers.
+  if (copies_ && copies_->finding(kRowsJudgedAtStart).level == Finding::Level::ok)
+    findings.push_back(copies_->finding(std::numeric_limits<std::int64_t>::max()));
+  findings.push_back(checked("rows", [&]() -> Finding {
+    if (const auto status = unknown_status())
+      return {Finding::Level::warning, "rows",
+              table_.name() + " has rows with status '" + *status + "': no relay will start",
+              "mend them, or say in [table.status] what it means"};
+    return row_finding(std::numeric_limits<std::int64_t>::max());
+  }));
+  return findings;
+}
+
+std::vector<Finding> AdoptedStore::writer_findings() {
+  std::vector<Finding> findings = filter_findings_;
+  if (copies_) findings.push_back(copies_->finding(kRowsJudgedAtStart));
+  std::erase_if(findings, [](const Finding& one) { return one.level == Finding::Level::ok; });
+  return findings;
+}
+
+Finding AdoptedStore::row_finding(std::int64_t among) {
+  std::string told;
+  for (const std::string& one : rows_of(named("adopted_bad_rows").add(among), read_bad_rows))
+    told.append(told.empty() ? "" : "; ").append(one);
+  if (told.empty()) return {Finding::Level::ok, "rows", "each unfinished row can be an event", {}};
+  return {Finding::Level::warning, "rows", table_.name() + " has rows that can't be delivered: " + told,
+          "mend them, then `waybill retry` those that are dead"};
+}
+
+std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
+  if (append_text_.empty()) append_text_ = table_.append_text();
+  const Timestamp time = now();
+  std::vector<AppendResult> results;
+  for (const NewEvent& event : batch.events) {
+    Statement& row = rows_.get(append_text_);
+    for (const AdoptedTable::Value& value : table_.appended(event, time))
+      std::visit([&](const auto& one) { row.add(one); }, value);
+    bool inserted = insert(row, event);
+    std::optional<Event> stored = find(event.event_no);
+    // Only now: an event may move to the archive until its number can be inserted.
+    if (std::optional<Event> archived; inserted && stored && (archived = find_archived(event.event_no))) {
+      named("adopted_delete_row").add_id(stored->id).run();
+      stored = std::move(archived);
+      inserted = false;
+    }
+    results.push_back(table_.judged(inserted, stored, event));
+  }
+  return results;
+}
+
+std::optional<Event> AdoptedStore::find(std::string_view event_no) {
+  // Where no event has exactly this number, TABLE:KEY without a suffix finds the newest event with that key.
+  const bool names_generation = table_.is_numbered_by_key() &&
+                                contains(event_no.substr(std::min(event_no.size(), table_.model().table.size())), "@");
+  for (const auto& [which, parameter] : table_.places_of(event_no)) {
+    std::optional<Event> found;
+    for (Event& event : rows_of(view(which).named("adopted_find").add(parameter),
+                                [](const Statement& row) { return read_event(row); })) {
+      if (event.event_no == event_no) return std::move(event);
+      if (!names_generation && (!found || found->id < event.id)) found = std::move(event);
+    }
+    if (found) return found;
+  }
+  return find_archived(event_no);
+}
+
+std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
+  if (!traits().archive) return std::nullopt;
+  std::optional<Event> event = first_event(view(View::archived).named("adopted_find").add(event_no));
+  if (event) event->archived = true;
+  return event;
+}
+
+ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
+  using std::chrono::steady_clock;
+  constexpr std::chrono::milliseconds kAfterLockOut{20};
+  const bool is_full_scan = std::exchange(full_scan_, request.full_scan) != request.full_scan;
+  if (is_full_scan) rest_until_ = compare_again_ = {};
+  const bool more = bring_in(request, is_full_scan);
+  ClaimResult result = finished(scan(), more);
+  has_enough_ = result.events.size() == request.limit;
+  result.dead = std::exchange(dead_, {});
+  set_repetitions_aside(*this, result);
+  const auto rescan_in = [&](Duration wait) { result.rescan_in = std::min(wait, result.rescan_in.value_or(wait)); };
+  if (was_locked_out_)
+    rescan_in(kAfterLockOut);
+  else if (may_have_missed_)
+    rescan_in(std::max(Duration{0}, std::chrono::ceil<Duration>(rest_until_ - steady_clock::now())));
+  return result;
+}
+
+std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command command, std::size_t limit,
+                                                  const Ask& ask) {
+  (void)discover(true);
+  // A number that is NULL or bytes in its row is found by find() only.
+  std::optional<Event> numbered;
+  if (filter.event_no && ask(filter, Page{1, false, std::nullopt}).empty()) {
+    numbered = find(*std::exchange(filter.event_no, std::nullopt));
+    if (!numbered) return {};
+    filter.aggregate_id = filter.aggregate_id.value_or(numbered->aggregate_id);
+  }
+  std::vector<Event> chosen;
+  Page page;
+  page.payloads = false;
+  for (bool more = true; more && chosen.size() < limit;) {
+    page.limit = numbered ? kPageOfAggregate : limit - chosen.size();
+    std::vector<Event> events = ask(filter, page);
+    more = events.size() == page.limit;
+    if (more) page.after_id = events.back().id;
+    if (numbered) std::erase_if(events, [&](const Event& event) { return event.id != numbered->id; });
+    if (command == Command::requeue) {
+      run_on("adopted_refresh", ids_of(events));
+      for (const Event& unfit : give_up_flawed())
+        std::erase_if(events, [&](const Event& event) { return event.id == unfit.id; });
+    }
+    std::move(events.begin(), events.end(), std::back_inserter(chosen));
+  }
+  // The chosen may lie far back in a backlog. Rows are registered in their order, so all before them are, too.
+  if (!complete_ && table_.key_is_id() && !chosen.empty())
+    (void)register_rows(ClaimRequest{}.lease, std::numeric_limits<std::int32_t>::max(), {.last = chosen.back().id});
+  return ids_of(chosen);
+}
+
+/// A claimed event without a payload has no row that may be delivered: it is forgotten.
+ClaimResult AdoptedStore::finished(ClaimResult claimed, bool more) {
+  std::vector<std::int64_t> withdrawn;
+  std::vector<std::int64_t> held;
+  for (const Event& event : claimed.events) (event.event_payload.empty() ? withdrawn : held).push_back(event.id);
+  forget(withdrawn);
+  // Another row may have the key by now.
+  may_have_missed_ = may_have_missed_ || !withdrawn.empty();
+  const std::vector<std::int64_t> refused = table_.shows_claims() ? show_or_give_up(held) : std::vector<std::int64_t>{};
+  const std::size_t left_out = std::erase_if(claimed.events, [&](const Event& event) {
+    return event.event_payload.empty() || std::count(refused.begin(), refused.end(), event.id) != 0;
+  });
+  claimed.more = claimed.more || more || left_out != 0;
+  return claimed;
+}
+
+std::vector<MissingPart> AdoptedStore::needed(std::vector<MissingPart> parts) const {
+  const TableModel& model = table_.model();
+  const auto is_beside = [&](const std::string& table) {
+    return is_message_table(model) && std::any_of(kMessageTables.begin(), kMessageTables.end(),
+                                                  [&](const auto& names) { return names.second == table; });
+  };
+  std::erase_if(parts, [&](const MissingPart& part) {
+    return part.table != model.table && part.table != model.delivery_table && !is_beside(part.table) &&
+           !part.table.starts_with("waybill_subscription");
+  });
+  return parts;
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,186 @@
+#pragma once
+// An adopted table as SQL: what the database says of it, whether waybill can work on it, and the texts that do.
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "common/adopted/adopted_columns.hpp"
+#include "common/schema/table_facts.hpp"
+#include "common/table.hpp"
+#include "common/times/column_times.hpp"
+#include "waybill/event_repository.hpp"
+#include "waybill/table_model.hpp"
+
+namespace waybill::backends {
+
+/// Bytes in a column for text: sixteen that are no plain text as a UUID, UTF-8 as it is. nullopt: neither.
+[[nodiscard]] std::optional<std::string> text_of_bytes(std::string_view bytes);
+
+/// The model with its columns spelt as the table has them, and those of its paths listed under within(). Throws
+/// StorageError `schema` when one is not there.
+[[nodiscard]] TableModel spelt_as_in(const TableFacts& facts, TableModel model);
+/// The columns that tell the table's rows apart. Throws StorageError `schema` when there are none.
+[[nodiscard]] std::vector<std::string> key_of(const TableFacts& facts, const TableModel& model);
+
+/// A model and the table it describes, found to fit. Immutable.
+class AdoptedTable {
+ public:
+  /// Throws StorageError `schema`, with what is wrong and what to do. Where `facts` are those of a table of copies,
+  /// `original_key` names its columns that hold the key of the user's table.
+  AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const ColumnTimes> times, const Dialect& dialect,
+               std::vector<std::string> original_key = {});
+
+  [[nodiscard]] const TableModel& model() const noexcept { return model_; }
+  /// `table 'outbox'`, for messages.
+  [[nodiscard]] std::string name() const { return "table '" + model_.table + "'"; }
+  /// The key is a whole number and orders the events: it is their id.
+  [[nodiscard]] bool key_is_id() const noexcept { return key_is_id_; }
+  /// Event numbers are made of a key that is a whole number, which a database may give again. See
+  /// adopted_key_reuse.hpp.
+  [[nodiscard]] bool is_numbered_by_key() const noexcept { return is_numbered_by_key_; }
+  [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
+  [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
+  [[nodiscard]] const ColumnTimes& times() const noexcept { return *times_; }
+  /// The key is the id, and may be negative.
+  [[nodiscard]] bool has_signed_ids() const;
+  /// Rows of the table change when their events are claimed.
+  [[nodiscard]] bool shows_claims() const;
+  [[nodiscard]] bool has(std::string_view column) const { return model_.columns.count(std::string(column)) != 0; }
+  /// The table has a unique event number: events can be appended, and compared with what is there.
+  [[nodiscard]] bool has_unique_number() const;
+  /// The table has an archive and daily counts: it is the biz_message_event that `waybill init` makes, or on a server
+  /// the seed's. Somebody's own in a SQLite file may have times of any kind.
+  [[nodiscard]] bool has_archive() const;
+  /// An INSERT of one event with the columns that the table has; appended() gives its values in order. Throws
+  /// StorageError `invalid` when the table has no unique event number.
+  [[nodiscard]] std::string append_text() const;
+  using Value = std::variant<std::nullptr_t, std::int64_t, std::string_view, Timestamp>;
+  /// Throws InvalidEvent for a field that is set and has no column. The values refer to the event.
+  [[nodiscard]] std::vector<Value> appended(const NewEvent& event, Timestamp now) const;
+  /// What became of an appended event; content counts as far as the table keeps it. Throws StorageError `invalid` when
+  /// the row can't be read.
+  [[nodiscard]] AppendResult judged(bool inserted, const std::optional<Event>& stored, const NewEvent& event) const;
+
+  /// The texts of the outbox, on the delivery table.
+  [[nodiscard]] TableTexts delivery_texts() const;
+  /// Where the event of this number may be, the likeliest first: views with their parameters, which may be any bytes.
+  [[nodiscard]] std::vector<std::pair<View, std::string>> places_of(std::string_view event_no) const;
+  /// The columns' types allow a row that can't be an event.
+  [[nodiscard]] bool may_have_flaws() const { return parts_.at("flaw") != "NULL"; }
+  /// The texts of the outbox that only read, on the table and the delivery table together. Without key_is_id() only
+  /// registered rows have an id.
+  [[nodiscard]] TableTexts view_texts(View view) const;
+  /// The texts of the outbox that look after finished events, on the table itself and what is beside it; for
+  /// has_archive(). Its counters are there for every table, under `scope`.
+  [[nodiscard]] TableTexts upkeep_texts(const std::string& scope) const;
+  /// A text that is about adopted tables: `{source}`, `{delivery}`, `{key}` and so on.
+  [[nodiscard]] std::string render(std::string_view text) const;
+
+  /// CREATE TABLE of the delivery table.
+  [[nodiscard]] std::string render_delivery(std::string_view text) const;
+  /// The same for a table that is known to have a whole-number key `id`.
+  [[nodiscard]] static std::string render_delivery(std::string_view text, const TableModel& model);
+  /// A row has a status that the model says nothing of.
+  [[noreturn]] void refuse_status(std::string_view value) const;
+  /// Throws StorageError `invalid` when no column tells when a row was finished.
+  void require_finished_time() const;
+  /// Throws StorageError `invalid` unless it can be used so.
+  void require(Table::Use use) const;
+
+  /// What `doctor` says, and the log when a store is opened: does an index serve the search for new rows? Whether a
+  /// partial index does is taken from the database's `plan` of that search.
+  [[nodiscard]] std::vector<Finding> findings(std::string_view plan) const;
+
+ private:
+  [[nodiscard]] static std::vector<std::pair<std::string_view, Value>> fields_of(const NewEvent& event, Timestamp now);
+  [[nodiscard]] NewEvent as_kept(const Event& stored, NewEvent event) const;
+  void check_status() const;
+  void find_indexes();
+  void name_parts();
+  void name_statuses();
+  void name_registration();
+  [[noreturn]] void refuse(const std::string& what) const;
+
+  [[nodiscard]] const TableFacts::Column* column(std::string_view name) const { return facts_.column(name); }
+  [[nodiscard]] std::string own(std::string_view name) const;  ///< `t`.`column`, or empty
+  [[nodiscard]] std::string status_literal(const std::string& value) const;
+  [[nodiscard]] std::string status_list(std::initializer_list<const std::vector<std::string>*> values) const;
+  [[nodiscard]] std::string first_of(std::initializer_list<const std::vector<std::string>*> values) const;
+  [[nodiscard]] std::string now() const { return std::string(dialect_->traits().now); }
+
+  [[nodiscard]] std::string_view status_name() const { return time_is_status_ ? "published_time" : "publish_status"; }
+  [[nodiscard]] std::string constant_of(std::string_view value) const;
+
+  // What a row is known by: adopted_keys.cpp.
+  using Column = TableFacts::Column;
+  void find_key();
+  void name_key();
+  [[nodiscard]] const Column& first_key() const { return *column(key_.front()); }
+  [[nodiscard]] std::string key_as_text() const;
+  [[nodiscard]] std::string number_by_key() const;
+  [[nodiscard]] std::string generation() const;
+  [[nodiscard]] bool has_number_beside_key() const;
+  [[nodiscard]] bool keeps_fingerprint() const;
+  [[nodiscard]] std::pair<std::string, std::string> fingerprint() const;
+  [[nodiscard]] std::string is_same_row() const;
+
+  // Where a field comes from: adopted_fields.cpp.
+  void find_paths();
+  /// Returns the field's column or its part of one, or nullptr.
+  [[nodiscard]] const Column* origin(std::string_view name) const;
+  /// Returns the model's constant as plain text, or nothing.
+  [[nodiscard]] std::string setting(std::string_view name) const;
+  [[nodiscard]] std::string time_in_json(std::string_view name) const;
+  [[nodiscard]] std::string content_type_item() const;
+  [[nodiscard]] std::string header_items() const;
+  /// Returns SQL for the payload or the headers, as raw_value.hpp describes it, or nothing if there are no headers.
+  [[nodiscard]] std::string raw(std::string_view name) const;
+  [[nodiscard]] bool passes_delayed() const;
+  [[nodiscard]] std::string ordering_type() const;
+  /// Returns whether append() can store an event so that it is read back the same.
+  [[nodiscard]] bool has_plain_fields() const;
+
+  // Values that are not what their column is for: adopted_values.cpp.
+  [[nodiscard]] const Column& mapped(std::string_view name) const;
+  [[nodiscard]] std::string in_row(const Column& theirs) const { return dialect_->in_row(theirs); }
+  [[nodiscard]] std::string flaw_of_text(std::string_view name) const;
+  [[nodiscard]] bool may_be_too_long(std::string_view name) const;
+  [[nodiscard]] std::string as_int(const Column& theirs, const std::string& otherwise) const;
+  [[nodiscard]] std::string has_key() const;
+  [[nodiscard]] std::string flaw() const;
+  [[nodiscard]] std::string never_found() const;
+
+  [[nodiscard]] std::string content(std::string_view name) const;  ///< a column of ours, from the table's row
+  [[nodiscard]] std::string state(std::string_view name) const;    ///< the same, from the delivery row if there is one
+  [[nodiscard]] std::string seen_status() const;
+  [[nodiscard]] std::string is_left_in_progress() const;
+  [[nodiscard]] std::string registered_status() const;
+  [[nodiscard]] bool retries_at_once() const;
+  [[nodiscard]] std::string registered_due() const;
+  [[nodiscard]] std::string registered(std::string_view name) const;
+  [[nodiscard]] std::string assignments() const;
+  [[nodiscard]] std::string status_shown() const;
+
+  TableModel model_;
+  TableFacts facts_;
+  std::shared_ptr<const ColumnTimes> times_;
+  const Dialect* dialect_;
+  std::map<std::string, Column, std::less<>> in_json_;  ///< the fields that have a path, but for payload and headers
+  std::vector<std::string> key_;
+  std::vector<std::string> named_by_;  ///< the key that users know a row by
+  bool key_is_id_{false};
+  bool is_numbered_by_key_{false};
+  bool time_is_status_{false};
+  std::string key_index_;     ///< empty: the row's own number (SQLite)
+  std::string status_index_;  ///< begins with the status; empty: there is none
+  bool well_served_{false};   ///< and gives the rows in order
+  Names parts_;
+};
+
+}  // namespace waybill::backends

@@ -1,0 +1,99 @@
+#include "common/claim/claim_passes.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "waybill/detail/write_once_table.hpp"
+#include "waybill/lifecycle.hpp"
+
+namespace waybill::backends {
+
+void ClaimPasses::start_over() noexcept {
+  retries_ = scheduled_ = Timed{};
+  cursor_.start_over();
+}
+
+void ClaimPasses::follow_terms(const ClaimRequest& request) {
+  // Limits of endpoints change with each probe: a cursor that started over each time would never get past a backlog.
+  const auto alike = [](const RouteRule& a, const RouteRule& b) {
+    return a.pattern == b.pattern && a.take == b.take && !a.endpoints == !b.endpoints;
+  };
+  const bool scans_all = std::exchange(terms_.full_scan, request.full_scan) != request.full_scan;
+  if (!std::equal(terms_.routes.begin(), terms_.routes.end(), request.routes.begin(), request.routes.end(), alike) ||
+      request.ordering != terms_.ordering || request.dead_head != terms_.dead_head ||
+      request.partitions != terms_.partitions) {
+    terms_ = request;
+    start_over();
+  }
+  std::uint64_t recoveries = 0;
+  std::size_t open = 0;
+  for (const RouteRule& rule : request.routes) {
+    if (!rule.endpoints) continue;
+    recoveries += rule.endpoints->recoveries;
+    for (const auto& [endpoint, most] : rule.endpoints->most) open += most != 0 ? 1 : 0;
+  }
+  if (std::exchange(recoveries_, recoveries) != recoveries || scans_all) cursor_.sweep_again();
+  if (std::exchange(open_endpoints_, open) < open) note_change();
+}
+
+ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) {
+  request_ = &request;
+  now_ = now;
+  result_ = ClaimResult{};
+  passed_->written.clear();
+  if (scope_of(request) == ClaimRestriction::Scope::listed) {
+    budget_ = ClaimBudget();
+    take_listed(request.restriction->ids);
+    return std::move(result_);
+  }
+  follow_terms(request);
+  quota_ = EndpointQuota(request.routes);
+  budget_ = ClaimBudget(request);
+  constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !passed_->ids.empty();
+  takes_new_ = scope_of(request) == ClaimRestriction::Scope::all;
+  for (Timed* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
+  const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
+  if (begin_passes()) {
+    budget_.begin_share(shares.retries);
+    take_timed(Source::retries, std::min(shares.retries, left()));
+    budget_.begin_share(shares.scheduled);
+    take_timed(Source::scheduled, std::min(shares.scheduled, left()));
+  }
+  budget_.begin_new();
+  if (!takes_new_ || take_new()) lend(0);
+  if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
+  end_passes();
+  return std::move(result_);
+}
+
+void ClaimPasses::take_timed(Source source, std::size_t most) {
+  Timed& timed = source == Source::retries ? retries_ : scheduled_;
+  if (most == 0 || timed.done) return;
+  const TimedWalk walk = walk_timed(source, timed.place, most);
+  // A walk that found enough without passing many leaves its place, so the next claim looks there again.
+  if (walk.at_end)
+    timed = {{}, false, timed.place.id != 0 || walk.passed == 0};
+  else if (walk.passed >= kQuantum)
+    timed = {walk.last, true, false};
+}
+
+void ClaimPasses::lend(std::size_t kept) {
+  budget_.begin_lending();
+  if (fitting(left()) <= kept) return;
+  for (const Source source : {Source::retries, Source::scheduled}) take_timed(source, left() - std::min(kept, left()));
+}
+
+void ClaimPasses::note_written(const std::vector<Event>& events) {
+  for (const Event& event : events) passed_->written.push_back(event.id);
+}
+
+void ClaimPasses::add_claimed(std::vector<Event> events) {
+  for (Event& event : events) {
+    // The transition cannot fail, since the scans select only claimable rows.
+    (void)apply(event, CommandInput{Command::claim, now_, request_->owner, 0, request_->lease, {}, {}});
+    event.update_time = now_;
+    result_.events.push_back(std::move(event));
+  }
+}
+
+}  // namespace waybill::backends

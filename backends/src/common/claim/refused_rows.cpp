@@ -1,0 +1,267 @@
+#include "common/claim/refused_rows.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+
+#include "common/counters.hpp"
+#include "common/event_row.hpp"
+#include "waybill/lifecycle.hpp"
+#include "waybill/limits.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::string_view kRefusedNote = "refused row";
+/// More refused rows than this are a fault of the table, and the error is passed on.
+constexpr std::size_t kMostPassed = 10'000;
+constexpr std::chrono::seconds kReleaseEvery{1};
+constexpr std::size_t kMostLogged = 10;
+constexpr std::chrono::minutes kLogAgainAfter{10};
+constexpr const char* kCure =
+    "correct the row, or the constraint or trigger that refuses it; a relay then goes on with it by itself";
+
+std::optional<Event> row_of(OpenStore& store, std::int64_t id) {
+  return store.read("find", [&] {
+    return first_event(store.rows().get_list(store.rows().text("read_unclaimed"), 1).add_list(std::array{id}));
+  });
+}
+
+/// The note has this in front of the database's reason.
+std::string state_of(const Event& row) {
+  return std::to_string(row.id) + " " + std::string(to_string(row.publish_status)) + " " + std::to_string(row.version) +
+         ": ";
+}
+
+std::string refusal_text(const Event& row, std::string_view why) {
+  return "the database refuses to change the row of event " + row.event_no + " (" + std::string(why) + ")";
+}
+
+}  // namespace
+
+std::optional<std::string> RefusedRows::refusal_of(const std::function<void()>& work) {
+  try {
+    work();
+    return std::nullopt;
+  } catch (const StorageError& error) {
+    // After SQLite's RAISE(ROLLBACK), an adopted table needs the same call again, and then deals with the row itself.
+    const bool is_refusal =
+        dynamic_cast<const Refusal*>(&error) != nullptr || (error.code() == ErrorCode::invalid && !is_adopted_);
+    if (!is_refusal || queue_.size() >= kMostPassed) throw;
+    return error.what();
+  }
+}
+
+template <class Item, class Refused>
+std::vector<SettleStatus> RefusedRows::in_halves(std::span<const Item> items, const Write<Item>& write,
+                                                 Refused refused) {
+  std::vector<SettleStatus> statuses;
+  for (std::size_t most = items.size(); statuses.size() < items.size();) {
+    const auto part = items.subspan(statuses.size(), std::min(most, items.size() - statuses.size()));
+    const std::optional<std::string> why = refusal_of([&] {
+      const std::vector<SettleStatus> written = write(part);
+      statuses.insert(statuses.end(), written.begin(), written.end());
+    });
+    if (why && part.size() == 1) statuses.push_back(refused(part.front(), *why));
+    most = why ? (part.size() + 1) / 2 : 2 * part.size();
+  }
+  return statuses;
+}
+
+ClaimRequest RefusedRows::begin_claim(ClaimRequest request) {
+  release_some();
+  store_.passed_rows().written.clear();
+  request.limit = std::min(request.limit, most_);
+  return request;
+}
+
+void RefusedRows::end_claim(const ClaimRequest& request, ClaimResult& result) {
+  const bool was_cut = most_ < request.limit && result.events.size() == most_;
+  result.more = result.more || was_cut;
+  most_ = was_cut ? 2 * most_ : SIZE_MAX;
+  if (queue_.empty()) return;
+  result.at_rest = false;
+  result.rescan_in = std::min<Duration>(result.rescan_in.value_or(kReleaseEvery), kReleaseEvery);
+}
+
+ClaimResult RefusedRows::claim(const ClaimRequest& request) {
+  if (is_adopted_) return writes_.claim(request);  // The ids of its new rows do not outlast a rollback.
+  if (scope_of(request) == ClaimRestriction::Scope::listed) return claim_listed(request);
+  ClaimResult result;
+  const std::vector<std::int64_t>& written = store_.passed_rows().written;
+  const std::optional<std::string> why = refusal_of([&] { result = writes_.claim(begin_claim(request)); });
+  if (!why) {
+    end_claim(request, result);
+    return result;
+  }
+  if (written.empty()) throw StorageError(ErrorCode::invalid, *why);
+  // A row that was refused before is the likely cause. If it is not, it only waits for its next turn.
+  std::vector<std::int64_t> suspects = written;
+  if (suspects.size() > 1) std::erase_if(suspects, [&](std::int64_t id) { return !released_.contains(id); });
+  if (suspects.size() == 1)
+    pass_over(suspects.front(), *why);
+  else
+    most_ = written.size() / 2;
+  result.more = true;
+  return result;
+}
+
+ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
+  release_some();
+  std::vector<std::int64_t> ids = request.restriction->ids;
+  std::erase_if(ids, [&](std::int64_t id) { return store_.passed_rows().ids.contains(id); });
+  ClaimRestriction some = *request.restriction;
+  ClaimRequest part = request;
+  part.restriction = &some;
+  ClaimResult all;
+  const auto claim_some = [&](std::span<const std::int64_t> listed) {
+    some.ids.assign(listed.begin(), listed.end());
+    ClaimResult result = writes_.claim(part);
+    std::move(result.events.begin(), result.events.end(), std::back_inserter(all.events));
+    std::move(result.dead.begin(), result.dead.end(), std::back_inserter(all.dead));
+    all.more = all.more || result.more;
+    return std::vector(listed.size(), SettleStatus::applied);
+  };
+  (void)in_halves<std::int64_t>(ids, claim_some, [&](std::int64_t id, const std::string& why) {
+    pass_over(id, why);
+    return SettleStatus::locked;
+  });
+  return all;
+}
+
+ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
+  if (settlements.empty()) return {{}, claim(request)};
+  ExchangeResult result;
+  if (!refusal_of([&] { result = writes_.exchange(settlements, begin_claim(request)); })) {
+    end_claim(request, result.claimed);
+    return result;
+  }
+  // The claim is left to the next call: if it failed here, the caller would not learn what was settled.
+  result.claimed.more = true;
+  result.settled = settle(settlements);
+  // A store may have committed the settlements before its claim was refused.
+  auto status = result.settled.begin();
+  for (const Settlement& one : settlements) {
+    if (*status == SettleStatus::fenced) {
+      const std::optional<Event> row = row_of(store_, one.token.id);
+      if (row && row->version == one.token.version && row->publish_status == transition(one.command).to)
+        *status = SettleStatus::applied;
+    }
+    ++status;
+  }
+  return result;
+}
+
+std::vector<SettleStatus> RefusedRows::settle(std::span<const Settlement> settlements) {
+  return in_halves(settlements, writes_.settle,
+                   [&](const Settlement& one, const std::string& why) { return give_up(one, why); });
+}
+
+SettleStatus RefusedRows::give_up(const Settlement& settlement, const std::string& why) {
+  if (settlement.command == Command::succeed) {
+    Settlement dead = settlement;
+    dead.command = Command::reject;
+    dead.reason = "it was delivered, but the table refuses the new state of the row: " + why;
+    SettleStatus status = SettleStatus::fenced;
+    if (!refusal_of([&] { status = writes_.settle({&dead, 1}).front(); })) {
+      if (log_ && status == SettleStatus::applied)
+        log_(LogLevel::warning, "event " + std::to_string(dead.token.id) + " is dead: " + dead.reason);
+      return status;
+    }
+  }
+  pass_over(settlement.token.id, why);
+  return SettleStatus::fenced;
+}
+
+std::vector<SettleStatus> RefusedRows::extend(std::span<const Token> tokens, const Write<Token>& write) {
+  return in_halves(tokens, write, [](const Token&, const std::string&) { return SettleStatus::locked; });
+}
+
+std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> events, const Write<Completion>& write) {
+  release_some();
+  const auto refused = [&](const Completion& event, const std::string& why) {
+    pass_over(event.id, why);
+    return SettleStatus::locked;
+  };
+  if (queue_.empty()) return in_halves(events, write, refused);
+  std::vector<Completion> tried;
+  std::vector<std::size_t> places;
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    if (store_.passed_rows().ids.contains(events[at].id)) continue;
+    tried.push_back(events[at]);
+    places.push_back(at);
+  }
+  std::vector<SettleStatus> statuses(events.size(), SettleStatus::locked);
+  auto place = places.begin();
+  for (const SettleStatus status : in_halves<Completion>(tried, write, refused)) statuses[*place++] = status;
+  return statuses;
+}
+
+std::vector<ExpiredLease> RefusedRows::expired(std::size_t limit,
+                                               const std::function<std::vector<ExpiredLease>(std::size_t)>& look) {
+  release_some();
+  std::vector<ExpiredLease> leases = look(std::max(limit, limit + queue_.size()));  // The sum may overflow.
+  std::erase_if(leases, [&](const ExpiredLease& one) { return store_.passed_rows().ids.contains(one.token.id); });
+  if (leases.size() > limit) leases.resize(limit);
+  return leases;
+}
+
+// Each refusal is an error in the server's log, so only one row is tried at a time until one gets through.
+void RefusedRows::release_some() {
+  if (queue_.empty() && released_.empty()) return;
+  const Moment now = std::chrono::steady_clock::now();
+  if (now < release_at_) return;
+  release_at_ = now + kReleaseEvery;
+  if (noted_ && released_.contains(*noted_)) noted_.reset();
+  released_.clear();
+  for (; !queue_.empty() && released_.size() < next_release_; queue_.pop_front()) {
+    store_.passed_rows().ids.erase(queue_.front());
+    released_.insert(queue_.front());
+  }
+  next_release_ = std::min(2 * next_release_, kMostPassed);
+}
+
+void RefusedRows::pass_over(std::int64_t id, const std::string& why) {
+  released_.erase(id);
+  next_release_ = 1;
+  release_at_ = std::chrono::steady_clock::now() + kReleaseEvery;
+  if (store_.passed_rows().ids.insert(id).second) queue_.push_back(id);
+  try {
+    tell(id, why);
+  } catch (const StorageError&) {
+    // The caller must learn what was written of the other rows. The next refusal is told instead.
+  }
+}
+
+void RefusedRows::tell(std::int64_t id, const std::string& why) {
+  if (const Moment now = std::chrono::steady_clock::now(); now >= log_again_at_) {
+    logged_.clear();
+    log_again_at_ = now + kLogAgainAfter;
+  }
+  const bool logs = log_ && logged_.size() < kMostLogged && logged_.insert(id).second;
+  if (!logs && noted_ && noted_ != id) return;
+  const std::optional<Event> row = row_of(store_, id);
+  if (!row) return;
+  if (logs) log_(LogLevel::error, refusal_text(*row, why) + "; other events go on -> " + kCure);
+  if (noted_ && noted_ != id) return;
+  const std::string note = state_of(*row) + clip_reason(why);
+  if (read_note(store_, kRefusedNote) != note) write_note(store_, kRefusedNote, note);
+  noted_ = id;
+}
+
+std::vector<Finding> RefusedRows::findings() {
+  try {
+    const std::optional<std::string> note = read_note(store_, kRefusedNote);
+    if (!note) return {};
+    const std::optional<Event> row = row_of(store_, std::strtoll(note->c_str(), nullptr, 10));
+    if (!row || !note->starts_with(state_of(*row))) return {};
+    const std::string_view why = std::string_view(*note).substr(state_of(*row).size());
+    return {{Finding::Level::error, "refused-row", refusal_text(*row, why) + ", and perhaps others", kCure}};
+  } catch (const StorageError& error) {
+    // A database user may have privileges on the events alone, and other findings report a damaged table.
+    if (waiting_helps(error.code())) throw;
+    return {};
+  }
+}
+
+}  // namespace waybill::backends

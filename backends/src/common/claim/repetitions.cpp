@@ -1,0 +1,107 @@
+#include "common/claim/repetitions.hpp"
+
+#include "common/subscription_changes.hpp"
+#include "waybill/error.hpp"
+
+namespace waybill::backends {
+namespace {
+
+bool finds_a_row(Statement& look) { return Query(look)->next(); }
+
+/// Returns the events' numbers that are in the archive, or none if this user may not read it.
+std::set<std::string> archived_among(Table& table, std::span<const Event> events) {
+  std::set<std::string> numbers;
+  if (events.empty() || !table.traits().archive) return numbers;
+  Statements& upkeep = table.upkeep();
+  try {
+    if (upkeep.integer(upkeep.text("archive_in_use")) == 0) return numbers;
+    in_parts(events, [&](std::span<const Event> part) {
+      Statement& look = upkeep.get_list(upkeep.text("archived_numbers"), part.size());
+      look.add_list(part, [](const Event& event) { return std::string_view(event.event_no); });
+      for (const Query row(look); row->next();) numbers.emplace(row->text(0));
+    });
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
+  }
+  return numbers;
+}
+
+/// Returns `NUMBER#ID`, counting the ID up until neither the table nor the archive has that number.
+std::string free_number(Statements& upkeep, std::string_view number, std::int64_t id) {
+  constexpr std::size_t kLongest = 64;
+  for (auto figure = static_cast<std::uint64_t>(id);; ++figure) {
+    const std::string end = "#" + std::to_string(figure);
+    std::size_t bytes = 0;
+    // The number is cut at a character boundary.
+    for (std::size_t room = kLongest - end.size(); bytes < number.size(); ++bytes)
+      if ((static_cast<unsigned char>(number[bytes]) & 0xC0U) != 0x80U && room-- == 0) break;
+    std::string free = std::string(number.substr(0, bytes)) + end;
+    if (!finds_a_row(upkeep.named("find").add(free)) && !finds_a_row(upkeep.named("find_archived").add(free)))
+      return free;
+  }
+}
+
+void set_one_aside(Table& table, Event event, ClaimResult& claimed) {
+  const std::string number = free_number(table.upkeep(), event.event_no, event.id);
+  table.upkeep().named("renumber").add(number).add_id(event.id).run();
+  // After the renumbering, the old number finds the archived event.
+  const std::optional<Event> first = table.find(event.event_no);
+  const bool same = first && content_difference(*first, event).empty();
+  const std::string reason = std::string(same ? "duplicate of" : "conflict with") + " the archived event " +
+                             event.event_no + ": its number was inserted again";
+  const Status status = same ? Status::cancelled : Status::failed;
+  table.rows().named("set_aside").add(number, status, reason, event.update_time).add_id(event.id).run();
+  const std::span<const std::int64_t> ids(&event.id, 1);
+  table.show(ids);
+  if (same) return note_changed(table, ids);
+  event.event_no = number;
+  event.publish_status = status;
+  event.fail_reason = reason;
+  note_claimed(table, std::span(&event, 1));
+  claimed.dead.push_back(std::move(event));
+}
+
+}  // namespace
+
+void set_repetitions_aside(Table& table, ClaimResult& claimed) {
+  const std::set<std::string> archived = archived_among(table, claimed.events);
+  if (archived.empty()) return;
+  std::vector<Event> kept;
+  for (Event& event : claimed.events) {
+    if (archived.contains(event.event_no))
+      set_one_aside(table, std::move(event), claimed);
+    else
+      kept.push_back(std::move(event));
+  }
+  claimed.events = std::move(kept);
+  claimed.more = true;
+}
+
+bool has_repetitions(Table& table, std::span<const Event> events) { return !archived_among(table, events).empty(); }
+
+std::vector<Event> with_repetitions_withdrawn(Table& table, std::vector<Event> events) {
+  const std::set<std::string> archived = archived_among(table, events);
+  for (Event& event : events)
+    if (event.publish_status == Status::pending && archived.contains(event.event_no))
+      event.publish_status = Status::cancelled;
+  return events;
+}
+
+void archive_apart(Statements& upkeep, std::int64_t id) {
+  constexpr std::string_view kRenamed = "id, event_no, ";
+  std::string number = first_text(upkeep.named("number_of_row").add_id(id)).value_or("");
+  if (finds_a_row(upkeep.named("find_archived").add(number))) number = free_number(upkeep, number, id);
+  auto place = static_cast<std::uint64_t>(id);
+  const auto is_taken = [&] {
+    return finds_a_row(upkeep.named("archived_id").add_id(static_cast<std::int64_t>(place)));
+  };
+  if (is_taken()) {
+    Statement& highest = upkeep.get(upkeep.text("highest_id"), nullptr, {{"table", "biz_outbox_event_archive"}});
+    for (place = static_cast<std::uint64_t>(first_integer(highest).value_or(0)); is_taken();) ++place;
+  }
+  const std::string_view others = std::string_view(upkeep.texts().columns).substr(kRenamed.size());
+  Statement& copy = upkeep.get(upkeep.text("archive_copy_as"), nullptr, {{"others", others}});
+  copy.add_id(static_cast<std::int64_t>(place)).add(number).add_now().add_id(id).run();
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,220 @@
+#include "common/claim/write_once_rows.hpp"
+
+#include <algorithm>
+
+#include "common/claim/repetitions.hpp"
+#include "common/counters.hpp"
+#include "common/event_row.hpp"
+#include "common/positions.hpp"
+#include "common/rollup.hpp"
+#include "common/subscription_changes.hpp"
+#include "waybill/byte_budget.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// So many consecutive ids are worth a statement of their own.
+constexpr std::size_t kShortestRange = 64;
+
+std::size_t run_length(std::span<const std::int64_t> ids) {
+  std::size_t length = 1;
+  while (length < ids.size() && ids[length] - 1 == ids[length - 1]) ++length;
+  return length;
+}
+
+/// Calls `run` with the query `name` bound to ascending `ids`, part by part. `add_first` binds what comes before them.
+template <class AddFirst, class Run>
+void for_ids(Statements& statements, std::string_view name, std::span<const std::int64_t> ids, AddFirst add_first,
+             Run run) {
+  const bool has_ranges = statements.driver().list_places;
+  while (!ids.empty()) {
+    std::size_t count = run_length(ids);
+    const bool is_range = has_ranges && count >= kShortestRange;
+    for (std::size_t next = 0; !is_range && count < std::min(ids.size(), kMostPlaces); count += next) {
+      next = run_length(ids.subspan(count));
+      if (has_ranges && next >= kShortestRange) break;
+    }
+    const auto part = ids.first(is_range ? count : std::min(count, kMostPlaces));
+    Statement& statement = is_range ? statements.get_range(statements.text(name))
+                                    : statements.get_list(statements.text(name), part.size());
+    add_first(statement);
+    run(is_range ? statement.add_id(part.front()).add_id(part.back()) : statement.add_list(part));
+    ids = ids.subspan(part.size());
+  }
+}
+
+template <class Visit>
+void visit_rows(Statements& statements, std::string_view name, std::span<const std::int64_t> ids, Visit visit) {
+  for_ids(
+      statements, name, ids, [](Statement&) {},
+      [&](Statement& statement) {
+        for (const Query rows(statement.streamed()); rows->next();) visit(*rows);
+      });
+}
+
+/// Locks the rows, sets the statuses, and returns the events that are to be completed, by their times and then by id.
+std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Completion> events,
+                                             std::vector<SettleStatus>& statuses) {
+  std::vector<std::size_t> by_id(events.size());
+  for (std::size_t at = 0; at < by_id.size(); ++at) by_id[at] = at;
+  std::stable_sort(by_id.begin(), by_id.end(),
+                   [&](std::size_t a, std::size_t b) { return events[a].id < events[b].id; });
+  std::vector<std::int64_t> ids;
+  ids.reserve(events.size());
+  for (const std::size_t at : by_id) ids.push_back(events[at].id);
+
+  std::vector<const Completion*> open;
+  statuses.assign(events.size(), SettleStatus::locked);
+  const auto set_status = [&](std::int64_t id, const auto& status_of) {
+    const auto [first, last] = std::equal_range(ids.begin(), ids.end(), id);
+    for (auto one = first; one != last; ++one) {
+      const std::size_t at = by_id[static_cast<std::size_t>(one - ids.begin())];
+      if (statuses[at] == SettleStatus::locked) statuses[at] = status_of(events[at]);
+    }
+  };
+  visit_rows(table.rows(), "lock_unclaimed", ids, [&](const Statement& row) {
+    bool is_new = row.integer(3) != 0;
+    bool has_succeeded = row.integer(2) == static_cast<std::int64_t>(Status::succeeded);
+    set_status(row.integer(0), [&](const Completion& event) {
+      if (is_new && event.fingerprint == fingerprint_of_number(row.text(1), row.integer(4))) {
+        open.push_back(&event);
+        is_new = false;
+        has_succeeded = true;
+      }
+      return has_succeeded ? SettleStatus::applied : SettleStatus::fenced;
+    });
+  });
+  // SKIP LOCKED does not tell a row that is locked from one that is gone.
+  std::vector<std::int64_t> missing;
+  for (const std::size_t at : by_id)
+    if (statuses[at] == SettleStatus::locked) missing.push_back(events[at].id);
+  std::set<std::int64_t> present;
+  visit_rows(table.rows(), "present_rows", missing, [&](const Statement& row) { present.insert(row.integer(0)); });
+  for (const std::int64_t id : missing)
+    if (!present.contains(id)) set_status(id, [](const Completion&) { return SettleStatus::fenced; });
+
+  std::sort(open.begin(), open.end(), [](const Completion* a, const Completion* b) {
+    return std::tie(a->sent, a->delivered, a->id) < std::tie(b->sent, b->delivered, b->id);
+  });
+  return open;
+}
+
+std::vector<std::int64_t> ascending_ids(std::span<const Completion* const> events) {
+  std::vector<std::int64_t> ids;
+  ids.reserve(events.size());
+  for (const Completion* event : events) ids.push_back(event->id);
+  std::sort(ids.begin(), ids.end());
+  return ids;
+}
+
+/// Does for subscriptions what a claim does. They need no payload to tell whether they know an event.
+void note_completed(Table& table, std::span<const std::int64_t> ids) {
+  std::vector<Event> events;
+  visit_rows(table.rows(), "offered_keys", ids, [&](const Statement& row) {
+    Event& event = events.emplace_back();
+    event.id = row.integer(0);
+    event.event_no = row.text(1);
+    event.create_time = row.time(2);
+    event.aggregate_id = row.text(3);
+    event.event_type = row.text(4);
+  });
+  note_claimed(table, events);
+}
+
+}  // namespace
+
+bool is_allowed(Statements& statements, const ClaimRequest& request) {
+  const ClaimRestriction* restriction = request.restriction;
+  if (restriction == nullptr || restriction->note.empty()) return true;
+  const auto read = [&] { return first_text(statements.named("lock_note").add(restriction->note)); };
+  std::optional<std::string> note = read();
+  if (!note && statements.driver().list_places) {
+    statements.named("add_note").add(restriction->note, "").run();  // A server can only lock a row that exists.
+    note = read();
+  }
+  return restriction->allows(note.value_or(""));
+}
+
+NewEvents read_new_events(Statement& list, const NewEventsRequest& request) {
+  NewEvents found;
+  for (const Query row(list.streamed()); row->next();) {
+    if (const std::optional<Timestamp> due = row->optional_time(3)) {
+      found.first_due = std::min(found.first_due.value_or(*due), *due);
+      continue;
+    }
+    // The order of ids below 1 differs among the databases.
+    found.incomplete = found.incomplete || row->integer(0) < 1;
+    if (row->is_null(1))
+      found.ids.push_back(row->integer(0));
+    else
+      found.blockers.push_back({row->integer(0), std::string(row->text(1)), std::string(row->text(2))});
+  }
+  if (!std::is_sorted(found.ids.begin(), found.ids.end())) std::sort(found.ids.begin(), found.ids.end());
+  found.incomplete = found.incomplete || found.blockers.size() > request.most_blockers;
+  return found;
+}
+
+UnclaimedEvents read_rows(Table& table, std::span<const std::int64_t> ids, std::size_t max_bytes,
+                          const std::function<bool(const Statement&, Event&)>& needs_repair) {
+  UnclaimedEvents read{.looked_at = ids.size()};
+  read.events.reserve(ids.size());
+  ByteBudget budget(max_bytes);
+  visit_rows(table.rows(), "read_unclaimed", ids, [&](const Statement& row) {
+    if (budget.spent()) return;
+    Event& event = read.events.emplace_back(read_event(row));
+    read.needs_claim = needs_repair(row, event) || read.needs_claim;
+    budget.take(event);
+  });
+  if (budget.spent())
+    read.looked_at =
+        static_cast<std::size_t>(std::upper_bound(ids.begin(), ids.end(), read.events.back().id) - ids.begin());
+  read.needs_claim = read.needs_claim || has_repetitions(table, read.events);
+  return read;
+}
+
+std::vector<SettleStatus> complete_rows(Table& table, std::span<const Completion> events,
+                                        const RollupCursor& rollup_cursor) {
+  Statements& statements = table.rows();
+  const std::int64_t cursor = rollup_cursor ? rollup_cursor() : 0;  // A purge takes that lock before any row's, too.
+  std::vector<SettleStatus> statuses;
+  const std::vector<const Completion*> open = lock_new_rows(table, events, statuses);
+  if (open.empty()) return statuses;
+  if (has_subscriptions(statements, {})) {
+    note_completed(table, ascending_ids(open));
+  } else if (rollup_cursor) {
+    purge_delivered_rows(statements, cursor, ascending_ids(open), {open.back()->sent, open.back()->id});
+    add_to_counter(statements, "purged", std::ssize(open));
+    return statuses;
+  }
+  for (auto next = open.begin(); next != open.end();) {
+    const Completion& first = **next;
+    const auto end = std::find_if(next, open.end(), [&](const Completion* one) {
+      return one->sent != first.sent || one->delivered != first.delivered;
+    });
+    for_ids(
+        statements, "complete_rows", ascending_ids({next, end}),
+        [&](Statement& rows) { rows.add(first.sent, first.delivered).add_now(); }, [](Statement& rows) { rows.run(); });
+    next = end;
+  }
+  return statuses;
+}
+
+std::optional<Timestamp> SqlWriteOnceTable::last_position() {
+  return open_store_.read("claim", [&] { return last_position_time(open_store_.rows()); });
+}
+
+std::vector<std::string> SqlWriteOnceTable::note_names(std::string_view prefix) {
+  const std::string end = std::string(prefix) + '\x7f';
+  return open_store_.read("note", [&] {
+    return rows_of(open_store_.rows().named("note_names").add(prefix, end),
+                   [](const Statement& row) { return std::string(row.text(0)); });
+  });
+}
+
+void SqlWriteOnceTable::erase_notes(std::span<const std::string> names) {
+  open_store_.write("set note", [&] {
+    for (const std::string& name : names) open_store_.rows().named("erase_note").add(name).run();
+  });
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,203 @@
+#include "common/schema/drift.hpp"
+
+#include <algorithm>
+
+#include "waybill/error.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::string_view kMakerNote = "maker of biz_message_event";
+/// Ids that are so far ahead of the table's are the writers' own, such as Snowflake ids, and it never reaches them.
+constexpr std::int64_t kOwnIdsAhead = std::int64_t{1} << 40U;
+
+/// Compares two expressions, ignoring the quotes, brackets and letter case that databases change.
+bool says_the_same(std::string_view one, std::string_view other) {
+  const auto essence = [](std::string_view text) {
+    std::string kept = in_small_letters(text);
+    std::erase_if(kept, [](char c) { return std::string_view(" \t\r\n()'\"").find(c) != std::string_view::npos; });
+    // A store with a time zone adds its offset, which mysql_times.cpp checks.
+    return kept.starts_with("utc_timestamp6+interval") ? std::string("utc_timestamp6") : kept;
+  };
+  return essence(one) == essence(other);
+}
+
+bool is_status(std::string_view column) { return column == "publish_status" || column == "event_status"; }
+/// In these columns, any value other than the default hides a new row from the relays.
+bool hides_rows(std::string_view column) { return is_status(column) || column == "deleted"; }
+bool steers_delivery(std::string_view column) {
+  return hides_rows(column) || column == "retry_count" || column == "max_retry_count" || column == "version";
+}
+
+SomeRows some_rows(Statements& statements, std::string_view text, const std::string& table, const std::string& column) {
+  const auto look = statements.prepare(statements.text(text), {{"table", table}, {"column", column}});
+  const Query row(*look);
+  return row->next() ? SomeRows{row->integer(0), row->optional_text(1).value_or("NULL")} : SomeRows{};
+}
+
+/// Returns an empty result where the user lacks the privileges for `look`, or the table is missing.
+template <class Look>
+auto if_visible(Look look) -> decltype(look()) {
+  try {
+    return look();
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
+    return {};
+  }
+}
+
+void add_problem(ColumnDrift& drift, std::string problem, bool vital) {
+  drift.problems.push_back(std::move(problem));
+  drift.vital = drift.vital || vital;
+}
+
+void compare_values(const ShapeRules& rules, const ColumnShape& wanted, ColumnDrift& drift) {
+  const ColumnShape& real = *drift.real;
+  ColumnShape& mended = drift.mended;
+  mended.type = rules.type_for(real, wanted);
+  drift.by_hand = mended.type.empty();
+  if (mended.type != real.type) add_problem(drift, real.type + " where " + wanted.type + " is needed", drift.by_hand);
+  mended.collation = rules.collation_for(real, wanted);
+  // Under such a collation, numbers that differ only in letter case would be one event.
+  if (mended.collation != real.collation && !real.collation.empty())
+    add_problem(drift, "the collation " + real.collation, real.name == "event_no" && !real.collation.ends_with("_bin"));
+}
+
+void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
+  const ColumnShape& real = *drift.real;
+  ColumnShape& mended = drift.mended;
+  const bool vital = steers_delivery(real.name);
+  if (wanted.not_null && !real.not_null) {
+    mended.not_null = true;
+    add_problem(drift, "NULL allowed", vital);
+  }
+  // The user may choose the default number of attempts, but not the initial status or the zone of the times.
+  const bool is_fixed = hides_rows(real.name) || wanted.default_value.starts_with('(');
+  if (!wanted.default_value.empty() &&
+      (is_fixed ? !says_the_same(real.default_value, wanted.default_value) : real.default_value.empty())) {
+    mended.default_value = wanted.default_value;
+    add_problem(drift, real.default_value.empty() ? "no default" : "the default " + real.default_value, vital);
+  }
+  if (!says_the_same(real.on_update, wanted.on_update)) {
+    mended.on_update = wanted.on_update;
+    add_problem(drift, wanted.on_update.empty() ? real.on_update : "no " + wanted.on_update, false);
+  }
+  if (wanted.auto_increment && !real.auto_increment) {
+    mended.auto_increment = true;
+    add_problem(drift, "no auto-increment", true);
+  }
+}
+
+ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, const TableShape& table,
+                           const ColumnShape& wanted) {
+  ColumnDrift drift;
+  const ColumnShape* real = table.column(wanted.name);
+  drift.mended = real != nullptr ? *real : wanted;
+  if (real == nullptr) {
+    add_problem(drift, "missing", true);
+    // With a default for its status, every event that was delivered would be pending again.
+    drift.by_hand = wanted.name == "id" || is_status(wanted.name) || (wanted.not_null && wanted.default_value.empty());
+    return drift;
+  }
+  drift.real = *real;
+  compare_values(rules, wanted, drift);
+  compare_defaults(wanted, drift);
+  if (wanted.name == "id" && (table.primary_key.empty() || table.primary_key.front() != "id")) {
+    add_problem(drift, "not the primary key", true);
+    drift.by_hand = drift.by_hand || !table.primary_key.empty();
+  }
+  if (drift.mended.not_null && !real->not_null) {
+    drift.nulls = if_visible([&] { return some_rows(statements, "null_rows", table.name, wanted.name); });
+    if (drift.nulls.count != 0 && drift.mended.default_value.empty()) {
+      add_problem(drift, "NULL in " + rows_text(drift.nulls.count) + ", such as event " + drift.nulls.example, false);
+      drift.by_hand = true;
+    }
+  }
+  return drift;
+}
+
+/// Indexes of tables that were created without waybill may have a column more or less at the end, and serve as well.
+bool serves_as(const KeyShape& real, const KeyShape& wanted) {
+  if (wanted.unique) return real.unique && real.columns == wanted.columns;
+  const auto needed = static_cast<std::ptrdiff_t>(std::min<std::size_t>(2, wanted.columns.size()));
+  return std::ssize(real.columns) >= needed &&
+         std::equal(wanted.columns.begin(), wanted.columns.begin() + needed, real.columns.begin());
+}
+
+void compare_key(Statements& statements, const KeyShape& wanted, bool is_archive, TableDrift& table) {
+  const KeyShape* real = table.real.key(wanted.name);
+  if (real != nullptr && serves_as(*real, wanted)) return;
+  KeyDrift drift{wanted, real == nullptr, {}, !is_archive && is_status(wanted.columns.front()), false};
+  const auto stands_in = [&](const KeyShape& other) { return serves_as(other, wanted); };
+  if (wanted.unique && std::none_of(table.real.keys.begin(), table.real.keys.end(), stands_in)) {
+    drift.vital = true;
+    drift.repeated = if_visible([&] { return some_rows(statements, "repeated_numbers", table.real.name, {}); });
+    // Each unique key of a partitioned table must include the partitioning column.
+    drift.by_hand = drift.repeated.count != 0 || table.real.options.find("partition by") != std::string::npos;
+  }
+  table.keys.push_back(std::move(drift));
+}
+
+/// For an archive, `events` is the drift of its event table. For the event table itself it is nullptr.
+TableDrift compare_table(Statements& statements, const ShapeRules& rules, TableShape real, const TableDrift* events) {
+  TableDrift drift;
+  drift.real = std::move(real);
+  TableShape wanted = shape_in(rules.script, drift.real.name, rules.escapes);
+  for (ColumnShape& column : wanted.columns) {
+    // An archive must hold whatever its table holds. Any status fits.
+    if (const ColumnShape* source = events != nullptr ? events->real.column(column.name) : nullptr)
+      if (std::string wide = rules.type_for(*source, column);
+          !wide.empty() && !(rules.converts_json && column.type == "json") && !hides_rows(column.name))
+        column.type = std::move(wide);
+    ColumnDrift one = compare_column(statements, rules, drift.real, column);
+    one.vital = one.vital && events == nullptr;
+    if (!one.problems.empty()) drift.columns.push_back(std::move(one));
+  }
+  for (const KeyShape& key : wanted.keys) compare_key(statements, key, events != nullptr, drift);
+  return drift;
+}
+
+bool has_our_times(const ShapeRules& rules, const TableShape& jobs) {
+  const TableShape ours = shape_in(rules.script, kJobsName, rules.escapes);
+  for (const char* name : {"create_time", "update_time"})
+    if (const ColumnShape* time = jobs.column(name);
+        time && says_the_same(time->default_value, ours.column(name)->default_value))
+      return true;
+  return false;
+}
+
+}  // namespace
+
+// A tool that alters our table keeps the id's auto-increment. A table that the user creates in its place has none.
+bool is_made_by_init(Statements& statements, const ShapeRules& rules, const TableShape& jobs) {
+  if (has_our_times(rules, jobs)) return true;
+  const ColumnShape* id = jobs.column("id");
+  return id != nullptr && id->auto_increment &&
+         if_visible([&] { return first_text(statements.named("note").add(kMakerNote)).has_value(); });
+}
+
+void note_maker(Statements& statements, const ShapeRules& rules) {
+  if (has_our_times(rules, if_visible([&] { return rules.read(statements, kJobsName); })))
+    statements.named("add_note").add(kMakerNote, "waybill").run();
+}
+
+std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules, const std::string& table) {
+  const std::string archive = table + "_archive";
+  // The archive is read first, since the table's last id can only rise meanwhile.
+  const std::int64_t archived_id = if_visible([&] {
+    return first_integer(*statements.prepare(statements.text("highest_id"), {{"table", archive}})).value_or(0);
+  });
+  std::vector<TableDrift> drifts;
+  for (const std::string& name : {table, archive}) {
+    TableShape real = if_visible([&] { return rules.read(statements, name); });
+    if (real.columns.empty() || (name == kJobsName && !is_made_by_init(statements, rules, real))) break;
+    drifts.push_back(compare_table(statements, rules, std::move(real), drifts.empty() ? nullptr : &drifts.front()));
+  }
+  // An id of 2^63 or more is negative here, and has a finding of its own.
+  const std::int64_t last_id = drifts.empty() ? -1 : drifts.front().real.last_id;
+  if (last_id >= 0 && archived_id > last_id && archived_id - last_id < kOwnIdsAhead)
+    drifts.front().archived_id = archived_id;
+  return drifts;
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,82 @@
+#pragma once
+// Finds schema drift: differences between waybill's tables and those that `init` creates. `init` repairs them; relays,
+// `doctor` and `check` report them. Wider columns and harmless defaults do not count as drift.
+
+#include <optional>
+
+#include "common/schema/table_shape.hpp"
+#include "common/statements.hpp"
+#include "waybill/finding.hpp"
+
+namespace waybill::backends {
+
+inline constexpr const char* kOutboxName = "biz_outbox_event";
+inline constexpr const char* kJobsName = "biz_message_event";
+
+/// The parts of the comparison that depend on the dialect.
+struct ShapeRules {
+  std::string script;  ///< All migrations, concatenated.
+  bool escapes;        ///< See shape_in().
+  /// Reads the existing table, including its `last_id` and the collation of each text column.
+  TableShape (*read)(Statements& statements, const std::string& table);
+  /// Returns a type that holds all values of both columns, that of `real` if possible, or nothing if none does.
+  std::string (*type_for)(const ColumnShape& real, const ColumnShape& wanted);
+  /// Returns the collation that the column needs, its current one if that will do.
+  std::string (*collation_for)(const ColumnShape& real, const ColumnShape& wanted);
+  std::string_view cause;    ///< Names the tools that are known to alter tables in this database.
+  bool converts_json{true};  ///< A column of the type JSON takes the values of any other column that holds JSON.
+};
+
+/// A count of rows, with the event number of one of them.
+struct SomeRows {
+  std::int64_t count{0};
+  std::string example;
+};
+
+struct ColumnDrift {
+  std::optional<ColumnShape> real;    ///< Empty if the column is missing.
+  ColumnShape mended;                 ///< The repaired definition, which is never narrower than `real`.
+  std::vector<std::string> problems;  ///< Each is printed after the column's name.
+  SomeRows nulls;                     ///< The rows with NULL, if the column must not have any.
+  bool vital{false};                  ///< The drift loses or delays events.
+  bool by_hand{false};                ///< `init` can't repair it without guessing.
+};
+
+struct KeyDrift {
+  KeyShape wanted;
+  bool missing{false};  ///< If false, a different key has its name.
+  SomeRows repeated;    ///< Duplicate event numbers that prevent a unique key.
+  bool vital{false};
+  bool by_hand{false};
+};
+
+struct TableDrift {
+  TableShape real;
+  std::vector<ColumnDrift> columns;
+  std::vector<KeyDrift> keys;
+  std::int64_t archived_id{0};  ///< The archive's highest id if the table would assign it again, otherwise 0.
+};
+
+/// Compares kOutboxName or kJobsName, and its archive. Skips a table that is missing, hidden from this user, or not
+/// created by `init`. It reads rows only where a difference requires it.
+[[nodiscard]] std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules,
+                                               const std::string& table);
+
+/// Returns whether `init` created this biz_message_event. One that the user created is never altered.
+[[nodiscard]] bool is_made_by_init(Statements& statements, const ShapeRules& rules, const TableShape& jobs);
+/// Records in a note that `init` created it, since a schema tool may later erase the signs of that.
+void note_maker(Statements& statements, const ShapeRules& rules);
+
+[[nodiscard]] std::vector<Finding> drift_findings(Statements& statements, const ShapeRules& rules,
+                                                  const std::string& table);
+/// Implements Table::writer_findings(): the drift of the statements' table, and mistakes seen in its newest rows.
+[[nodiscard]] std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRules& rules);
+/// Warns `doctor` if writers assign their own ids and those contradict the order of the newest events' times.
+[[nodiscard]] Finding id_order_finding(Statements& statements);
+
+/// Returns `1 row`, `2 rows` and so on.
+[[nodiscard]] std::string rows_text(std::int64_t count);
+/// Explains why the key can't be created, and what to do about it.
+[[nodiscard]] std::string repeated_text(const std::string& table, const KeyDrift& key);
+
+}  // namespace waybill::backends

@@ -1,0 +1,179 @@
+// Reports what other programs have changed in waybill's tables, or wrongly write into them.
+
+#include <algorithm>
+#include <map>
+
+#include "common/schema/drift.hpp"
+#include "waybill/error.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::string_view kKeepToolAway =
+    "keep that tool away from waybill's tables (docs/schema-tools.md), then run `waybill init`, which repairs them and "
+    "keeps all rows; `waybill init --dry-run` shows how";
+
+Finding::Level level_of(bool vital) { return vital ? Finding::Level::error : Finding::Level::warning; }
+
+void append_item(std::string& list, std::string_view separator, const std::string& item) {
+  list.append(list.empty() ? "" : separator).append(item);
+}
+
+Finding columns_finding(const TableDrift& table, std::string_view cause) {
+  std::map<std::string, std::string> columns_by_problem;
+  std::string by_hand;
+  bool vital = false;
+  for (const ColumnDrift& column : table.columns) {
+    for (const std::string& problem : column.problems)
+      append_item(columns_by_problem[problem], ", ", column.mended.name);
+    if (column.by_hand) append_item(by_hand, ", ", column.mended.name);
+    vital = vital || column.vital;
+  }
+  std::string list;
+  for (const auto& [problem, columns] : columns_by_problem) append_item(list, "; ", columns + ": " + problem);
+  std::string advice(kKeepToolAway);
+  if (!by_hand.empty())
+    advice += ". It can't repair " + by_hand + ": do so by hand, as `waybill init --print-sql` shows";
+  return {level_of(vital), "columns", table.real.name + " was altered (" + list + "); " + std::string(cause), advice};
+}
+
+Finding keys_finding(const TableDrift& table, std::string_view cause) {
+  std::string list;
+  std::string advice(kKeepToolAway);
+  bool vital = false;
+  for (const KeyDrift& key : table.keys) {
+    const char* effect = key.wanted.unique && key.vital ? ", so that an event can be written and delivered twice" : "";
+    append_item(list, "; ", key.wanted.name + (key.missing ? " is missing" : " was changed") + effect);
+    if (key.by_hand) advice += ". But " + repeated_text(table.real.name, key);
+    vital = vital || key.vital;
+  }
+  return {level_of(vital), "keys", table.real.name + " was altered (" + list + "); " + std::string(cause), advice};
+}
+
+// Usually the same rows lack several values. The status is the first such column, and gets the example.
+void add_hidden_rows(const TableDrift& table, std::vector<Finding>& findings) {
+  std::string first;
+  std::string others;
+  for (const ColumnDrift& column : table.columns) {
+    if (column.nulls.count == 0 || !column.vital || column.by_hand) continue;
+    const std::string rows = rows_text(column.nulls.count) + " without " + column.mended.name;
+    if (first.empty())
+      first = rows + ", such as event " + column.nulls.example;
+    else
+      append_item(others, ", ", rows);
+  }
+  if (first.empty()) return;
+  findings.push_back({Finding::Level::error, "null-rows",
+                      table.real.name + " has " + first + (others.empty() ? "" : " (also " + others + ")") +
+                          "; relays do not find such rows",
+                      "run `waybill init`, which gives them the defaults, so that they are delivered"});
+}
+
+bool is_digits(std::string_view text) {
+  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+/// Returns the part after the point if the id looks like a decimal number, and nothing otherwise.
+std::string_view decimals_of(std::string_view id) {
+  const std::size_t point = id.find('.');
+  if (point == std::string_view::npos || !is_digits(id.substr(0, point))) return {};
+  const std::string_view rest = id.substr(point + 1);
+  return is_digits(rest.substr(0, rest.find("e+"))) ? rest : std::string_view{};
+}
+
+// If other ids of the type have real decimals, such as the version 2.1 beside 2.0, the decimals are intended.
+void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
+  std::map<std::string, std::string> examples;  // By aggregate type; empty where decimals are intended.
+  const std::string_view text = statements.text("newest_rows");
+  for (const Query row(statements.get(text, nullptr, {{"what", "aggregate_type, aggregate_id"}})); row->next();) {
+    const std::string_view decimals = decimals_of(row->text(1));
+    if (decimals == "0" || decimals.find("e+") != std::string_view::npos)
+      examples.try_emplace(std::string(row->text(0)), row->text(1));
+    else if (!decimals.empty())
+      examples[std::string(row->text(0))].clear();
+  }
+  for (const auto& [type, id] : examples) {
+    if (id.empty()) continue;
+    findings.push_back({Finding::Level::warning, "aggregate-ids",
+                        "the aggregate " + type + " " + id + " differs from the one whose id is the whole number, so " +
+                            "their events keep no order; better-sqlite3 and node:sqlite bind each JavaScript number " +
+                            "as a float",
+                        "bind the id as text, such as String(id), or as a BigInt"});
+    return;
+  }
+}
+
+}  // namespace
+
+std::string rows_text(std::int64_t count) { return std::to_string(count) + (count == 1 ? " row" : " rows"); }
+
+std::string repeated_text(const std::string& table, const KeyDrift& key) {
+  if (key.repeated.count == 0) return key.wanted.name + " can't be created while " + table + " has partitions";
+  return key.wanted.name + " can't be created while " + table + " has event numbers more than once (" +
+         std::to_string(key.repeated.count) + ", such as " + key.repeated.example +
+         "): delete or renumber the later rows first";
+}
+
+std::vector<Finding> drift_findings(Statements& statements, const ShapeRules& rules, const std::string& table) {
+  std::vector<Finding> findings;
+  for (const TableDrift& drift : drift_of(statements, rules, table)) {
+    add_hidden_rows(drift, findings);
+    if (!drift.columns.empty()) findings.push_back(columns_finding(drift, rules.cause));
+    if (!drift.keys.empty()) findings.push_back(keys_finding(drift, rules.cause));
+    if (drift.archived_id != 0)
+      findings.push_back({Finding::Level::warning, "ids",
+                          table + " gives ids again that its archive has, up to " + std::to_string(drift.archived_id) +
+                              "; TRUNCATE does that, and so does a tool that recreates the table",
+                          "run `waybill init`, which makes new ids continue after those of the archive"});
+  }
+  return findings;
+}
+
+std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRules& rules) {
+  const std::string& table = statements.texts().table;
+  if (table != kOutboxName && table != kJobsName) return {};
+  std::vector<Finding> findings;
+  try {
+    findings = drift_findings(statements, rules, table);
+    // After an error, the columns that this check reads may be gone.
+    const auto is_error = [](const Finding& finding) { return finding.level == Finding::Level::error; };
+    if (std::none_of(findings.begin(), findings.end(), is_error)) add_float_ids(statements, findings);
+  } catch (const StorageError& error) {
+    // Writers do not cause a damaged file or a missing table, and other findings report those.
+    if (error.code() != ErrorCode::corrupt && error.code() != ErrorCode::schema) throw;
+  }
+  return findings;
+}
+
+// Only ids that contain a time are checked, which are huge and far apart; beside the database's own ids, `put` may have
+// set any create_time. Times that differ by much were set explicitly, or are in different zones.
+Finding id_order_finding(Statements& statements) {
+  constexpr std::uint64_t kSmallestOwnId = std::uint64_t{1} << 40U;
+  constexpr std::uint64_t kSmallestGap = 4096;
+  constexpr std::chrono::minutes kLargestSkew{1};
+  constexpr std::string_view kWhat = "aggregate_type, aggregate_id, id, create_time, event_no";
+  struct Row {
+    std::uint64_t id;
+    Timestamp time;
+    std::string number;
+  };
+  // NOW() leaves the fraction out, so its time can't be compared with one that has it.
+  const auto is_whole = [](Timestamp time) { return time == std::chrono::floor<std::chrono::seconds>(time); };
+  std::map<std::string, Row> next;  // For each aggregate, the event with the next higher id.
+  Statement& newest = statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}});
+  for (const Query row(newest); row->next() && row->count(2) >= kSmallestOwnId;) {
+    const Row one{row->count(2), row->time(3), std::string(row->text(4))};
+    const auto [place, is_first] = next.try_emplace(std::string(row->text(0)) + " " + std::string(row->text(1)), one);
+    const Row& later = place->second;
+    if (!is_first && later.id - one.id >= kSmallestGap && later.time < one.time &&
+        one.time - later.time < kLargestSkew && is_whole(one.time) == is_whole(later.time))
+      return {Finding::Level::warning, "id-order",
+              "event " + one.number + " of " + place->first + " was written after " + later.number +
+                  ", but has the lower id, and ids decide the order; Snowflake ids of several servers do that",
+              "leave the id to the database, and lock the aggregate's row before the INSERT (docs/delivery.md)"};
+    place->second = one;
+  }
+  return {Finding::Level::ok, "id-order", "the newest ids are in the order of their times", {}};
+}
+
+}  // namespace waybill::backends

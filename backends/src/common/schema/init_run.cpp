@@ -1,0 +1,183 @@
+#include "common/schema/init_run.hpp"
+
+#include <algorithm>
+
+#include "waybill/error.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// A statement that changes no row and finds none.
+class NullStatement final : public Statement {
+ public:
+  std::size_t run() override { return 0; }
+  std::int64_t inserted_id() const override { return 0; }
+  bool next() override { return false; }
+  int columns() const override { return 0; }
+  Type type(int /*column*/) const override { return Type::null; }
+  std::int64_t integer(int /*column*/) const override { return 0; }
+  std::string_view text(int /*column*/) const override { return {}; }
+  Timestamp time(int /*column*/) const override { return {}; }
+
+ private:
+  void put(std::nullptr_t) override {}
+  void put(std::int64_t /*value*/) override {}
+  void put(std::string_view /*text*/) override {}
+  void put(Timestamp /*time*/) override {}
+  void put_list(std::span<const std::int64_t> /*ids*/) override {}
+  void put_list(std::span<const std::string_view> /*items*/) override {}
+  void close_rows() noexcept override {}
+};
+
+// A table that the dry run only pretended to create reads as empty. A test for its existence still fails.
+std::unique_ptr<Statement> prepare_to_read(const Driver& real, const std::string& sql) {
+  if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<NullStatement>();
+  try {
+    return real.prepare(sql);
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::schema || sql.ends_with("LIMIT 0")) throw;
+    return std::make_unique<NullStatement>();
+  }
+}
+
+bool is_among(const std::vector<MissingPart>& parts, const std::string& table, const std::string& index) {
+  return std::any_of(parts.begin(), parts.end(),
+                     [&](const MissingPart& part) { return part.table == table && part.index == index; });
+}
+
+std::string definition_text(const ColumnShape& column) {
+  return column.type + (column.collation.empty() ? "" : " COLLATE " + column.collation) +
+         (column.not_null ? " NOT NULL" : "") +
+         (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) +
+         (column.on_update.empty() ? "" : " " + column.on_update) + (column.auto_increment ? " auto-increment" : "");
+}
+
+std::string problems_of(const ColumnDrift& column) {
+  std::string text;
+  for (const std::string& problem : column.problems) text += (text.empty() ? "" : "; ") + problem;
+  return text;
+}
+
+}  // namespace
+
+InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* lines)
+    : real_(statements), log_(std::move(log)), plan_(lines) {
+  if (plan_ == nullptr) return;
+  Driver driver = real_.driver();
+  driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_.driver(), sql); };
+  driver.prepare_in_zone = nullptr;  // Preparing in the zone would bypass the dry run.
+  driver.execute = [this](const std::string& sql, const std::string& doing) {
+    // Every `init` copies the rows that a trigger has missed, so that is only listed after another change.
+    if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);
+  };
+  dry_run_.emplace(std::move(driver));
+  log_ = [this, told = std::move(log_)](LogLevel level, std::string_view line) {
+    // The jobs' delivery table can't be worked out while the jobs table is only planned.
+    const bool is_new = std::find(plan_->begin(), plan_->end(), "create table biz_message_event") != plan_->end();
+    if (is_new && line.starts_with("`waybill work`"))
+      plan("create table " + known_table(kJobsName)->delivery_table);
+    else if (level != LogLevel::info && told)
+      told(level, line);
+  };
+}
+
+// The indexes of a new table are not listed.
+void InitRun::plan(std::string line) {
+  const auto has = [&](const std::string& one) { return std::find(plan_->begin(), plan_->end(), one) != plan_->end(); };
+  if (line.starts_with("create index") && has("create table " + line.substr(line.rfind(' ') + 1))) return;
+  if (!has(line)) plan_->push_back(std::move(line));
+}
+
+// Changes are logged as warnings, so that --quiet does not hide them.
+void InitRun::say(std::string_view verb, const std::string& what) {
+  if (plan_ != nullptr)
+    plan(std::string(verb) + " " + what);
+  else if (log_)
+    log_(LogLevel::warning, std::string(verb) + "d " + what);
+}
+
+void InitRun::change(std::string_view verb, const std::string& what, const std::function<void()>& work) {
+  if (plan_ == nullptr) work();
+  say(verb, what);
+}
+
+void InitRun::mend(TableDrift drift, const Steps& steps) {
+  const std::string& table = drift.real.name;
+  for (const ColumnDrift& column : drift.columns)
+    if (column.by_hand && log_)
+      log_(LogLevel::warning, "column " + column.mended.name + " of " + table + " must be repaired by hand (" +
+                                  problems_of(column) + "); `waybill init --print-sql` shows how it should be");
+  for (const KeyDrift& key : drift.keys)
+    if (key.by_hand && key.missing)
+      blocked_.push_back({table, key.wanted.name, repeated_text(table, key)});
+    else if (key.by_hand && log_)
+      log_(LogLevel::warning, repeated_text(table, key));
+  std::erase_if(drift.columns, [](const ColumnDrift& column) { return column.by_hand; });
+  std::erase_if(drift.keys, [](const KeyDrift& key) { return key.by_hand || key.missing; });
+  if (drift.columns.empty() && drift.keys.empty() && drift.archived_id == 0) return;
+  if (plan_ == nullptr) steps.mend(drift);
+  for (const ColumnDrift& column : drift.columns) {
+    const std::string name = column.mended.name + " of " + table;
+    if (column.nulls.count != 0)
+      say("change", name + " from NULL to its default in " + rows_text(column.nulls.count) + ", such as event " +
+                        column.nulls.example);
+    if (column.real)
+      say("change",
+          "column " + name + " to " + definition_text(column.mended) + " (it had: " + problems_of(column) + ")");
+    else
+      say("create", "column " + name);
+  }
+  for (const KeyDrift& key : drift.keys) say("replace", "index " + key.wanted.name + " of " + table);
+  if (drift.archived_id != 0)
+    say("raise", "the next id of " + table + " above " + std::to_string(drift.archived_id) + ", its archive's highest");
+}
+
+// Repairs an existing table first, as the migrations need its columns. An unrelated table is left alone.
+void InitRun::adopt(const Steps& steps) {
+  for (TableDrift& drift : drift_of(statements(), steps.rules, kOutboxName)) {
+    for (const ColumnDrift& column : drift.columns)
+      if (column.by_hand)
+        throw StorageError(ErrorCode::schema, "the existing table " + drift.real.name + " can't be converted to " +
+                                                  "waybill's (" + column.mended.name + ": " + problems_of(column) +
+                                                  "); nothing was changed. Repair that column, or rename the table " +
+                                                  "and describe it in a [table] section");
+    mend(std::move(drift), steps);
+  }
+}
+
+void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
+  const std::size_t newest = real_.driver().migrations;
+  if (found == 0) adopt(steps);
+  const std::vector<MissingPart> before = found == newest ? std::vector<MissingPart>{} : steps.missing();
+  if (plan_ == nullptr)
+    steps.migrate(found);
+  else if (found != newest)
+    plan(found == 0 ? "create table waybill_schema"
+                    : "migrate from schema version " + std::to_string(found) + " to " + std::to_string(newest));
+  for (const char* table : {kOutboxName, kJobsName})
+    for (TableDrift& drift : drift_of(statements(), steps.rules, table)) mend(std::move(drift), steps);
+  // The tables of a fresh store are not worth logging.
+  const auto is_told = [&](const MissingPart& part) {
+    return log_ && (found != 0 || !is_among(before, part.table, {}));
+  };
+  const std::vector<MissingPart> missing = steps.missing();
+  for (const MissingPart& part : before)
+    if (is_told(part) && !is_among(missing, part.table, part.index)) log_(LogLevel::info, "created " + part.name());
+  for (const MissingPart& part : missing)
+    if (!is_among(blocked_, part.table, part.index)) make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
+  note_maker(statements(), steps.rules);
+  if (!blocked_.empty()) throw StorageError(ErrorCode::schema, blocked_.front().text);
+}
+
+std::string spaced_out(std::string_view script) {
+  std::string text;
+  for (std::size_t end = 0; (end = script.find(";\n")) != std::string_view::npos;) {
+    text += script.substr(0, end + 2);
+    script.remove_prefix(std::min(script.find_first_not_of('\n', end + 1), script.size()));
+    // The statements within a trigger are indented, up to its END.
+    if (!script.empty() && !script.starts_with(' ') && !script.starts_with("END")) text += '\n';
+  }
+  return text.append(script);
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,51 @@
+#pragma once
+// One run of `init` in any dialect: the changes that it makes and how it reports them.
+
+#include "common/schema/drift.hpp"
+#include "common/schema/schema.hpp"
+
+namespace waybill::backends {
+
+/// Thread-confined. A dry run takes the same path with statements that write nothing, and lists what it would do.
+class InitRun {
+ public:
+  /// The steps that each dialect implements.
+  struct Steps {
+    ShapeRules rules;
+    std::function<std::vector<MissingPart>()> missing;  ///< Lists what is missing, except for delivery tables.
+    std::function<void(std::size_t found)> migrate;     ///< Runs the migrations after version `found`.
+    /// Repairs the columns, the changed keys and the next id. It only gets drift that can be repaired.
+    std::function<void(const TableDrift&)> mend;
+  };
+
+  /// A non-null `plan` makes this a dry run, and receives one line for each change.
+  InitRun(Statements& statements, LogSink log, std::vector<std::string>* plan);
+  InitRun(const InitRun&) = delete;
+  InitRun& operator=(const InitRun&) = delete;
+
+  [[nodiscard]] Statements& statements() { return dry_run_ ? *dry_run_ : real_; }
+  /// Returns the log to pass to make_parts() and create_delivery_tables().
+  [[nodiscard]] const LogSink& log() const noexcept { return log_; }
+
+  /// Migrates and repairs the tables of version `found`. Throws StorageError `schema` if the user must decide.
+  void bring_up_to_date(std::size_t found, const Steps& steps);
+  /// Runs `work`, except in a dry run, and reports it. `verb` must form its past tense by adding a `d`.
+  void change(std::string_view verb, const std::string& what, const std::function<void()>& work);
+
+ private:
+  void say(std::string_view verb, const std::string& what);
+  void plan(std::string line);
+  void adopt(const Steps& steps);
+  void mend(TableDrift drift, const Steps& steps);
+
+  Statements& real_;
+  LogSink log_;
+  std::vector<std::string>* plan_;
+  std::optional<Statements> dry_run_;
+  std::vector<MissingPart> blocked_;  ///< Keys that can't be created, each with the reason in `text`.
+};
+
+/// Puts an empty line between the statements of a script, so that any program can split them.
+[[nodiscard]] std::string spaced_out(std::string_view script);
+
+}  // namespace waybill::backends

@@ -1,0 +1,42 @@
+#include "common/schema/schema.hpp"
+
+#include "waybill/error.hpp"
+
+namespace waybill::backends {
+
+bool has_table(Statements& statements, std::string_view name) {
+  return statements.driver().has_table(statements, name);
+}
+
+std::size_t schema_version(Statements& statements) {
+  if (!has_table(statements, "waybill_schema")) return 0;
+  return static_cast<std::size_t>(statements.integer(statements.text("schema_version")));
+}
+
+std::size_t known_version(Statements& statements, const std::string& where) {
+  const std::size_t found = schema_version(statements);
+  if (found <= statements.driver().migrations) return found;
+  throw StorageError(ErrorCode::schema, where + " has schema version " + std::to_string(found) +
+                                            ", this waybill knows " + std::to_string(statements.driver().migrations) +
+                                            "; use a newer waybill");
+}
+
+void require_current(Statements& statements, const std::string& where) {
+  const std::size_t found = known_version(statements, where);
+  const std::size_t newest = statements.driver().migrations;
+  if (found == newest) return;
+  if (found == 0)
+    throw StorageError(ErrorCode::schema, where + " has no waybill tables; create them with `waybill init`");
+  throw StorageError(ErrorCode::schema, where + " has schema version " + std::to_string(found) +
+                                            ", this waybill needs " + std::to_string(newest) +
+                                            "; bring it up to date with `waybill init`");
+}
+
+void make_parts(Statements& statements, const std::vector<MissingPart>& parts, const LogSink& log) {
+  for (const MissingPart& part : parts) {
+    statements.driver().execute(part.text, "create " + part.name());
+    if (log) log(LogLevel::info, "created " + part.name());
+  }
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,58 @@
+#include "common/schema/table_facts.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <map>
+
+#include "common/dialect.hpp"
+#include "common/schema/schema.hpp"
+
+namespace waybill::backends {
+namespace {
+
+void read_columns(Statements& statements, TableFacts& facts) {
+  std::map<std::int64_t, std::string> key;
+  for (const Query row(statements.named("table_columns").add(facts.name)); row->next();) {
+    const std::string collation = row->is_null(2) ? "" : " COLLATE " + std::string(row->text(2));
+    facts.columns.push_back({std::string(row->text(0)), std::string(row->text(1)), collation,
+                             static_cast<std::size_t>(row->integer(3)), row->integer(4) != 0, row->integer(6) != 0,
+                             row->integer(7) != 0, std::string(row->text(row->columns() > 8 ? 8 : 1))});
+    if (row->integer(5) != 0) key.emplace(row->integer(5), row->text(0));
+  }
+  for (auto& [place, name] : key) facts.primary_key.push_back(std::move(name));
+}
+
+}  // namespace
+
+const TableFacts::Column* TableFacts::column(std::string_view wanted) const {
+  const auto found = std::find_if(columns.begin(), columns.end(), [&](const Column& one) {
+    return one.name.size() == wanted.size() && ::strncasecmp(one.name.data(), wanted.data(), wanted.size()) == 0;
+  });
+  return found == columns.end() ? nullptr : &*found;
+}
+
+TableFacts read_facts(Statements& statements, const std::string& table) {
+  const Dialect::Traits& traits = statements.driver().dialect->traits();
+  TableFacts facts;
+  facts.name = table;
+  read_columns(statements, facts);
+  if (facts.columns.empty() && traits.exact_table_names) {
+    facts.name = first_text(statements.named("adopted_table_name").add(table)).value_or(table);
+    facts.name == table ? (void)has_table(statements, table) : read_columns(statements, facts);
+  }
+  for (const Query row(statements.named("table_indexes").add(facts.name)); row->next();) {
+    if (row->columns() > 3 && row->integer(3) != 0) {
+      facts.partial_indexes.emplace_back(row->text(0));
+      continue;
+    }
+    if (facts.indexes.empty() || facts.indexes.back().name != row->text(0))
+      facts.indexes.push_back({std::string(row->text(0)), {}, row->integer(1) != 0});
+    facts.indexes.back().columns.emplace_back(row->text(2));
+    if (!traits.primary_index.empty() && row->text(0) == traits.primary_index)
+      facts.primary_key.emplace_back(row->text(2));
+  }
+  return facts;
+}
+
+}  // namespace waybill::backends

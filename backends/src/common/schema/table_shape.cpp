@@ -1,0 +1,223 @@
+#include "common/schema/table_shape.hpp"
+
+#include <algorithm>
+#include <span>
+
+namespace waybill::backends {
+namespace {
+
+/// The tokens of one text. A quoted name or string, a comment and a whole bracket are one token each.
+using SqlWords = std::span<const std::string_view>;
+
+/// Returns the end of the quoted text or comment that begins at `at`, or `at` itself if none begins there.
+std::size_t end_of_quoted(std::string_view sql, std::size_t at, bool escapes) {
+  const auto behind = [&](std::string_view end) { return std::min(sql.find(end, at + 1), sql.size() - end.size()); };
+  if (sql.substr(at, 2) == "--") return behind("\n") + 1;
+  if (sql.substr(at, 2) == "/*") return behind("*/") + 2;
+  if (sql[at] == '[') return behind("]") + 1;
+  const char quote = sql[at];
+  if (quote != '\'' && quote != '"' && quote != '`') return at;
+  for (++at; at < sql.size(); ++at) {
+    if (sql[at] == quote && (at + 1 == sql.size() || sql[at + 1] != quote)) return at + 1;
+    if (sql[at] == quote || (escapes && quote == '\'' && sql[at] == '\\')) ++at;
+  }
+  return sql.size();
+}
+
+std::size_t end_of_word(std::string_view sql, std::size_t at, bool escapes) {
+  if (const std::size_t end = end_of_quoted(sql, at, escapes); end != at) return end;
+  if (sql[at] == ',' || sql[at] == ';') return at + 1;
+  if (sql[at] != '(') return std::min(sql.find_first_of(" \t\r\n(,;'\"`[-/", at + 1), sql.size());
+  for (int depth = 0; at < sql.size();) {
+    depth += (sql[at] == '(' ? 1 : 0) - (sql[at] == ')' ? 1 : 0);
+    at = std::max(at + 1, end_of_quoted(sql, at, escapes));
+    if (depth == 0) break;
+  }
+  return at;
+}
+
+/// Drops all comments except the executable ones of MySQL and MariaDB.
+std::vector<std::string_view> sql_words(std::string_view sql, bool escapes) {
+  std::vector<std::string_view> words;
+  for (std::size_t at = 0; (at = sql.find_first_not_of(" \t\r\n", at)) != std::string_view::npos;) {
+    const std::string_view word = sql.substr(at, end_of_word(sql, at, escapes) - at);
+    const bool is_read = word.starts_with("/*!") || word.starts_with("/*M!");
+    if (is_read || !(word.starts_with("--") || word.starts_with("/*"))) words.push_back(word);
+    at += word.size();
+  }
+  return words;
+}
+
+std::vector<SqlWords> split_at(SqlWords words, std::string_view separator) {
+  std::vector<SqlWords> parts;
+  while (!words.empty()) {
+    const auto count = static_cast<std::size_t>(std::find(words.begin(), words.end(), separator) - words.begin());
+    if (count != 0) parts.push_back(words.first(count));
+    words = words.subspan(std::min(count + 1, words.size()));
+  }
+  return parts;
+}
+
+std::string as_written(SqlWords words) {
+  return words.empty() ? std::string{} : std::string(words.front().data(), words.back().data() + words.back().size());
+}
+
+/// `choices` must be in lower case, with a blank on both sides of each.
+bool is_one_of(SqlWords words, std::size_t at, std::string_view choices) {
+  return at < words.size() && choices.find(" " + in_small_letters(words[at]) + " ") != std::string_view::npos;
+}
+
+std::string bare_name(std::string_view word) {
+  const bool is_quoted = word.size() > 1 && word.find_first_of("`\"'[") == 0;
+  return in_small_letters(is_quoted ? word.substr(1, word.size() - 2) : word);
+}
+
+std::size_t place_of_bracket(SqlWords words) {
+  const auto opens = [](std::string_view word) { return word.starts_with('('); };
+  return static_cast<std::size_t>(std::find_if(words.begin(), words.end(), opens) - words.begin());
+}
+
+/// Returns the tokens within the first bracket.
+std::vector<std::string_view> in_bracket(SqlWords words, bool escapes) {
+  const std::size_t at = place_of_bracket(words);
+  if (at == words.size() || words[at].size() < 2) return {};
+  return sql_words(words[at].substr(1, words[at].size() - 2), escapes);
+}
+
+KeyShape key_in(SqlWords words, std::string_view name, bool unique) {
+  KeyShape key{bare_name(name), {}, unique, as_written(words)};
+  const std::vector<std::string_view> inner = in_bracket(words, false);
+  for (const SqlWords column : split_at(inner, ",")) key.columns.push_back(bare_name(column.front()));
+  return key;
+}
+
+/// Returns whether a clause of a column's definition begins at `at`. The previous clause began at `open`.
+bool begins_clause(SqlWords words, std::size_t at, std::size_t open) {
+  if (is_one_of(words, at - 1, " not default set always by ") && at > 1) return false;
+  if (is_one_of(words, at, " on "))
+    return is_one_of(words, at + 1, " update ") && !is_one_of(words, open, " references ");
+  if (is_one_of(words, at, " not ")) return is_one_of(words, at + 1, " null ");
+  if (is_one_of(words, at, " character ")) return is_one_of(words, at + 1, " set ");
+  return words[at].starts_with("/*") ||
+         is_one_of(words, at,
+                   " constraint primary null unique check default collate references generated as auto_increment "
+                   "comment invisible ");
+}
+
+void take_clause(SqlWords clause, ColumnShape& column, TableShape& table) {
+  if (is_one_of(clause, 0, " not ")) {
+    column.not_null = true;
+  } else if (is_one_of(clause, 0, " default ")) {
+    if (bare_name(clause.back()) != "null" && in_small_letters(clause.back()) != "(null)")
+      column.default_value = as_written(clause.subspan(1));
+  } else if (is_one_of(clause, 0, " collate character ")) {
+    column.collation = bare_name(clause.back());
+  } else if (is_one_of(clause, 0, " on ")) {
+    column.on_update = as_written(clause);
+  } else if (is_one_of(clause, 0, " primary auto_increment ")) {
+    if (is_one_of(clause, 0, " primary ")) table.primary_key = {column.name};
+    if (is_one_of(clause, clause.size() - 1, " auto_increment autoincrement ")) column.auto_increment = true;
+  } else if (is_one_of(clause, 0, " generated ") && is_one_of(clause, clause.size() - 1, " identity ")) {
+    column.auto_increment = true;
+  } else if (!is_one_of(clause, 0, " null ")) {
+    column.rest += " " + as_written(clause);
+    if (is_one_of(clause, 0, " unique ")) table.keys.push_back({{}, {column.name}, true, {}});
+  }
+}
+
+void take_column(SqlWords words, TableShape& table) {
+  ColumnShape column;
+  column.name = bare_name(words.front());
+  column.text = as_written(words);
+  std::size_t open = 0;  // The position stays 0 while the type is being read.
+  for (std::size_t at = 1; at <= words.size(); ++at) {
+    if (at < words.size() && !begins_clause(words, at, open)) continue;
+    if (open == 0)
+      column.type = in_small_letters(as_written(words.subspan(1, at - 1)));
+    else
+      take_clause(words.subspan(open, at - open), column, table);
+    open = at;
+  }
+  table.columns.push_back(std::move(column));
+}
+
+void take_definition(SqlWords words, bool has_keys, TableShape& table) {
+  const std::size_t first = is_one_of(words, 0, " constraint ") ? 2 : 0;
+  const bool unique = is_one_of(words, 0, " unique ");
+  const std::size_t name = unique ? 2 : 1;
+  if (is_one_of(words, first, " primary ")) {
+    table.primary_key = key_in(words, {}, true).columns;
+    if (in_small_letters(words.back()).find("autoincrement") == std::string::npos) return;
+    for (ColumnShape& column : table.columns) column.auto_increment = table.primary_key == std::vector{column.name};
+  } else if (has_keys && is_one_of(words, name - 1, " key ") && name < words.size()) {
+    table.keys.push_back(key_in(words, words[name], unique));
+  } else if (is_one_of(words, 0, " constraint unique check foreign ")) {
+    table.constraints.push_back(as_written(words));
+    if (is_one_of(words, first, " unique ")) table.keys.push_back(key_in(words, {}, true));
+  } else {
+    take_column(words, table);
+  }
+}
+
+void take_statement(SqlWords words, bool escapes, TableShape& table) {
+  const std::size_t bracket = place_of_bracket(words);
+  if (bracket < 3 || bracket == words.size()) return;
+  const bool unique = is_one_of(words, 1, " unique ");
+  if (is_one_of(words, 0, " alter ")) {
+    if (bare_name(words[2]) == table.name && bracket > 4) take_definition(words.subspan(4), true, table);
+  } else if (bare_name(words[bracket - 1]) != table.name) {
+    return;
+  } else if (is_one_of(words, 1, " table ")) {
+    const std::vector<std::string_view> inner = in_bracket(words, escapes);
+    // Only servers, which are the ones that escape, have keys within a table. Elsewhere `key` is a column's name.
+    for (const SqlWords definition : split_at(inner, ",")) take_definition(definition, escapes, table);
+    table.options = in_small_letters(as_written(words.subspan(bracket + 1)));
+  } else if (is_one_of(words, unique ? 2 : 1, " index ")) {
+    table.keys.push_back(key_in(words, words[bracket - 3], unique));
+  }
+}
+
+TableShape shape_among(SqlWords words, const std::string& table, bool escapes) {
+  TableShape shape;
+  shape.name = table;
+  for (const SqlWords statement : split_at(words, ";")) take_statement(statement, escapes, shape);
+  return shape;
+}
+
+}  // namespace
+
+std::string in_small_letters(std::string_view text) {
+  std::string small(text);
+  for (char& c : small)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return small;
+}
+
+const ColumnShape* TableShape::column(std::string_view wanted) const {
+  for (const ColumnShape& one : columns)
+    if (one.name == wanted) return &one;
+  return nullptr;
+}
+
+const KeyShape* TableShape::key(std::string_view wanted) const {
+  for (const KeyShape& one : keys)
+    if (one.name == wanted) return &one;
+  return nullptr;
+}
+
+TableShape shape_in(std::string_view script, const std::string& table, bool escapes) {
+  const std::vector<std::string_view> words = sql_words(script, escapes);
+  TableShape shape = shape_among(words, table, escapes);
+  if (shape.columns.empty() || !shape.columns.front().text.starts_with("LIKE ")) return shape;
+  // LIKE copies the columns of another table without their defaults.
+  std::vector<ColumnShape> columns = shape_among(words, shape.columns.front().type, escapes).columns;
+  for (ColumnShape& column : columns) {
+    column.default_value.clear();
+    column.auto_increment = false;
+  }
+  columns.insert(columns.end(), shape.columns.begin() + 1, shape.columns.end());
+  shape.columns = std::move(columns);
+  return shape;
+}
+
+}  // namespace waybill::backends

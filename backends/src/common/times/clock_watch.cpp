@@ -1,0 +1,139 @@
+#include "common/times/clock_watch.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "waybill/detail/periodic_task.hpp"
+
+namespace waybill::backends {
+namespace {
+
+std::optional<Duration> believed_length(WaitRows& rows, StoredWait row, Timestamp now) {
+  if (!length_if_ahead(row.wait, now)) return std::nullopt;
+  if (!rows.believes(row, now)) row.wait.changed.reset();
+  return length_if_ahead(row.wait, now);
+}
+
+WaitRows::Restart restart_of(StoredWait row, Timestamp now, Duration length) {
+  row.wait.end = now + length;
+  row.wait.changed = now;
+  // An event in progress keeps its claim time, which is its position in the order of publication.
+  if (row.wait.status != Status::in_progress && row.wait.claimed > now) row.wait.claimed = now;
+  return {row.place, row.wait};
+}
+
+std::size_t restart_those_ahead(WaitRows& rows, std::span<const StoredWait> page, Timestamp earlier) {
+  const auto seems_ahead = [&](const StoredWait& row) { return length_if_ahead(row.wait, earlier).has_value(); };
+  if (std::none_of(page.begin(), page.end(), seems_ahead)) return 0;
+  const Timestamp now = rows.now();  // Others may have written since the check began.
+  std::vector<WaitRows::Restart> restarts;
+  for (const StoredWait& row : page)
+    if (const auto length = believed_length(rows, row, now)) restarts.push_back(restart_of(row, now, *length));
+  return restarts.empty() ? 0 : rows.restart(restarts);
+}
+
+/// Passes the waits from `place` on to `use`, as many as one check may read. Returns true at the end of them.
+template <class Use>
+bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitPlace& place, Use use) {
+  const std::size_t most = rows.is_indexed(status) ? ClockWatch::kPage : ClockWatch::kMostPerLook;
+  for (std::size_t read = 0; read < ClockWatch::kMostPerLook; read += most) {
+    const std::vector<StoredWait> waits = rows.read(status, after, place, most);
+    for (std::size_t at = 0; at < waits.size(); at += ClockWatch::kPage)
+      use(std::span(waits).subspan(at, std::min(ClockWatch::kPage, waits.size() - at)));
+    if (waits.size() < most) return true;
+    place = waits.back().place;
+  }
+  return false;
+}
+
+}  // namespace
+
+ClockWatch::ClockWatch(const IClock* clock, LogSink log)
+    : real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr), log_(std::move(log)) {}
+
+std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit) {
+  // The leases are read before the clock, so that a step that ended them is seen.
+  std::vector<ExpiredLease> leases = rows.run_out(limit);
+  const Timestamp now = rows.now();
+  const ClockReading clock = steps_.read(now, real_time_ ? std::optional(steady_time()) : std::nullopt);
+  // Two passes are needed: the caller may hold outcomes from before the step, and settle them after this check.
+  if (clock.has_stepped_back())
+    for (Round& round : rounds_) round = {round.status, {}, 2};
+  try {
+    if (clock.has_stepped_forward() && keep_leases(rows, clock)) leases = rows.run_out(limit);
+    steps_.accept();
+    // While many leases are recovered, checks follow each other closely, and each patrol could read all of them.
+    const bool is_full = leases.size() == limit;
+    const bool recovers_many = std::exchange(was_full_, is_full) && is_full && real_time_;
+    restart_waits(rows, now, !recovers_many);
+  } catch (const StorageError& error) {
+    // Delivery frees space, so it must go on. The next check tries again.
+    if (error.code() != ErrorCode::full) throw;
+  }
+  return leases;
+}
+
+// A step forward would end all leases while their owners are still delivering.
+bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
+  bool any = false;
+  WaitPlace place;
+  (void)each_page_of_waits(rows, Status::in_progress, clock.unstepped, place, [&](std::span<const StoredWait> page) {
+    any = true;  // The step counts even if another worker has extended the leases already.
+    std::vector<WaitRows::Restart> restarts;
+    for (const StoredWait& row : page) {
+      const std::optional<Lease> lease = Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
+      if (lease && lease->until > row.wait.end && lease->until < WaitPlace{}.end)
+        restarts.push_back(restart_of(row, lease->since, lease->until - lease->since));
+    }
+    if (!restarts.empty()) (void)rows.restart(restarts);
+  });
+  return any;
+}
+
+void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool patrols) {
+  std::size_t restarted = 0;
+  for (Round& round : rounds_)
+    if (patrols && round.passes == 0) restarted += patrol(rows, round, now);
+  // One wait from the future suggests that there are more, so all of them are read.
+  for (Round& round : rounds_)
+    if (restarted > 0 && round.passes == 0) round = {round.status, {}, 1};
+  for (Round& round : rounds_)
+    if (round.passes > 0) restarted += pass(rows, round, now);
+  if (restarted > 0 && log_)
+    log_(LogLevel::warning, "the clock was set back: the lease or retry time of " + std::to_string(restarted) +
+                                (restarted == 1 ? " event" : " events") + " began in the future, and begins again now");
+}
+
+std::size_t ClockWatch::pass(WaitRows& rows, Round& round, Timestamp now) {
+  std::size_t restarted = 0;
+  const auto use = [&](std::span<const StoredWait> page) { restarted += restart_those_ahead(rows, page, now); };
+  if (each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
+  return restarted;
+}
+
+std::size_t ClockWatch::patrol(WaitRows& rows, Round& round, Timestamp now) {
+  const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kFew);
+  const std::size_t restarted = restart_those_ahead(rows, farthest, now);
+  if (restarted > 0 || farthest.size() < kFew) return restarted;
+  const std::vector<StoredWait> in_turn = rows.read(round.status, now, round.place, kFew);
+  round.place = (in_turn.size() < kFew ? farthest : in_turn).back().place;
+  return restart_those_ahead(rows, in_turn, now);
+}
+
+std::size_t ClockWatch::count_ahead(WaitRows& rows, bool lifted) {
+  std::size_t count = 0;
+  for (const Status status : {Status::in_progress, Status::failed, Status::pending}) {
+    WaitPlace place;
+    (void)each_page_of_waits(rows, status, rows.now(), place, [&](std::span<const StoredWait> page) {
+      const Timestamp now = rows.now();
+      for (const StoredWait& row : page)
+        if ((status == Status::in_progress && !lifted && is_ahead(row.wait.claimed, now)) ||
+            believed_length(rows, row, now))
+          ++count;
+    });
+  }
+  return count;
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,134 @@
+#include "common/times/column_times.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+
+#include "common/adopted/adopted_columns.hpp"
+#include "waybill/error.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// Ignores letter case, and a precision in parentheses.
+bool is_of_type(const TableFacts::Column& column, const std::string& type) {
+  return ::strcasecmp(column.type.substr(0, column.type.find_first_of("( ")).c_str(), type.c_str()) == 0;
+}
+
+}  // namespace
+
+std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model) {
+  if (is_message_table(model)) return driver.own_zone ? driver.own_zone : TimeZone::find("UTC");
+  std::string said = model.time_zone;
+  // A model that only names its product has not been given one of its layouts yet.
+  if (said.empty() && !driver.writers_zone)
+    for (const TableModel& layout : product_layouts(model.layout)) said = std::max(said, layout.time_zone);
+  return said.empty() ? driver.writers_zone : TimeZone::find(said);
+}
+
+std::optional<Duration> server_offset(Statements& statements, const std::string& zone) {
+  const std::optional<std::int64_t> seconds = first_integer(statements.named("zone_offset").add(zone));
+  return seconds ? std::optional<Duration>(std::chrono::seconds{*seconds}) : std::nullopt;
+}
+
+StoreTimes::Offsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now) {
+  const std::optional<Duration> server = server_offset(statements);
+  if (const auto zone = configured_zone(statements.driver(), model)) return {zone->offset_at(now), server, true};
+  const bool is_told = !model.time_zone.empty();
+  return {(is_told ? server_offset(statements, model.time_zone) : server).value_or(Duration{0}), server, is_told};
+}
+
+bool has_own_times(const Dialect& dialect, const TableModel& model, const TableFacts& facts) {
+  const TableFacts::Column* created = facts.column("create_time");
+  return is_message_table(model) &&
+         (dialect.traits().enforces_types || (created != nullptr && created->type == "integer"));
+}
+
+ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts)
+    : dialect_(*statements.driver().dialect),
+      table_(model.table),
+      source_(dialect_.quoted_table(facts.name)),
+      is_ours_(has_own_times(dialect_, model, facts)),
+      reads_texts_(has_time_in_json(model)),
+      zone_(configured_zone(statements.driver(), model)) {
+  for (const auto& [ours, theirs] : model.columns)
+    if (const Column* one = facts.column(theirs); is_time(ours) && one != nullptr) columns_.emplace(ours, *one);
+}
+
+std::vector<const TableFacts::Column*> ColumnTimes::alike(std::string_view name) const {
+  const Column& first = column(name);
+  std::vector<const Column*> all{&first};
+  for (const auto& [ours, other] : columns_)
+    if (ours != name &&
+        (other.type == first.type || (!dialect_.traits().enforces_types && holds_counts(first) && holds_counts(other))))
+      all.push_back(&other);
+  return all;
+}
+
+bool ColumnTimes::needs_zone() const {
+  return reads_texts_ ||
+         std::any_of(columns_.begin(), columns_.end(), [&](const auto& one) { return is_zoneless(one.second); });
+}
+
+std::string ColumnTimes::finished_time() const {
+  for (const char* time : {"update_time", "published_time", "last_publish_time", "create_time"})
+    if (has(time)) return read(time);
+  return {};
+}
+
+std::string ColumnTimes::assumption() const {
+  if (zone_ || !server_zone_.empty() || !needs_zone()) return {};
+  return "table '" + table_ + "': " + assumed_zone();
+}
+
+std::vector<Finding> ColumnTimes::findings() const {
+  if (is_ours_ || !needs_zone()) return {};
+  const std::string assumed = assumption();
+  const std::string told = "times that name no zone are read in " + (zone_ ? zone_->name() : server_zone_);
+  return {{Finding::Level::ok, "times", assumed.empty() ? told : assumed, {}}};
+}
+
+ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts,
+                                     TimeTypes types)
+    : ColumnTimes(statements, model, facts), types_(std::move(types)) {
+  for (const auto& [ours, one] : columns_) {
+    if (is_of_type(one, types_.zoneless) || is_of_type(one, types_.absolute)) continue;
+    if (is_ours_ || !(is_of_type(one, "bigint") || is_of_type(one, "int") || is_of_type(one, "integer")))
+      throw StorageError(ErrorCode::schema, "table '" + table_ + "': its column '" + one.name + "' is of type " +
+                                                one.type + "; a " + ours + " must be " + types_.zoneless + " or " +
+                                                types_.absolute +
+                                                (is_ours_ ? "" : ", or an INT or BIGINT that counts from 1970"));
+    const auto sample = statements.prepare(statements.text("time_sample"),
+                                           {{"column", dialect_.quoted(one.name)}, {"source", source_}});
+    samples_[one.name] = first_integer(*sample).value_or(0);
+  }
+  if (zone_ || !needs_zone()) return;
+  server_zone_ = model.time_zone;
+  const std::optional<Duration> offset = server_offset(statements, server_zone_);
+  if (!offset) (void)TimeZone::named(server_zone_);  // TimeZone::named() throws for a zone's name, with advice.
+  server_offset_ = offset.value_or(Duration{0});
+}
+
+bool ServerColumnTimes::is_zoneless(const Column& column) const { return is_of_type(column, types_.zoneless); }
+
+std::string ServerColumnTimes::by_unit(const std::string& count, const std::array<std::string, 4>& in_unit) {
+  return "CASE WHEN " + count + " < 100000000000 THEN " + in_unit[0] + " WHEN " + count + " < 100000000000000 THEN " +
+         in_unit[1] + " WHEN " + count + " < 253402300800000000 THEN " + in_unit[2] + " ELSE " + in_unit[3] + " END";
+}
+
+// MySQL does not let a statement read the table that it changes, so the samples were taken at the opening.
+std::string ServerColumnTimes::sample_of(std::string_view name, bool in_row) const {
+  std::string sample = "COALESCE(";
+  for (const Column* one : alike(name)) {
+    if (in_row) sample += "NULLIF(GREATEST(" + dialect_.in_row(*one) + ", 0), 0), ";
+    if (const std::int64_t known = samples_.at(one->name); known > 0) sample += std::to_string(known) + ", ";
+  }
+  return sample + "100000000000)";  // Java and JavaScript count milliseconds.
+}
+
+std::string ServerColumnTimes::assumed_zone() const {
+  return "its " + types_.zoneless + " columns are read in the server's zone, now " + format_offset(server_offset_) +
+         "; if its writers use another one, name it with time_zone (Django and Hibernate's Instant write UTC)";
+}
+
+}  // namespace waybill::backends

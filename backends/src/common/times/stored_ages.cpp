@@ -1,0 +1,112 @@
+#include "common/times/stored_ages.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <thread>
+
+#include "common/rollup.hpp"
+#include "common/subscription_tables.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::size_t kRedatedAtOnce = 100;
+constexpr std::chrono::milliseconds kBetweenRedatings{2};  // Other writers get their turn meanwhile.
+constexpr std::size_t kAllFinished = std::numeric_limits<std::ptrdiff_t>::max();
+
+Statement& about_table(Statements& statements, std::string_view name, const char* table) {
+  return statements.get(statements.text(name), table, {{"table", table}});
+}
+
+std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
+  return first_time(table.rows().named("latest_change").add_id(id));
+}
+
+std::optional<Timestamp> latest_change_of(Table& table) {
+  const std::string gone = first_text(table.rows().named("note").add("gone")).value_or("");
+  return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(),
+                   std::optional(parse_position(gone).value_or(Position{}).time)});
+}
+
+void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {
+  for (std::int64_t behind = 0;; std::this_thread::sleep_for(kBetweenRedatings)) {
+    const std::vector<std::int64_t> ids = store.read("start ages", [&] {
+      Statement& look = about_table(store.table().upkeep(), "finished_between", table);
+      return integers(look.add_id(behind).add(wrong.from, wrong.until, kRedatedAtOnce));
+    });
+    if (ids.empty()) return;
+    store.write("start ages", [&] {
+      Statements& statements = store.table().upkeep();
+      statements.get_list(statements.text("redate_rows"), ids.size(), table).add(time).add_list(ids).run();
+    });
+    behind = ids.back();
+  }
+}
+
+}  // namespace
+
+std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most) {
+  most = std::min(most, kAllFinished);
+  if (removal == Removal::archive) table.require(Table::Use::archive);
+  if (!table.traits().archive) return table.count_finished(before, most);
+  const auto count_in = [&](const char* name, std::size_t limit) {
+    Statement& count = unless_owed(table.upkeep(), table.upkeep().text("count_finished"),
+                                   name == kMainTable ? unowed(table) : "", name);
+    return static_cast<std::size_t>(first_integer(count.add(before, limit)).value_or(0));
+  };
+  const std::size_t archived = removal == Removal::purge ? count_in(kArchiveTable, most) : 0;
+  return archived + count_in(kMainTable, most - archived);
+}
+
+void StoredAges::before_claim(const char* doing) {
+  if (knows_newest_) return;
+  log_.learn(store_.guarded(doing, [&] { return latest_change_of(store_.table()); }));
+  knows_newest_ = true;
+}
+
+void StoredAges::before_settling(const char* doing, std::span<const Settlement> settlements) {
+  before_claim(doing);
+  const auto finishes = [](const Settlement& one) { return one.command == Command::succeed || one.cancel_if_dead; };
+  if (std::none_of(settlements.begin(), settlements.end(), finishes)) return;
+  // All the newest events may have been written under the wrong clock.
+  if (!knows_delivered_)
+    log_.learn(
+        store_.guarded(doing, [&] { return latest_change_up_to(store_.table(), settlements.front().token.id); }));
+  knows_delivered_ = true;
+  log_.note(front_.now());
+}
+
+void StoredAges::before_cancel() {
+  before_claim("cancel");
+  log_.note(front_.now());
+}
+
+void StoredAges::start_ages() {
+  log_.start_ages(front_.now(), [&](const WrongTimes& wrong, Timestamp time) {
+    if (store_.guarded("start ages", [&] { return store_.table().traits().archive; })) {
+      for (const char* table : {kMainTable, kArchiveTable}) redate_in(store_, table, wrong, time);
+      return;
+    }
+    const auto some = [&] { return store_.table().redate(wrong, time, kRedatedAtOnce); };
+    while (store_.write("start ages", some) == kRedatedAtOnce) std::this_thread::sleep_for(kBetweenRedatings);
+  });
+}
+
+std::size_t StoredAges::count_due(Removal removal, Timestamp before, std::size_t most) {
+  const Timestamp now = front_.now();
+  const bool spares = most != 0 && before <= WrongTimesLog::start_at(now);
+  const std::vector<WrongTimes> spared = spares ? log_.past(now) : std::vector<WrongTimes>{};
+  return store_.read(removal == Removal::purge ? "purge" : "archive", [&] {
+    const auto until = [&](Timestamp time) {
+      return count_finished(store_.table(), removal, std::min(time, before), spared.empty() ? most : kAllFinished);
+    };
+    std::size_t count = until(before);
+    for (const WrongTimes& one : spared) {
+      count += until(one.from);
+      count -= std::min(count, until(one.until));
+    }
+    return std::min(count, most);
+  });
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,35 @@
+#pragma once
+// Applies WrongTimesLog (ages.hpp) to the finished events of an SQL store.
+
+#include "common/open_store.hpp"
+#include "common/times/ages.hpp"
+#include "waybill/store_care.hpp"
+
+namespace waybill::backends {
+
+/// Counts up to `most` finished events that were last changed before `before`. Call it within work on the store.
+[[nodiscard]] std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most);
+
+/// Thread-confined; no transaction may be open. `doing` goes into error messages.
+class StoredAges {
+ public:
+  StoredAges(OpenStore& store, IEventRepository& front) : store_(store), front_(front), log_(front) {}
+
+  /// Learns the latest time in the store, before a claim overwrites it.
+  void before_claim(const char* doing);
+  void before_settling(const char* doing, std::span<const Settlement> settlements);
+  void before_cancel();
+  /// Redates events that were finished under a wrong clock. Call it before an archive or a purge.
+  void start_ages();
+  [[nodiscard]] bool has_undated() { return !log_.past(front_.now()).empty(); }
+  [[nodiscard]] std::size_t count_due(Removal removal, Timestamp before, std::size_t most);
+
+ private:
+  OpenStore& store_;
+  IEventRepository& front_;
+  WrongTimesLog log_;
+  bool knows_newest_{false};
+  bool knows_delivered_{false};
+};
+
+}  // namespace waybill::backends

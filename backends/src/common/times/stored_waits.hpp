@@ -1,0 +1,57 @@
+#pragma once
+// The part of WaitRows (clock_watch.hpp) that all SQL stores share.
+
+#include "common/open_store.hpp"
+#include "common/times/clock_watch.hpp"
+
+namespace waybill::backends {
+
+class StoredWaits : public WaitRows {
+ public:
+  explicit StoredWaits(OpenStore& store) : open_(store) {}
+
+  std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) final {
+    return open_.guarded("read waits", [&] {
+      Statement& look = add_place(statement(open_.rows().text("waits"), status).add(after), below);
+      return rows_of(look.add(most), [&](const Statement& row) {
+        return StoredWait{{row.time(0), row.integer(1), row.integer(2)},
+                          {status, row.time(0), row.optional_time(3), row.optional_time(4), row.integer(5) != 0}};
+      });
+    });
+  }
+
+  std::size_t restart(std::span<const Restart> restarts) override {
+    return open_.write("restart waits", [&] {
+      std::vector<std::int64_t> ids;
+      for (const Restart& one : restarts) ids.push_back(one.place.id);
+      const std::set<std::int64_t> locked = open_.table().try_lock_rows(ids);  // A later look meets these again.
+      ids.clear();
+      for (const auto& [place, wait] : restarts) {
+        if (locked.contains(place.id)) continue;
+        Statement& row = statement(open_.rows().text("restart_wait"), wait.status);
+        row.add(wait.end, wait.changed, wait.claimed).add_id(place.id).add(place.end);
+        if (row.run() != 0) ids.push_back(place.id);
+      }
+      open_.table().show(ids);
+      open_.start_over();
+      return ids.size();
+    });
+  }
+
+ protected:
+  static ExpiredLease read_lease(const Statement& row) {
+    const auto small = [&](int column) { return static_cast<std::int32_t>(row.integer(column)); };
+    const auto text = [&](int column) { return std::string(row.text(column)); };
+    return {Token{row.integer(0), small(1), text(2)}, text(3), small(4), small(5), text(6), row.optional_text(7)};
+  }
+
+ private:
+  /// Prepares the query `waits` or `restart_wait` for the events of that status.
+  virtual Statement& statement(std::string_view text, Status status) = 0;
+  /// Adds the parameters that tell the query `waits` where to continue.
+  virtual Statement& add_place(Statement& look, const WaitPlace& below) = 0;
+
+  OpenStore& open_;
+};
+
+}  // namespace waybill::backends

@@ -1,0 +1,248 @@
+#include "common/times/zone_watch.hpp"
+
+#include <algorithm>
+#include <array>
+#include <mutex>
+#include <set>
+
+#include "common/event_row.hpp"
+#include "common/times/time_zone.hpp"
+#include "waybill/error.hpp"
+#include "waybill/lifecycle.hpp"
+#include "waybill/wait.hpp"
+
+namespace waybill::backends {
+namespace {
+
+using Minutes = std::chrono::minutes;
+
+constexpr std::size_t kNewestLookedAt = 32;
+constexpr std::chrono::seconds kPatrolEvery{3};
+constexpr Duration kWritersSkew = Minutes{1};   ///< A writer's clock may be ahead by so much.
+constexpr Duration kPromptly = Minutes{2};      ///< A prompt relay sees or claims an event within this time.
+constexpr Duration kWorthTelling = Minutes{5};  ///< A larger error in the ages is reported.
+constexpr Duration kLeastZoneShift = Minutes{15};
+constexpr Duration kSameStatement = std::chrono::seconds{2};
+constexpr Duration kMostZoneShift = std::chrono::hours{26};
+
+/// Returns the smallest offset of any real zone that is not below `least`.
+std::optional<Duration> zone_from(Duration least) {
+  constexpr std::array kBetweenHours{-570, -210, -150, 210, 270, 330, 345, 390, 525, 570, 630, 765, 825};  // minutes
+  Duration zone = std::max(std::chrono::ceil<std::chrono::hours>(least), std::chrono::hours{-11});
+  for (const int minutes : kBetweenHours)
+    if (Minutes{minutes} >= least) zone = std::min<Duration>(zone, Minutes{minutes});
+  return zone <= std::chrono::hours{14} ? std::optional(zone) : std::nullopt;
+}
+
+bool is_whole_second(Timestamp time) { return time.time_since_epoch() % std::chrono::seconds{1} == Duration{0}; }
+
+/// Waybill's claims have a fraction of a second. Those of another sender may be local times themselves.
+bool was_claimed_by_us(const Event& event) {
+  return event.last_publish_time && !is_whole_second(*event.last_publish_time);
+}
+
+/// Returns a time at which the event is known to have existed.
+Timestamp witnessed(const Event& event, Timestamp now) {
+  return was_claimed_by_us(event) ? *event.last_publish_time : now;
+}
+
+/// Returns how far create_time is ahead of witnessed(): the writer's shift, less the time that the event waited.
+Duration lead_of(const Event& event, Timestamp now) {
+  return std::clamp(event.create_time, Timestamp{}, TimeZone::kEndOfMoved) -
+         std::clamp(witnessed(event, now), Timestamp{}, TimeZone::kEndOfMoved);
+}
+
+bool fits_shift(Duration lead, Duration shift) { return lead <= shift + kWritersSkew && lead >= shift - kPromptly; }
+
+/// Returns true if neither a retry nor a schedule can explain a late claim.
+bool had_no_wait(const Event& event, Timestamp now) {
+  return event.retry_count == 0 &&
+         (!event.next_retry_time || *event.next_retry_time < witnessed(event, now) - kLeastZoneShift);
+}
+
+/// Returns the westward shift that explains the event's times, assuming that it was seen promptly.
+std::optional<Duration> western_shift(const Event& event, Timestamp now, Duration assumed) {
+  const Duration lead = lead_of(event, now);
+  const std::optional<Duration> zone = zone_from(assumed + lead - kWritersSkew);
+  if (!zone || *zone >= assumed || !fits_shift(lead, *zone - assumed) || !had_no_wait(event, now)) return std::nullopt;
+  return *zone - assumed;
+}
+
+// One old event proves nothing, since it may have waited. But a backlog does not delay each by the same hours.
+std::optional<Duration> steady_western_shift(std::span<const Event> events, Timestamp now, Duration assumed) {
+  std::vector<const Event*> claimed;
+  for (const Event& event : events)
+    if (was_claimed_by_us(event) && had_no_wait(event, now)) claimed.push_back(&event);
+  if (claimed.size() < 3) return std::nullopt;
+  const std::optional<Duration> shift = western_shift(*claimed.front(), now, assumed);
+  const auto agrees = [&](const Event* event) { return western_shift(*event, now, assumed) == shift; };
+  const bool apart =
+      *claimed.front()->last_publish_time - *claimed.back()->last_publish_time > kPromptly + kWritersSkew;
+  return apart && std::all_of(claimed.begin(), claimed.end(), agrees) ? shift : std::nullopt;
+}
+
+/// For a zone that is likely anyway, one event is enough: the newest, or one that seems older than earlier ones.
+bool shows_western_shift(std::span<const Event> events, Timestamp now, Duration shift) {
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    const Event& event = events[at];
+    if (!fits_shift(lead_of(event, now), shift) || !had_no_wait(event, now)) continue;
+    const auto is_later = [&](const Event& earlier) {
+      return earlier.create_time > event.create_time + kLeastZoneShift;
+    };
+    if (at == 0 || std::any_of(events.begin() + static_cast<std::ptrdiff_t>(at), events.end(), is_later)) return true;
+  }
+  return false;
+}
+
+/// Detects a due time from NOW() beside a create_time from the column's default.
+bool is_due_after_shift(const Event& event, Duration shift) {
+  return event.publish_status == Status::pending && !event.last_publish_time && event.next_retry_time &&
+         *event.next_retry_time >= event.create_time + shift - kSameStatement &&
+         *event.next_retry_time <= event.create_time + shift + kSameStatement;
+}
+
+std::string in_hours_and_minutes(Duration duration) {
+  const std::int64_t minutes = std::chrono::round<Minutes>(std::chrono::abs(duration)).count();
+  return (minutes < 60 ? "" : std::to_string(minutes / 60) + "h") +
+         (minutes % 60 == 0 ? "" : std::to_string(minutes % 60) + "m");
+}
+
+}  // namespace
+
+ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& front, StoreTimes& times, const IClock* clock, LogSink log)
+    : store_(store),
+      front_(front),
+      times_(times),
+      real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr),
+      log_(std::move(log)) {}
+
+ZoneWatch::Sample ZoneWatch::look() {
+  Sample sample;
+  sample.newest = front_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
+  sample.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
+  sample.counts_only = times_.counts_only();
+  sample.now = front_.now();
+  return sample;
+}
+
+std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::optional<Timestamp> waiting) {
+  const std::vector<Event>& events = sample.newest;
+  const Timestamp now = sample.now;
+  const StoreTimes::Offsets& offsets = sample.offsets;
+  if (now < kEarliestSetClock) return std::nullopt;
+  const Duration to_server = offsets.server.value_or(offsets.assumed) - offsets.assumed;
+  Duration ahead{};
+  const auto note = [&](Duration lead) { ahead = lead <= kMostZoneShift ? std::max(ahead, lead) : ahead; };
+  if (waiting > now) note(*waiting - now);
+  for (const Event& event : events)
+    if (event.create_time > now && !(sample.counts_only && is_final(event.publish_status))) note(lead_of(event, now));
+  if (ahead > kLeastZoneShift) {
+    const bool by_server = ahead <= to_server + kWritersSkew;
+    const std::optional<Duration> zone = by_server ? offsets.server : zone_from(offsets.assumed + ahead - kWritersSkew);
+    return Shift{zone ? *zone - offsets.assumed : ahead, zone};
+  }
+  if (ahead > kWorthTelling) return Shift{ahead, std::nullopt};
+  if (sample.counts_only) return std::nullopt;
+  if (const std::optional<Duration> shift = steady_western_shift(events, now, offsets.assumed))
+    return Shift{*shift, offsets.assumed + *shift};
+  if (offsets.told) return std::nullopt;  // The checks below are only hints, which a configured zone outweighs.
+  for (const Duration shift : {to_server, -offsets.assumed}) {
+    if (shift < -kLeastZoneShift && shows_western_shift(events, now, shift))
+      return Shift{shift, offsets.assumed + shift};
+    const auto is_sign = [&](const Event& event) { return is_due_after_shift(event, shift); };
+    if (std::chrono::abs(shift) > kLeastZoneShift && std::any_of(events.begin(), events.end(), is_sign))
+      return Shift{shift, offsets.assumed + shift, true};
+  }
+  return std::nullopt;
+}
+
+// An event that was not there at the last patrol has been written since, whatever its create_time says.
+std::optional<ZoneWatch::Shift> ZoneWatch::shift_of_arrivals(const Sample& sample) const {
+  if (!patrolled_) return std::nullopt;
+  std::optional<Duration> common;
+  for (const Event& event : sample.newest) {
+    if (std::find(seen_.begin(), seen_.end(), event.id) != seen_.end()) break;
+    const std::optional<Duration> shift = western_shift(event, sample.now, sample.offsets.assumed);
+    if (!shift || shift != common.value_or(*shift) || event.create_time - *shift < *patrolled_ - kPatrolEvery)
+      return std::nullopt;
+    common = shift;
+  }
+  return common ? std::optional(Shift{*common, sample.offsets.assumed + *common}) : std::nullopt;
+}
+
+Finding ZoneWatch::finding_of(const Shift& shift, const Sample& sample) {
+  const StoreTimes::Offsets& offsets = sample.offsets;
+  const std::string size = in_hours_and_minutes(shift.size);
+  if (!shift.zone || sample.counts_only)
+    return {Finding::Level::warning, "future-times",
+            "events say that they were created up to " + size + " from now, so their ages are not known",
+            std::string("unless this clock was set back, correct their writer's clock") +
+                (sample.counts_only ? ", and let it count from 1970 in UTC, not in its time zone" : "")};
+  const bool east = shift.size > Duration{0};
+  const std::string zone = format_offset(*shift.zone);
+  return {Finding::Level::warning, "time-zone",
+          std::string(shift.due_times_only ? "due times" : "times") + " seem to be written in the time zone " + zone +
+              (shift.zone == offsets.server ? ", the server's," : "") + " and are read in " +
+              format_offset(offsets.assumed) + ": scheduled events are delivered " + size + (east ? " late" : " early"),
+          std::string(offsets.told ? "correct the store's time_zone, or that of [table], to "
+                                   : "add to the store's URL time_zone=") +
+              zone + ", or the zone's name if it has daylight saving time"};
+}
+
+bool ZoneWatch::is_first_report(const Shift& shift) const {
+  static std::mutex mutex;
+  static auto& told = *new std::set<std::pair<std::string, std::optional<Duration>>>;
+  const std::lock_guard lock(mutex);
+  return told.emplace(times_.place(), shift.zone).second;
+}
+
+std::vector<Finding> ZoneWatch::findings() {
+  std::vector<Finding> findings = store_.guarded("time zone", [&] { return times_.findings(); });
+  if (!real_time_) return findings;
+  EventFilter pending;
+  pending.statuses = {Status::pending};
+  const std::vector<Event> first = front_.query(pending, {.limit = 1, .after_id = {}, .payloads = false});
+  const Sample sample = look();
+  if (const auto shift = shift_in(sample, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
+    (void)is_first_report(*shift);
+    findings.push_back(finding_of(*shift, sample));
+  }
+  return findings;
+}
+
+void ZoneWatch::patrol() {
+  if (!real_time_ || times_.counts_only() || std::chrono::steady_clock::now() < next_patrol_) return;
+  next_patrol_ = std::chrono::steady_clock::now() + kPatrolEvery;
+  try {
+    times_.follow_zone();
+    if (!log_) return;
+    const Sample sample = look();
+    std::optional<Shift> shift = shift_in(sample, std::nullopt);
+    if (!shift) shift = shift_of_arrivals(sample);
+    patrolled_ = sample.now;
+    seen_ = ids_of(sample.newest);
+    if (!shift || !is_first_report(*shift)) return;
+    const Finding finding = finding_of(*shift, sample);
+    log_(LogLevel::warning, finding.detail + "; " + finding.advice);
+  } catch (const StorageError& error) {
+    // A relay may have only the privileges to deliver.
+    if (error.code() != ErrorCode::denied) throw;
+  }
+}
+
+std::optional<Timestamp> ZoneWatch::true_time(std::optional<Timestamp> created) {
+  if (!real_time_ || !created) return created;
+  const Timestamp now = front_.now();
+  // Right and wrong writers may share a table. One to the east is ahead, or has the whole seconds of NOW().
+  const bool ahead = *created > now + kLeastZoneShift;
+  const bool may_be_east = ahead || (!times_.counts_only() && is_whole_second(*created));
+  const bool may_be_west = !times_.counts_only() && *created < now - kLeastZoneShift;
+  if (!may_be_east && !may_be_west) return created;
+  const std::optional<Shift> shift = shift_in(look(), created);
+  if (!shift || !shift->zone || shift->due_times_only || !(shift->size > Duration{0} ? may_be_east : may_be_west))
+    return created;
+  // If the correction would put it in the future, its writer was right, or wrong by much more.
+  return *created - shift->size <= now + kWritersSkew ? std::min(*created - shift->size, now) : *created;
+}
+
+}  // namespace waybill::backends

@@ -1,0 +1,59 @@
+#pragma once
+// Detects writers whose times are in a different zone from the one in which they are read (docs/time-zones.md).
+
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include "common/open_store.hpp"
+#include "common/times/store_times.hpp"
+
+namespace waybill::backends {
+
+/// A ZoneWatch reads a few events by their ids, so it is quick at any size. Thread-confined; no transaction may be
+/// open.
+class ZoneWatch {
+ public:
+  /// With a `clock` other than the system's it detects nothing, since no real writer agrees with a simulated clock.
+  ZoneWatch(OpenStore& store, IEventRepository& front, StoreTimes& times, const IClock* clock, LogSink log);
+
+  [[nodiscard]] std::vector<Finding> findings();
+  /// Checks new events every few seconds and logs each finding once. A relay may call it as often as it likes.
+  void patrol();
+  /// Corrects a create_time by its writer's offset, as far as that can be inferred.
+  [[nodiscard]] std::optional<Timestamp> true_time(std::optional<Timestamp> created);
+
+ private:
+  /// The amount by which the writers' times are ahead of the assumed zone.
+  struct Shift {
+    Duration size{};
+    std::optional<Duration> zone;  ///< The offset that explains it, or empty if a clock is simply wrong.
+    bool due_times_only{false};
+  };
+  struct Sample {
+    std::vector<Event> newest;  ///< The newest comes first.
+    Timestamp now{};
+    StoreTimes::Offsets offsets{};
+    bool counts_only{false};
+  };
+
+  [[nodiscard]] Sample look();
+  /// `waiting` is the create_time of one more event, which is unfinished.
+  [[nodiscard]] static std::optional<Shift> shift_in(const Sample& sample, std::optional<Timestamp> waiting);
+  [[nodiscard]] std::optional<Shift> shift_of_arrivals(const Sample& sample) const;
+  [[nodiscard]] static Finding finding_of(const Shift& shift, const Sample& sample);
+  /// Returns true once per process and table, because each worker of a relay has a store of its own.
+  [[nodiscard]] bool is_first_report(const Shift& shift) const;
+
+  OpenStore& store_;
+  IEventRepository& front_;
+  StoreTimes& times_;
+  bool real_time_;
+  LogSink log_;
+  std::chrono::steady_clock::time_point next_patrol_{};
+  // The time and the events of the last patrol.
+  std::optional<Timestamp> patrolled_;
+  std::vector<std::int64_t> seen_;
+};
+
+}  // namespace waybill::backends

@@ -1,0 +1,167 @@
+#include "sqlite/recovery/sqlite_backup.hpp"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <filesystem>
+
+#include "common/backups.hpp"
+#include "sqlite/recovery/sqlite_losses.hpp"
+#include "sqlite/sqlite_errors.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+constexpr std::string_view kBackupNote = "backup";
+
+using BareHandle = std::unique_ptr<sqlite3, decltype(&sqlite3_close)>;
+
+BareHandle open_bare(const std::string& path) {
+  sqlite3* opened = nullptr;
+  const int code = sqlite3_open_v2(real_path_of(path).c_str(), &opened, SQLITE_OPEN_READWRITE, nullptr);
+  BareHandle handle(opened, &sqlite3_close);
+  if (code != SQLITE_OK) throw_error(code, "open '" + path + "'", sqlite3_errstr(code));
+  return handle;
+}
+
+bool is_on_disk(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+
+void require_apart(const std::string& store, const std::string& file) {
+  std::error_code ignored;
+  for (const char* suffix : {"", "-wal", "-shm", "-journal", "-mark", "-reserve"})
+    if (const std::string own = real_path_of(store) + suffix;
+        own == real_path_of(file) || std::filesystem::equivalent(own, file, ignored))
+      throw StorageError(ErrorCode::invalid, "'" + file + "' is a file of the store itself");
+}
+
+/// Copies a store, checks the copy, and marks it as a backup from the time `taken`, unless it is one already.
+BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::string& taken) {
+  from.mode = OpenMode::read_only;
+  Connection source(from);
+  if (!has_table(source.statements(), "waybill_note"))
+    throw StorageError(ErrorCode::schema, "'" + from.path + "' has no waybill tables");
+  (void)known_version(source.statements(), "'" + from.path + "'");
+  const BareHandle copy = open_bare(to);
+  Statements statements(driver_of(copy.get()));
+  const std::string doing = "copy '" + from.path + "'";
+  statements.driver().execute("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", doing);  // publish() syncs it.
+  sqlite3_backup* backup = sqlite3_backup_init(copy.get(), "main", source.handle(), "main");
+  if (backup == nullptr) throw_last_error(copy.get(), doing);
+  // One step copies one snapshot. With several steps, every commit between them would restart the copy.
+  const int code = sqlite3_backup_step(backup, -1);
+  sqlite3_backup_finish(backup);
+  if (code != SQLITE_DONE) throw_error(code, doing, sqlite3_errstr(code));
+  // Without a WAL the backup stays one file, whoever reads it. CHECK constraints are ignored, as in the store.
+  statements.driver().execute(
+      "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE; PRAGMA ignore_check_constraints = 1", doing);
+  if (const auto found = first_text(statements.get("PRAGMA quick_check(1)")); found != "ok")
+    throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + found.value_or(""));
+  statements.named("add_note").add(kBackupNote, taken).run();
+  return {backup_time(statements).value_or(""), count_stored_events(statements, from.table), {}};
+}
+
+/// Throws `busy` if a program has the file open. Closing the handle moves a leftover WAL into the file.
+void require_unused(const std::string& path) {
+  const BareHandle handle = open_bare(path);
+  // The result is ignored, since the file may be damaged.
+  sqlite3_exec(handle.get(), "SELECT count(*) FROM sqlite_schema", nullptr, nullptr, nullptr);
+  if (is_open_elsewhere(path, 1))
+    throw StorageError(
+        ErrorCode::busy,
+        "'" + path + "' is in use: stop relays, `waybill serve` and every other program that has it open");
+}
+
+/// Gives the draft the owner and mode of the old file, or else of its mark file or its folder.
+void inherit_access(const std::string& path, const std::string& draft) {
+  struct stat model {};
+  if (::stat(path.c_str(), &model) != 0 && ::stat((path + "-mark").c_str(), &model) != 0) {
+    if (::stat(std::filesystem::path(path).parent_path().c_str(), &model) != 0) return;
+    model.st_mode &= (model.st_mode & (S_ISGID | S_ISVTX)) == S_ISGID ? 0660U : 0600U;
+  }
+  [[maybe_unused]] const int given =
+      ::chown(draft.c_str(), ::geteuid() == 0 ? model.st_uid : ::geteuid(), model.st_gid);
+  ::chmod(draft.c_str(), model.st_mode & 0666U);
+}
+
+/// Renames the old file and its WAL, which would be replayed into the new one. The mark stays, with the highest id.
+std::string keep_replaced(const std::string& path) {
+  std::string name;
+  for (int number = 1; name.empty() || is_on_disk(name) || is_on_disk(name + "-wal"); ++number)
+    name = path + ".replaced-" + std::to_string(number);
+  // A hard link keeps a store in place at every moment, but not every file system has links.
+  const bool is_there = is_on_disk(path);
+  if (is_there && ::link(path.c_str(), name.c_str()) != 0 && std::rename(path.c_str(), name.c_str()) != 0)
+    backends::throw_file_error("move", path);
+  for (const char* suffix : {"-wal", "-shm", "-journal"})
+    if (is_on_disk(path + suffix) && std::rename((path + suffix).c_str(), (name + suffix).c_str()) != 0)
+      backends::throw_file_error("move", path + suffix);
+  return is_there ? name : std::string{};
+}
+
+}  // namespace
+
+std::optional<std::string> backup_time(Statements& statements) {
+  return first_text(statements.named("note").add(kBackupNote));
+}
+
+void take_backup_into_use(Store& store) {
+  if (!backup_time(store.rows())) return;
+  const std::string words = store.write("restore", [&]() -> std::string {
+    Statements& statements = store.connection().statements();
+    const std::optional<std::string> taken = backup_time(statements);
+    if (!taken) return {};  // Another connection was first.
+    statements.named("forget_note").add(kBackupNote, *taken).run();
+    backends::renumber_lost_keys(statements, store.now());
+    const std::int64_t last = last_event_id(statements);
+    const std::int64_t known = store.session().mark.value();
+    if (known <= last) return note_restore(statements, store.now(), *taken);
+    statements.driver().execute(
+        "DELETE FROM sqlite_sequence WHERE name = 'biz_outbox_event'; "
+        "INSERT INTO sqlite_sequence VALUES ('biz_outbox_event', " +
+            std::to_string(known) + ")",
+        "restore");
+    return note_restore(
+        statements, store.now(), *taken,
+        ", which lacks the events with the ids " + std::to_string(last + 1) + " to " + std::to_string(known));
+  });
+  if (!words.empty() && store.options().log)
+    store.options().log(LogLevel::warning, "'" + store.options().path + "' was " + words);
+}
+
+}  // namespace waybill::sqlite
+
+namespace waybill {
+
+BackupFacts back_up(const SqliteOptions& store, const BackupFile& file) {
+  sqlite::require_apart(store.path, file.path);
+  backends::DraftFile draft(file);
+  if (sqlite::is_on_disk(sqlite::real_path_of(file.path) + "-wal"))
+    throw StorageError(ErrorCode::invalid,
+                       "'" + file.path + "' has a WAL beside it, as a database in use has; choose another name");
+  BackupFacts facts =
+      sqlite::copy_store(store, draft.path(), format_time(store.clock ? store.clock->now() : SystemClock{}.now()));
+  draft.publish();
+  return facts;
+}
+
+BackupFacts restore(const SqliteOptions& store, const BackupFile& file) {
+  sqlite::require_apart(store.path, file.path);
+  if (::access(file.path.c_str(), R_OK) != 0) backends::throw_file_error("read", file.path);
+  const std::string path = sqlite::real_path_of(store.path);
+  backends::DraftFile draft({path, file.replace});
+  SqliteOptions options = store;
+  options.path = file.path;
+  BackupFacts facts = sqlite::copy_store(options, draft.path(), "");
+  sqlite::inherit_access(path, draft.path());
+  if (sqlite::is_on_disk(path)) sqlite::require_unused(path);
+  facts.set_aside = sqlite::keep_replaced(path);
+  draft.publish();
+  options.path = store.path;
+  options.mode = OpenMode::create;  // The backup may have an older schema version.
+  options.table.reset();
+  (void)open_sqlite(options);
+  return facts;
+}
+
+}  // namespace waybill

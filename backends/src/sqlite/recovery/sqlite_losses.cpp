@@ -1,0 +1,96 @@
+#include "sqlite/recovery/sqlite_losses.hpp"
+
+#include <fstream>
+
+#include "common/counters.hpp"
+#include "sqlite/recovery/sqlite_backup.hpp"
+#include "sqlite/sqlite_shape.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+namespace texts = sql::sqlite;
+
+constexpr std::string_view kOutbox = "biz_outbox_event";
+constexpr const char* kBootNote =
+    "boot";  ///< the run of the machine in which commits were last left to be synced later
+constexpr const char* kLossNote = "losses";  ///< when the last losses were found, and which
+constexpr Duration kShown = std::chrono::hours{24 * 30};
+
+std::string missing_ids(std::int64_t first, std::int64_t last) {
+  return "events are missing, those with the ids " + std::to_string(first) + " to " + std::to_string(last);
+}
+
+/// What is known to be lost, or may be, in words; empty: nothing.
+std::string losses(Store& store) {
+  const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
+  const std::int64_t known = store.session().mark.value();
+  if (known > last && !backup_time(store.rows()) && counts_its_ids(store.rows()))
+    return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
+  if (!store.session().cut_off ||
+      read_note(store, kBootNote).value_or(store.options().boot_id) == store.options().boot_id)
+    return {};
+  return "the machine stopped while the file was in use with synchronous=normal: what was committed last may be "
+         "missing";
+}
+
+void remember_boot(Store& store) {
+  const std::optional<std::string> noted = read_note(store, kBootNote);
+  if (noted == store.options().boot_id) return;
+  if (store.options().durability == Durability::normal) {
+    // This one must not be lost with those it is about.
+    store.connection().set_durability(Durability::full);
+    write_note(store, kBootNote, store.options().boot_id);
+    store.connection().set_durability(store.options().durability);
+  } else if (noted) {
+    // Unless somebody has written a newer one meanwhile.
+    write_note(store, kBootNote, *noted, backends::NoteChange::forget);
+  }
+}
+
+}  // namespace
+
+std::string kernel_boot_id() {
+  std::string id;
+  std::getline(std::ifstream("/proc/sys/kernel/random/boot_id"), id);
+  return id;
+}
+
+std::int64_t last_event_id(Statements& statements) {
+  return first_integer(statements.get(texts::last_event_id).add(kOutbox)).value_or(0);
+}
+
+// A store that can't be written now (a full disk, a lock) still opens: the next one to open it says it again.
+void report_losses(Store& store, std::int64_t replaced) {
+  const std::string found =
+      replaced > 0 ? missing_ids(1, replaced) + ": the file was emptied or damaged, and ids begin at 1 again"
+                   : losses(store);
+  if (!found.empty() && store.options().log)
+    store.options().log(LogLevel::error, "'" + store.options().path + "': " + found);
+  try {
+    if (!found.empty()) {
+      write_note(store, kLossNote, format_time(store.now()) + ": " + found);
+      store.session().mark.set(last_event_id(store.rows()));
+    }
+    take_backup_into_use(store);
+    remember_boot(store);
+  } catch (const StorageError&) {
+  }
+}
+
+Finding loss_finding(Store& store) {
+  if (const auto taken = backup_time(store.rows()))
+    return {Finding::Level::ok, "losses", "this file is the backup of " + *taken + ", and lacks what came later", {}};
+  std::string found = losses(store);
+  if (found.empty()) {
+    const std::string noted = read_note(store, kLossNote).value_or("");
+    const std::optional<Timestamp> time = parse_time(noted.substr(0, noted.find(": ")));
+    if (time && *time > store.now() - kShown) found = noted;
+  }
+  if (found.empty()) return {Finding::Level::ok, "losses", "none are known", {}};
+  return {Finding::Level::warning, "losses", found,
+          "put again what producers still have of that time: what is there counts as duplicate"};
+}
+
+}  // namespace waybill::sqlite

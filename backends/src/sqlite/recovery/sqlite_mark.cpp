@@ -1,0 +1,75 @@
+#include "sqlite/recovery/sqlite_mark.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace waybill::sqlite {
+namespace {
+
+struct Record {
+  std::int64_t birth{0};
+  std::int64_t last_id{0};
+  std::int64_t check{0};  ///< zeros and half a record are no mark
+};
+
+std::int64_t check_of(const Record& record) { return ~(record.birth ^ record.last_id); }
+
+int open_mark(const std::string& store_path, bool writes) {
+  return writes ? open_beside(store_path, "-mark") : ::open((store_path + "-mark").c_str(), O_RDONLY | O_CLOEXEC);
+}
+
+Record read_mark(int file) {
+  Record record;
+  const bool whole = file >= 0 && ::pread(file, &record, sizeof record, 0) == static_cast<ssize_t>(sizeof record);
+  return whole && record.check == check_of(record) ? record : Record{};
+}
+
+}  // namespace
+
+std::int64_t marked_id(const std::string& store_path) {
+  const int file = open_mark(store_path, false);
+  const Record record = read_mark(file);
+  if (file >= 0) ::close(file);
+  return record.last_id;
+}
+
+int open_beside(const std::string& store_path, const char* suffix) {
+  struct stat store {};
+  if (::stat(store_path.c_str(), &store) != 0) return -1;
+  const int file =
+      ::open((store_path + suffix).c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, store.st_mode & 0777);
+  if (file < 0) return file;
+  ::fchmod(file, store.st_mode & 0777);  // whatever the umask
+  if (::geteuid() != 0) return file;
+  [[maybe_unused]] const int changed = ::fchown(file, store.st_uid, store.st_gid);
+  return file;
+}
+
+HighMark::HighMark(const std::string& store_path, std::int64_t birth, bool writes)
+    : file_(open_mark(store_path, writes)), birth_(birth) {
+  if (const Record record = read_mark(file_); record.birth == birth_) value_ = record.last_id;
+}
+
+HighMark::~HighMark() {
+  if (file_ >= 0) ::close(file_);
+}
+
+void HighMark::set(std::int64_t last_id) noexcept {
+  value_ = last_id;
+  if (file_ < 0) return;
+  Record record{birth_, last_id, 0};
+  record.check = check_of(record);
+  [[maybe_unused]] const auto written = ::pwrite(file_, &record, sizeof record, 0);
+}
+
+Pace HighMark::pace() const noexcept {
+  Pace pace;
+  return ::pread(file_, &pace, sizeof pace, sizeof(Record)) == static_cast<ssize_t>(sizeof pace) ? pace : Pace{};
+}
+
+void HighMark::set_pace(const Pace& pace) noexcept {
+  [[maybe_unused]] const auto written = ::pwrite(file_, &pace, sizeof pace, sizeof(Record));
+}
+
+}  // namespace waybill::sqlite

@@ -1,0 +1,236 @@
+#include "sqlite/space/sqlite_reserve.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <fstream>
+#include <thread>
+
+#include "sqlite/recovery/sqlite_mark.hpp"
+#include "sqlite/space/sqlite_buffer.hpp"
+#include "sqlite/sqlite_errors.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+constexpr const char* kReserveSuffix = "-reserve";
+constexpr std::int64_t kKiB = 1024;
+constexpr std::int64_t kRoomToWork = 384 * kKiB;
+constexpr std::int64_t kSmallWal = 96 * kKiB;  // A smaller WAL is not worth a checkpoint.
+constexpr std::int64_t kSmallestReserve = 1024 * kKiB;
+constexpr std::uint64_t kLargestReserve = std::uint64_t{1} << 40;
+constexpr std::uint64_t kTendEvery = 256;  // Counted in transactions, on a disk with room.
+
+/// The defaults describe a disk that does not report its size, which is assumed to have room.
+struct DiskSpace {
+  std::int64_t size{std::int64_t{1} << 60};
+  std::int64_t free{size};
+  std::int64_t for_root{0};  ///< Free blocks that ordinary users can't use. Not even root can use them all.
+};
+
+DiskSpace disk_of(const std::string& path) {
+  struct statvfs info {};
+  if (::statvfs(path.c_str(), &info) != 0 || info.f_blocks == 0) return {};
+  const auto bytes = [&](std::uint64_t blocks) {
+    return static_cast<std::int64_t>(std::min<std::uint64_t>(blocks * info.f_frsize, DiskSpace{}.size));
+  };
+  return {bytes(info.f_blocks), bytes(info.f_bavail), bytes(info.f_bfree) - bytes(info.f_bavail)};
+}
+
+std::int64_t length_of(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? info.st_size : 0;
+}
+
+/// Reads the page size from the WAL's header. SQLite holds no lock on that file that closing it would drop.
+std::int64_t pages_in_wal(const std::string& wal) {
+  std::array<char, 12> head{};
+  std::ifstream(wal, std::ios::binary).read(head.data(), head.size());
+  const int page = static_cast<unsigned char>(head[9]) << 16 | static_cast<unsigned char>(head[10]) << 8;
+  return length_of(wal) / std::max(page, 512);
+}
+
+/// Returns false, and changes nothing, if the disk lacks the space. Where nothing can be reserved (no fallocate, no
+/// permission), it returns whether that much is free.
+bool resize_reserve(const std::string& store, std::int64_t bytes) {
+  const std::int64_t held = length_of(store + kReserveSuffix);
+  if (bytes == held) return true;
+  const int file = open_beside(store, kReserveSuffix);
+  const bool done = file >= 0 && (bytes < held ? ::ftruncate(file, bytes) : ::fallocate(file, 0, 0, bytes)) == 0;
+  if (file >= 0) {
+    [[maybe_unused]] const int undone = done ? 0 : ::ftruncate(file, held);
+    ::close(file);
+  }
+  return done || disk_of(store).free >= bytes - held;
+}
+
+/// Grows as close to `bytes` as possible, since a file system needs some of its free space for itself.
+void grow_reserve(const std::string& store, std::int64_t bytes) {
+  const auto held = [&] { return length_of(store + kReserveSuffix); };
+  for (std::int64_t step = bytes - held(); step >= kKiB && held() < bytes; step /= 2)
+    resize_reserve(store, std::min(bytes, held() + step));
+}
+
+std::int64_t most_reserved(const SqliteOptions& options) {
+  if (options.mode == OpenMode::read_only) return 0;
+  const std::uint64_t bound = options.max_bytes != 0 ? wal_share(options.max_bytes) : kLargestReserve;
+  return static_cast<std::int64_t>(std::min({options.reserve, bound, kLargestReserve}));
+}
+
+}  // namespace
+
+void make_room_to_open(const std::string& store) {
+  const std::int64_t index = 32 * kKiB + 8 * pages_in_wal(store + "-wal");  // The WAL's index is allocated in blocks.
+  const std::int64_t missing = index - length_of(store + "-shm") - disk_of(store).free;
+  if (missing > 0)
+    resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));
+}
+
+Reserve::Reserve(Connection& connection, const SqliteOptions& options)
+    : connection_(connection),
+      options_(options),
+      outbox_(connection.statements()),
+      path_(connection.real_path()),
+      most_(most_reserved(options)) {}
+
+std::int64_t Reserve::held() const { return length_of(path_ + kReserveSuffix); }
+
+bool Reserve::is_low() { return low_ = most_ != 0 && disk_of(path_).free < 4 * most_; }
+
+Reserve::Sizes Reserve::measure() {
+  const DiskSpace disk = disk_of(path_);
+  Sizes sizes;
+  sizes.page = outbox_.integer("PRAGMA page_size");
+  sizes.file = outbox_.integer("PRAGMA page_count") * sizes.page;
+  sizes.growth = std::max<std::int64_t>(0, sizes.file - length_of(path_));
+  sizes.wal = length_of(path_ + "-wal");
+  sizes.usable = disk.free + held();
+  sizes.to_work = std::min(kRoomToWork, disk.size / 5);
+  sizes.to_deliver = sizes.to_work;
+  // A bounded store must be able to reach its bound; its delivered events are meant to make room.
+  if (options_.max_bytes != 0) return sizes;
+  const std::int64_t rows = std::min(outbox_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
+  const std::int64_t unused = outbox_.integer("PRAGMA freelist_count") * sizes.page;
+  sizes.to_deliver += std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, most_);  // 1/8 is for page splits.
+  return sizes;
+}
+
+void Reserve::begin(bool draw) {
+  drawn_ = false;
+  if (!is_low()) return;
+  begun_ = measure();
+  drawn_ = draw;
+  if (draw) lend(begun_.wal_fits() ? begun_.growth : 0);
+}
+
+std::string Reserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
+  constexpr std::size_t kBrief = 40;  // bytes
+  std::string kept = clip_reason(reason);
+  // A reason no longer than the owner's name, which it replaces, does not lengthen the row.
+  std::size_t end = begun_.room() < begun_.to_work ? owner.size() : kBrief;
+  if (kept.size() <= end || !is_scarce()) return kept;
+  while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // Do not cut within a character.
+  return kept.substr(0, end);
+}
+
+void Reserve::admit(Purpose purpose) {
+  if (low_) require_room(purpose);
+  if (!drawn_) return;
+  // The commit releases the lock, so all but its last pages are written before it.
+  if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
+    throw_error(code, "sqlite", sqlite3_errstr(code));
+  take_back(4 * std::max(begun_.page, 4 * kKiB));  // A disk allocates whole blocks.
+}
+
+void Reserve::give_up() {
+  if (!drawn_) return;
+  if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal();
+  take_back();
+}
+
+void Reserve::lend(std::int64_t but) {
+  lent_from_ = held();
+  resize_reserve(path_, but);
+}
+
+void Reserve::take_back(std::int64_t but) {
+  // The only way to learn how much a disk has left is to allocate it.
+  const DiskSpace disk = disk_of(path_);
+  const std::int64_t before = held();
+  grow_reserve(path_, std::min(before + disk.free + disk.for_root, lent_from_ + but));
+  resize_reserve(path_, std::max(before, held() - but));
+}
+
+void Reserve::require_room(Purpose purpose) {
+  const Sizes sizes = measure();
+  // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
+  if (sizes.file <= begun_.file || (purpose != Purpose::append && !begun_.wal_fits())) return;
+  std::int64_t needed = sizes.growth;
+  if (purpose == Purpose::append) needed += sizes.to_deliver;
+  if (purpose == Purpose::change) needed += sizes.to_work / 2;
+  if (purpose == Purpose::settle) needed += sizes.to_work / 3;
+  if (held() >= needed || resize_reserve(path_, needed)) return;
+  throw StorageError(ErrorCode::full,
+                     "no room on the disk: what is left is kept for delivery and purge; nothing was written");
+}
+
+void Reserve::tend() noexcept {
+  const bool outgrown = connection_.wal_pages() > covered_wal_pages_;
+  if (most_ == 0 || (tended_++ % kTendEvery != 0 && !low_ && !outgrown)) return;
+  if (outgrown) covered_wal_pages_ = 2 * connection_.wal_pages();
+  try {
+    // Other programs on the file may run no checkpoint, and the disk may be full before ours is due.
+    if (is_low() && length_of(path_ + "-wal") > std::max(kSmallWal, disk_of(path_).free))
+      try_empty_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
+    refill();
+  } catch (const std::exception&) {
+    tended_ = 0;  // The commit stands, and the next write meets the error.
+  }
+}
+
+void Reserve::refill() {
+  Sizes sizes = measure();
+  if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // The other writers may be root as well.
+  const std::int64_t share = low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
+  const std::int64_t wanted =
+      (low_ && sizes.wal_fits() ? sizes.growth : 0) + std::min(most_ - most_ / 32, std::max(share, sizes.to_deliver));
+  const std::int64_t now = held();
+  const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.
+  if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable));
+  if (now > wanted + wanted / 16) resize_reserve(path_, ample);
+}
+
+bool Reserve::try_empty_wal(Duration wait_for_lock) {
+  bool emptied = false;
+  connection_.empty_wal(
+      wait_for_lock, [&] { lend(0); },
+      [&] {
+        take_back();
+        emptied = length_of(path_ + "-wal") < kKiB;
+      });
+  refill();
+  return emptied;
+}
+
+bool Reserve::empty_wal() {
+  constexpr int kTries = 8;  // A short read is over by then.
+  try {
+    for (int tried = 1; !try_empty_wal(options_.busy_timeout / kTries); ++tried) {
+      if (tried == kTries) return false;
+      std::this_thread::sleep_for(std::chrono::milliseconds{tried});
+    }
+    return true;
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::full) throw;
+    throw StorageError(ErrorCode::full, "no room on the disk to move the WAL into the file: free " +
+                                            std::to_string((measure().growth + kRoomToWork) / kKiB) +
+                                            " KiB and try again; do not remove the WAL, it holds events");
+  }
+}
+
+}  // namespace waybill::sqlite

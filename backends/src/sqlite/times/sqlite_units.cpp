@@ -1,0 +1,140 @@
+#include "sqlite/times/sqlite_units.hpp"
+
+#include <sqlite3.h>
+
+#include "common/counters.hpp"
+#include "common/times/column_times.hpp"
+#include "sqlite/sqlite_operations.hpp"
+#include "waybill/wait.hpp"
+#include "waybill_sql_sqlite.hpp"
+
+namespace waybill::sqlite {
+namespace {
+
+// The seconds from 2001 to 2103. Times beyond them, such as the largest number for "never", stay as they are.
+constexpr std::int64_t kFirstSecond = 1'000'000'000;
+constexpr std::int64_t kLastSecond = 4'200'000'000;
+constexpr std::int64_t kNanosPerSecond = 1'000'000'000;
+
+/// Returns the time that the number means in another unit, or nullopt if its magnitude fits none.
+std::optional<Timestamp> in_other_unit(Timestamp written) {
+  const std::int64_t count = written.time_since_epoch().count();
+  const auto counts = [&](std::int64_t per_second) {
+    return count >= kFirstSecond * per_second && count <= kLastSecond * per_second;
+  };
+  if (counts(1)) return Timestamp{std::chrono::seconds{count}};
+  if (counts(1000)) return Timestamp{std::chrono::milliseconds{count}};
+  if (counts(kNanosPerSecond)) return Timestamp{Duration{count / 1000}};
+  return std::nullopt;
+}
+
+bool is_by_a_set_clock(Timestamp time) { return time >= kEarliestSetClock; }
+
+Event read_times(const Statement& row) {
+  Event event;
+  event.id = row.integer(0);
+  event.publish_status = static_cast<Status>(row.integer(1));
+  event.last_publish_time = row.optional_time(2);
+  event.create_time = row.time(3);
+  event.update_time = row.time(4);
+  event.next_retry_time = row.optional_time(5);
+  return event;
+}
+
+class FileTimes final : public backends::StoreTimes {
+ public:
+  explicit FileTimes(Store& store) : store_(store), counts_only_(store.table().traits().archive) {}
+
+  std::string place() const override { return store_.options().path + " " + (model() ? model()->table : ""); }
+  bool counts_only() const override { return counts_only_; }
+
+  Offsets offsets() override {
+    const auto zone = counts_only() ? nullptr : configured_zone(store_.rows().driver(), *model());
+    return {zone ? zone->offset_at(store_.now()) : Duration{0}, std::nullopt, zone != nullptr};
+  }
+
+  // A subscription also identifies an event by its create_time, so the row must agree with the event that it marks.
+  void put_in_units(std::span<Event> events) override {
+    if (model()) return;  // ColumnTimes has read them.
+    const Timestamp now = store_.now();
+    for (Event& event : events)
+      if (sqlite::put_in_units(event, now) && !event.archived &&
+          sqlite3_txn_state(store_.connection().handle(), "main") == SQLITE_TXN_WRITE)
+        write_times(store_.rows(), event);
+  }
+
+  void before_rollup() override {
+    constexpr std::size_t kAtOnce = 500;
+    const auto table = [&]() -> Statements& { return store_.table().require(backends::Table::Use::daily_counts); };
+    std::int64_t behind = store_.read("rollup", [&] { return counter(table(), "rollup_cursor"); });
+    for (bool more = true; more;) {
+      std::vector<Event> events = store_.read("rollup", [&] {
+        return rows_of(table().get(sql::sqlite::created_in_other_units).add(behind, kAtOnce), read_times);
+      });
+      more = events.size() == kAtOnce;
+      if (more) behind = events.back().id;
+      std::erase_if(events, [&](Event event) { return !sqlite::put_in_units(event, store_.now()); });
+      if (events.empty()) continue;
+      store_.write("rollup", [&] {
+        for (const Event& seen : events)  // A relay may have changed the row since.
+          for (Event& event : rows_of(table().get(sql::sqlite::created_in_other_units).add(seen.id - 1, 1), read_times))
+            if (sqlite::put_in_units(event, store_.now())) write_times(table(), event);
+      });
+    }
+  }
+
+ private:
+  [[nodiscard]] const std::optional<TableModel>& model() const { return store_.options().table; }
+
+  Store& store_;
+  bool counts_only_;  ///< Only the tables that waybill makes have an archive.
+};
+
+}  // namespace
+
+bool put_in_units(Event& event, Timestamp now) {
+  if (!is_by_a_set_clock(now)) return false;
+  const bool untouched = event.publish_status == Status::pending && !event.last_publish_time;
+  const bool clock_was_set = untouched && is_by_a_set_clock(event.update_time);
+  bool changed = false;
+  // Without other evidence only a recent time is corrected: a device writes the same in three seconds of its uptime.
+  for (Timestamp* time : {&event.create_time, &event.update_time}) {
+    const std::optional<Timestamp> meant = in_other_unit(*time);
+    if (!meant || *meant > now + std::chrono::days{1}) continue;
+    if (!clock_was_set && !is_by_a_set_clock(*time) && *meant < now - std::chrono::days{30}) continue;
+    *time = *meant;
+    changed = true;
+  }
+  // A release restores the event's earlier due time, which may date from before the clock was set.
+  const bool is_writers = !event.last_publish_time ||
+                          (event.publish_status == Status::failed && is_by_a_set_clock(*event.last_publish_time));
+  const std::optional<Timestamp> due = event.next_retry_time ? in_other_unit(*event.next_retry_time) : std::nullopt;
+  if (!due || !is_writers || !is_by_a_set_clock(event.create_time) || !is_by_a_set_clock(event.update_time))
+    return changed;
+  event.next_retry_time = due;
+  return true;
+}
+
+void write_times(Statements& statements, const Event& event) {
+  statements.get(sql::sqlite::set_times)
+      .add(event.id, event.create_time, event.update_time, event.next_retry_time)
+      .run();
+}
+
+bool put_due_times_in_units(Statements& statements, Timestamp now) {
+  if (!is_by_a_set_clock(now)) return false;
+  const std::int64_t second = now.time_since_epoch() / std::chrono::seconds{1};
+  Statement& look = statements.get(sql::sqlite::due_in_other_units);
+  look.add(second, kLastSecond, second * 1000, kLastSecond * 1000);
+  look.add(kFirstSecond * kNanosPerSecond, kLastSecond * kNanosPerSecond);
+  std::vector<Event> events = rows_of(look, read_times);
+  for (Event& event : events)
+    if (put_in_units(event, now)) write_times(statements, event);
+  return events.empty();
+}
+
+std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode /*mode*/) {
+  return std::make_unique<FileTimes>(store);
+}
+
+}  // namespace waybill::sqlite

@@ -1,0 +1,389 @@
+// CloudEvents 1.0, JSON format, structured mode (https://github.com/cloudevents/spec, v1.0.2).
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <map>
+#include <type_traits>
+#include <vector>
+
+#include "ascii.hpp"
+#include "codec/envelope.hpp"
+#include "codec/json_object.hpp"
+#include "utf8.hpp"
+#include "waybill/codec.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/origin.hpp"
+
+namespace waybill {
+namespace {
+
+/// `taken`: the names that the transport has for itself, beside kStreamAttributes; nullptr: none at all.
+template <class Sink>
+void put_extensions(Sink& line, const Envelope& envelope, std::string_view headers, const ExtraAttributes* taken) {
+  bool exact = envelope.exact;
+  for (const JsonMember& extension : envelope.extensions) {
+    const auto same = [&](const auto& other) { return other.first == extension.key; };
+    const bool gives_way =
+        taken != nullptr && (std::any_of(taken->begin(), taken->end(), same) ||
+                             std::count(kStreamAttributes.begin(), kStreamAttributes.end(), extension.key) > 0);
+    const std::string name = gives_way ? "waybill" + extension.key : extension.key;
+    if (extension.kind == JsonKind::string) {
+      line.text(name, extension.text);
+    } else if constexpr (std::is_same_v<Sink, JsonLine>) {
+      line.raw(name, extension.text);
+    } else {  // where all is text
+      line.text(name, extension.text);
+      exact = false;
+    }
+  }
+  if (!exact) line.text("waybillheaders", on_one_line(headers));
+}
+
+/// All but the data.
+template <class Sink>
+void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken = nullptr) {
+  Envelope envelope = envelope_of(event);
+  if (auto body = binary_body(event.event_payload)) envelope.datacontenttype = std::move(body->content_type);
+  const std::string& given_source = envelope.source ? *envelope.source : event.event_source;
+  const std::string source = uri_reference(given_source);
+  line.text("specversion", "1.0");
+  line.text("id", envelope.id ? *envelope.id : event.event_no);
+  line.text("source", source);
+  line.text("type", envelope.type ? *envelope.type : event.event_type);
+  const std::string subject = envelope.subject ? *envelope.subject : event.aggregate_type + "/" + event.aggregate_id;
+  if (!subject.empty()) line.text("subject", subject);
+  line.text("time", envelope.time ? *envelope.time : format_time(event.create_time));
+  line.text("datacontenttype", envelope.datacontenttype ? *envelope.datacontenttype : kJsonType);
+  line.text("aggregatetype", event.aggregate_type);
+  line.text("aggregateid", event.aggregate_id);
+  line.number("eventversion", event.event_version);
+  // A source that is no URI-reference could not be told from its escaped form.
+  if (source != given_source) line.text("eventsource", given_source);
+  line.text_if_set("topic", event.topic);
+  line.text_if_set("routingkey", event.routing_key);
+  line.text_if_set("traceid", event.trace_id);
+  if (envelope.id) line.text("waybillno", event.event_no);
+  if (const auto receipt = receipt_of(event)) {
+    if (!receipt->origin.empty()) line.text("waybillorigin", receipt->origin);
+    if (!receipt->first_no.empty()) line.text("waybillid", receipt->first_no);
+  }
+  if (event.event_headers) put_extensions(line, envelope, *event.event_headers, taken);
+}
+
+/// Attributes as names and texts, for transports that have a place of their own for each.
+class AttributeList {
+ public:
+  AttributeList() { attributes_.reserve(16); }
+  void text(std::string_view name, std::string_view value) { attributes_.emplace_back(name, value); }
+  void number(std::string_view name, std::int64_t value) { text(name, std::to_string(value)); }
+  void text_if_set(std::string_view name, const std::optional<std::string>& value) {
+    if (value.has_value()) text(name, *value);
+  }
+  [[nodiscard]] std::vector<Attribute> finish() && { return std::move(attributes_); }
+
+ private:
+  std::vector<Attribute> attributes_;
+};
+
+void require_attributes(const Event& event) {
+  const auto of = [&] { return " of event '" + utf8::for_message(event.event_no) + "'"; };
+  if (event.event_no.empty()) throw InvalidEvent("event_no", "event_no is empty; a CloudEvent needs an id");
+  if (event.event_source.empty()) throw InvalidEvent("event_source", "event_source" + of() + " is empty");
+  if (event.event_type.empty()) throw InvalidEvent("event_type", "event_type" + of() + " is empty");
+  require_json_payload(event);
+}
+
+std::string column_with_bad_utf8(const Event& event) {
+  for (const FieldLimit& limit : field_limits())
+    if (!utf8_length(limit.get(event)).has_value()) return std::string{limit.column};
+  return "event";
+}
+
+[[noreturn]] void throw_bad_utf8(const Event& event, const std::string& column) {
+  throw InvalidEvent(column, column + " of event '" + utf8::for_message(event.event_no) + "' is not valid UTF-8");
+}
+
+void check_name(std::string_view name) {
+  if (name.empty() || !std::all_of(name.begin(), name.end(), [](char c) { return is_lower(c) || is_digit(c); }))
+    throw InvalidEvent(utf8::for_message(name),
+                       "attribute '" + utf8::for_message(name) + "': names are lower-case letters and digits");
+}
+
+/// Twice as many as fit into an event's headers. A member takes twenty times the memory of its shortest text.
+constexpr std::size_t kMostAttributes = 20'000;
+
+void check_attribute_count(std::size_t count) {
+  if (count > kMostAttributes)
+    throw InvalidEvent("event_headers",
+                       "more than " + std::to_string(kMostAttributes) + " attributes for event_headers");
+}
+
+/// The attributes of one CloudEvent by name. Refers to the line.
+class Attributes {
+ public:
+  explicit Attributes(std::string_view line) {
+    if (const auto error = read_members(line, kMostAttributes + 1, members_))
+      throw InvalidEvent(error->key, error->message);
+    check_attribute_count(members_.size());
+    for (const JsonMember& member : members_)
+      if (member.key != "data_base64") check_name(member.key);
+  }
+
+  [[nodiscard]] const std::vector<JsonMember>& members() const { return members_; }
+
+  /// Null is the same as not there.
+  [[nodiscard]] const JsonMember* find(std::string_view name) const {
+    for (const JsonMember& member : members_)
+      if (member.key == name) return member.kind == JsonKind::null ? nullptr : &member;
+    return nullptr;
+  }
+  [[nodiscard]] std::optional<std::string> text(std::string_view name) const {
+    const JsonMember* member = find(name);
+    if (member == nullptr) return std::nullopt;
+    return text_of(*member);
+  }
+  [[nodiscard]] std::string required(std::string_view name) const {
+    std::optional<std::string> value = text(name);
+    if (!value.has_value() || value->empty()) refuse(std::string{name}, "is required and must not be empty");
+    return std::move(*value);
+  }
+
+ private:
+  std::vector<JsonMember> members_;
+};
+
+/// The attribute for its column; when it is too long for that, the whole of it goes into `headers`.
+std::string fit_column(std::string_view name, const std::string& value, JsonLine& headers) {
+  std::string column = fitted(value);
+  if (column != value) headers.text(std::string{kKept}.append(name), value);
+  return column;
+}
+
+/// A subject that is no TYPE/ID names something within its source. Without one, the event waits for no other.
+void aggregate_by_subject(const std::string& subject, NewEvent& event) {
+  const std::size_t slash = subject.find('/');
+  const bool has_both = slash != std::string::npos && slash > 0 && slash + 1 < subject.size();
+  event.aggregate_type = has_both ? fitted(subject.substr(0, slash)) : event.event_source;
+  event.aggregate_id = subject.empty() ? event.event_no : fitted(subject.substr(has_both ? slash + 1 : 0));
+}
+
+void read_aggregate(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+  std::optional<std::string> type = attributes.text("aggregatetype");
+  std::optional<std::string> id = attributes.text("aggregateid");
+  if (id && !type) refuse("aggregatetype", "is required beside aggregateid");
+  if (type && !id) refuse("aggregateid", "is required beside aggregatetype");
+  const JsonMember* given = attributes.find("subject");
+  // Beside an aggregate it is not needed, so one that is no text is passed over.
+  const std::string subject = given == nullptr || (type && given->text.empty()) ? "" : text_of(*given);
+  if (type && id) {
+    event.aggregate_type = fitted(std::move(*type));
+    event.aggregate_id = fitted(std::move(*id));
+  } else {
+    aggregate_by_subject(subject, event);
+  }
+  if (is_own_subject(subject, event)) headers.text(std::string{kKept} + "subject", subject);
+}
+
+/// True when the original of an escaped source was there.
+bool read_source(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+  const std::string source = attributes.required("source");
+  const JsonMember* original = attributes.find("eventsource");
+  const bool is_escaped = original != nullptr && uri_reference(original->text) == source;
+  event.event_source = fit_column("source", is_escaped ? text_of(*original) : source, headers);
+  return is_escaped;
+}
+
+void read_time(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+  std::optional<std::string> time = attributes.text("time");
+  if (!time) return;
+  std::replace(time->begin(), time->end(), ' ', 'T');  // RFC 3339, 5.6, lets a blank stand for it
+  event.create_time = parse_time(*time);
+  if (!event.create_time.has_value()) refuse("time", "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
+  if (*event.create_time >= kFirstStorableTime) return;
+  event.create_time.reset();  // no column holds it, and a Go program's unset time is in the year 1
+  headers.text(std::string{kKept} + "time", *time);
+}
+
+void read_receipt(const Attributes& attributes, NewEvent& event) {
+  const std::string origin = attributes.text("waybillorigin").value_or("");
+  const std::string first_no = fitted(attributes.text("waybillid").value_or(""));
+  if (!origin.empty() && !is_origin(origin)) refuse("waybillorigin", "must be 1 to 64 letters, digits and -._:/@");
+  if (!origin.empty() || !first_no.empty()) event.remark = remark_of({origin, first_no});
+}
+
+std::int32_t read_version(const Attributes& attributes) {
+  const JsonMember* member = attributes.find("eventversion");
+  if (member == nullptr) return NewEvent{}.event_version;
+  const std::optional<std::int32_t> value = parse_int(member->raw);
+  if (!value) refuse("eventversion", "must be a whole number of 32 bits");
+  return *value;
+}
+
+bool has_binary_type(const Attributes& attributes) {
+  const std::optional<std::string> type = attributes.text("datacontenttype");
+  return type && !is_json_type(*type);
+}
+
+/// Data that is to be JSON stays as it is when it has a fault, which find_violation() then names.
+std::string payload_of_data(const Attributes& attributes, std::string_view data) {
+  const std::string type = attributes.text("datacontenttype").value_or("");
+  if (has_binary_type(attributes)) return binary_payload(type, data);
+  if (data.empty()) return "null";
+  return looks_like_binary_payload(data) ? payload_of(type, data) : std::string{data};
+}
+
+std::string read_data(const Attributes& attributes) {
+  const JsonMember* data = attributes.find("data");
+  const std::optional<std::string> base64 = attributes.text("data_base64");
+  if (!base64 && data == nullptr) return payload_of_data(attributes, "");
+  if (!base64) return payload_of_data(attributes, has_binary_type(attributes) ? text_of(*data) : data->raw);
+  if (data != nullptr) refuse("data_base64", "can't stand beside data");
+  const std::optional<std::string> bytes = base64_decode(*base64);
+  if (!bytes) refuse("data_base64", "is not base64");
+  if (bytes->empty()) return payload_of_data(attributes, "");
+  return payload_of(attributes.text("datacontenttype").value_or(""), *bytes);
+}
+
+/// What no column takes.
+void read_extensions(const Attributes& attributes, bool original_source, JsonLine& headers) {
+  for (const JsonMember& member : attributes.members()) {
+    const std::string& name = member.key;
+    if (member.kind == JsonKind::null || has_column(name) || name == "data_base64") continue;
+    if (name == "datacontenttype" && (member.text == kJsonType || !is_json_type(member.text))) continue;
+    if (name == "eventsource" && original_source) continue;
+    if (name == "waybillheaders" || name == "waybillorigin" || name == "waybillid" || name == "waybillno") continue;
+    if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
+      refuse(name, "must be a string, a whole number or a boolean");
+    headers.raw(name, member.raw);
+  }
+}
+
+/// The headers as their producer wrote them, with the attributes that were added or changed on the way.
+void restore_headers(const std::string& written, NewEvent& event) {
+  if (written.size() > kMostAttributes) check_attribute_count(json_fields(written, kMostAttributes + 1).size());
+  auto headers = stored_members(written);
+  if (!headers) refuse("waybillheaders", "must hold a JSON object");
+  const std::string arrived = event.event_headers.value_or("{}");
+  event.event_headers = written;
+  std::map<std::string, std::string> sent;
+  for (const JsonMember& extension : envelope_of(event).extensions) sent[extension.key] = extension.text;
+  std::map<std::string, std::size_t> places;
+  for (std::size_t at = 0; at < headers->size(); ++at) places[(*headers)[at].key] = at;
+  bool changed = false;
+  for (const JsonMember& member : stored_members(arrived).value_or(std::vector<JsonMember>{})) {
+    const auto was = sent.find(member.key);
+    if (was != sent.end() && was->second == (member.kind == JsonKind::string ? member.text : member.raw)) continue;
+    const auto place = places.find(member.key);
+    (place == places.end() ? headers->emplace_back() : (*headers)[place->second]) = member;
+    changed = true;
+  }
+  if (changed) event.event_headers = object_of(*headers);
+}
+
+/// All but the payload.
+NewEvent read_event(const Attributes& attributes) {
+  if (attributes.required("specversion") != "1.0") refuse("specversion", "only 1.0 is known");
+  NewEvent event;
+  JsonLine headers{JsonLine::OnBadUtf8::strict, 0};
+  event.event_no = fit_column("id", attributes.required("id"), headers);
+  event.event_type = fit_column("type", attributes.required("type"), headers);
+  const bool original_source = read_source(attributes, event, headers);
+  read_aggregate(attributes, event, headers);
+  read_time(attributes, event, headers);
+  read_receipt(attributes, event);
+  event.event_version = read_version(attributes);
+  event.topic = attributes.text("topic");
+  event.routing_key = attributes.text("routingkey");
+  event.trace_id = attributes.text("traceid");
+  if (const auto type = attributes.text("datacontenttype"); type && !is_json_type(*type)) require_content_type(*type);
+  read_extensions(attributes, original_source, headers);
+  if (std::string object = std::move(headers).finish(); object != "{}") event.event_headers = std::move(object);
+  if (const auto written = attributes.text("waybillheaders")) restore_headers(*written, event);
+  return event;
+}
+
+/// The attributes and what `put_more` adds, as one line.
+template <class PutMore>
+std::string write_checked(const Event& event, std::size_t more_bytes, const ExtraAttributes* taken, PutMore put_more) {
+  require_attributes(event);
+  try {
+    JsonLine line{JsonLine::OnBadUtf8::strict, 700 + more_bytes};
+    put_attributes(line, event, taken);
+    put_more(line);
+    return std::move(line).finish();
+  } catch (const nlohmann::json::type_error&) {
+    throw_bad_utf8(event, column_with_bad_utf8(event));
+  }
+}
+
+/// Lower-case hexadecimal digits where the shape has an x, else its own characters.
+bool has_shape(std::string_view text, std::string_view shape) {
+  return std::equal(text.begin(), text.end(), shape.begin(), shape.end(), [](char c, char wanted) {
+    return wanted == 'x' ? (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') : c == wanted;
+  });
+}
+
+}  // namespace
+
+// Many keep a whole traceparent as the trace's id; others the id alone, which gets the event as its parent span.
+std::string traceparent_of(const Event& event) {
+  const std::string id = event.trace_id.value_or("");
+  if (has_shape(id, "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx")) return id;
+  if (!has_shape(id, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx")) return {};
+  std::array<char, 17> span{};
+  std::snprintf(span.data(), span.size(), "%016llx", static_cast<unsigned long long>(event.id));
+  return "00-" + id + "-" + span.data() + "-01";
+}
+
+std::string to_cloudevent(const Event& event) {
+  return write_checked(event, event.event_payload.size(), nullptr, [&](JsonLine& line) {
+    if (const auto body = binary_body(event.event_payload))
+      line.text("data_base64", base64_encode(body->bytes));
+    else
+      line.json("data", event.event_payload);
+  });
+}
+
+std::string to_cloudevent_attributes(const Event& event, const ExtraAttributes& extra) {
+  return write_checked(event, 200, &extra, [&](JsonLine& line) {
+    for (const auto& [name, value] : extra) {
+      if (const auto* number = std::get_if<std::int64_t>(&value))
+        line.number(name, *number);
+      else
+        line.text(name, std::get<std::string_view>(value));
+    }
+  });
+}
+
+std::vector<Attribute> cloudevent_attributes(const Event& event) {
+  require_attributes(event);
+  if (const std::string column = column_with_bad_utf8(event); column != "event") throw_bad_utf8(event, column);
+  AttributeList list;
+  put_attributes(list, event);
+  return std::move(list).finish();
+}
+
+NewEvent parse_cloudevent(std::string_view line) {
+  const Attributes attributes{line};
+  NewEvent event = read_event(attributes);
+  event.event_payload = read_data(attributes);
+  return event;
+}
+
+NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_view data) {
+  JsonLine line{JsonLine::OnBadUtf8::strict, 700};
+  for (const auto& [name, value] : attributes) {
+    check_name(name);
+    if (!utf8_length(value).has_value()) refuse(name, "is not valid UTF-8");
+    const std::optional<std::int32_t> version = name == "eventversion" ? parse_int(value) : std::nullopt;
+    version ? line.number(name, *version) : line.text(name, value);
+  }
+  const std::string text = std::move(line).finish();
+  const Attributes all{text};
+  NewEvent event = read_event(all);
+  event.event_payload = payload_of_data(all, data);
+  return event;
+}
+
+}  // namespace waybill

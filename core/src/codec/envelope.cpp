@@ -1,0 +1,164 @@
+#include "codec/envelope.hpp"
+
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include "ascii.hpp"
+#include "utf8.hpp"
+#include "waybill/detail/hash.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/origin.hpp"
+#include "waybill/quoting.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::size_t kColumnWidth = 64;
+constexpr std::string_view kReceiptOrigin = "waybill:origin=";
+constexpr std::string_view kReceiptNumber = " id=";
+
+/// Returns the length of the prefix in which RFC 3986 allows no colon, which is 0 if the text has a scheme.
+std::size_t colon_free_prefix(std::string_view text) {
+  const std::size_t end = std::min(text.find_first_of("/?#"), text.size());
+  const std::string_view scheme = text.substr(0, text.find(':'));
+  const bool is_scheme =
+      !scheme.empty() && is_alpha(scheme.front()) &&
+      std::all_of(scheme.begin(), scheme.end(), [](char c) { return is_alnum(c) || c == '+' || c == '.' || c == '-'; });
+  return is_scheme ? 0 : end;
+}
+
+std::string valid_head(std::string_view text, std::size_t characters) {
+  return utf8::clip(text, characters, [](char) { return false; });
+}
+
+bool is_own_content_type(std::string_view type) {
+  return type != kJsonType && is_json_type(type) && is_content_type(type);
+}
+
+/// Returns the member for a header that stands for a core attribute, or else nullptr. Id, source and type count only if
+/// their column was made from them, so that no header can make an event pass for another.
+std::optional<std::string>* core_place(const JsonMember& header, const EventContent& event, Envelope& envelope) {
+  const std::string& text = header.text;
+  if (header.kind != JsonKind::string || !utf8_length(text)) return nullptr;
+  if (header.key == "datacontenttype" && is_own_content_type(text)) return &envelope.datacontenttype;
+  if (!header.key.starts_with(kKept)) return nullptr;
+  const std::string_view name = std::string_view{header.key}.substr(kKept.size());
+  const auto became = [&](const std::string& column) { return text != column && fitted(text) == column; };
+  if (name == "id" && became(event.event_no)) return &envelope.id;
+  if (name == "source" && became(event.event_source)) return &envelope.source;
+  if (name == "type" && became(event.event_type)) return &envelope.type;
+  if (name == "time" && parse_time(text).value_or(kFirstStorableTime) < kFirstStorableTime) return &envelope.time;
+  return name == "subject" && is_own_subject(text, event) ? &envelope.subject : nullptr;
+}
+
+bool may_be_extension(const JsonMember& header, const std::string& source) {
+  const std::string& name = header.key;
+  if (name.empty() || has_column(name) || name == "datacontenttype" || name.starts_with("waybill")) return false;
+  if (name == "eventsource" && (uri_reference(source) != source || uri_reference(header.text) == source)) return false;
+  if (name == "traceparent" || name == "tracestate") return header.kind == JsonKind::string;
+  return name == "dataschema" ? !header.text.empty() : header.kind != JsonKind::null;
+}
+
+/// Converts the header to one of CloudEvents' types. Returns false if that has changed its value.
+bool give_type(JsonMember& header) {
+  if (header.kind == JsonKind::string) {
+    if (utf8_length(header.text)) return true;
+    header.text = valid_head(header.text, header.text.size());
+    return false;
+  }
+  header.text = on_one_line(header.raw);
+  if (header.kind == JsonKind::boolean || parse_int(header.raw)) return true;
+  header.kind = JsonKind::string;
+  return false;
+}
+
+}  // namespace
+
+std::string uri_reference(std::string_view text) {
+  constexpr std::string_view kAllowed = "-._~/?:@!$&'()*+,;=";
+  static constexpr PlainCharacters kUnreserved("");
+  const std::size_t no_colon = colon_free_prefix(text);
+  const bool has_ip_literal = text.find("//[") != std::string_view::npos;
+  const std::size_t fragment = text.find('#');
+  std::string uri;
+  uri.reserve(text.size());
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    const bool escape =
+        c == '%' && text.size() - at > 2 && hex_value(text[at + 1]) >= 0 && hex_value(text[at + 2]) >= 0;
+    const bool plain = is_alnum(c) || (kAllowed.find(c) != std::string_view::npos && (c != ':' || at >= no_colon));
+    if (escape || plain || (c == '#' && at == fragment) || ((c == '[' || c == ']') && has_ip_literal))
+      uri += c;
+    else
+      percent_encode(text.substr(at, 1), kUnreserved, uri);
+  }
+  return uri;
+}
+
+std::optional<std::int32_t> parse_int(std::string_view text) { return detail::parse_number<std::int32_t>(text); }
+
+bool is_own_subject(const std::string& subject, const EventContent& event) {
+  if (subject.empty()) return event.aggregate_type == event.event_source;
+  return subject != event.aggregate_type + "/" + event.aggregate_id;
+}
+
+bool has_column(std::string_view attribute) {
+  constexpr std::array<std::string_view, 13> kTaken{
+      "specversion",   "id",          "source",       "type",  "subject",    "time",   "data",
+      "aggregatetype", "aggregateid", "eventversion", "topic", "routingkey", "traceid"};
+  return std::find(kTaken.begin(), kTaken.end(), attribute) != kTaken.end();
+}
+
+std::string with_digest(std::string_view text, const std::string& whole) {
+  constexpr std::size_t kDigits = 16;
+  return valid_head(text, kColumnWidth - kDigits - 1) + '~' + detail::hex_digits(detail::fnv1a(whole));
+}
+
+std::string fitted(std::string text) {
+  if (text.size() > kColumnWidth && utf8_length(text) > kColumnWidth) return with_digest(text, text);
+  return text;
+}
+
+std::optional<Receipt> receipt_of(const EventContent& event) {
+  if (!event.remark || !event.remark->starts_with(kReceiptOrigin) || !utf8_length(*event.remark)) return std::nullopt;
+  const std::string_view text = std::string_view{*event.remark}.substr(kReceiptOrigin.size());
+  const std::size_t number = text.find(kReceiptNumber);
+  Receipt receipt{text.substr(0, number)};
+  if (number != std::string_view::npos) receipt.first_no = text.substr(number + kReceiptNumber.size());
+  return receipt.origin.empty() || is_origin(receipt.origin) ? std::optional{receipt} : std::nullopt;
+}
+
+std::string remark_of(const Receipt& receipt) {
+  std::string remark{kReceiptOrigin};
+  remark += receipt.origin;
+  if (!receipt.first_no.empty()) remark.append(kReceiptNumber).append(receipt.first_no);
+  return remark;
+}
+
+Envelope envelope_of(const EventContent& event) {
+  Envelope envelope;
+  if (!event.event_headers) return envelope;
+  // Another program may have written something that is not an object.
+  std::vector<JsonMember> headers = stored_members(*event.event_headers).value_or(std::vector<JsonMember>{});
+  std::set<std::string> names;
+  for (JsonMember& header : headers) {
+    if (auto* place = core_place(header, event, envelope)) *place = header.text;
+    names.insert(header.key);
+  }
+  const std::string& source = envelope.source ? *envelope.source : event.event_source;
+  for (JsonMember& header : headers) {
+    if (core_place(header, event, envelope) != nullptr) continue;
+    std::string name = in_lower_case(header.key);
+    std::erase_if(name, [](char c) { return !is_alnum(c); });
+    const bool is_renamed = name != header.key;
+    header.key = std::move(name);
+    const bool goes = may_be_extension(header, source) && (!is_renamed || names.insert(header.key).second);
+    if (!give_type(header) || is_renamed || !goes) envelope.exact = false;
+    if (goes) envelope.extensions.push_back(std::move(header));
+  }
+  return envelope;
+}
+
+}  // namespace waybill

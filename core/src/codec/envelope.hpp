@@ -1,0 +1,61 @@
+#pragma once
+// Reading and writing CloudEvents share these rules for where an event keeps the attributes that have no column.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "codec/json_object.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/event.hpp"
+#include "waybill/fitted.hpp"
+
+namespace waybill {
+
+inline constexpr std::string_view kJsonType = "application/json";
+/// MySQL's DATETIME holds no earlier time.
+inline constexpr Timestamp kFirstStorableTime = std::chrono::sys_days{std::chrono::year{1000} / 1 / 1};
+/// A header with this prefix keeps an attribute as it was received, where the columns would give another value.
+inline constexpr std::string_view kKept = "waybill:";
+
+/// Returns the text as a URI reference (RFC 3986), adding percent escapes only if it is not one already.
+[[nodiscard]] std::string uri_reference(std::string_view text);
+/// Returns whether the text has the two members of a binary payload and no others, whatever their values.
+[[nodiscard]] bool looks_like_binary_payload(std::string_view json);
+/// Throws InvalidEvent unless is_content_type() holds.
+void require_content_type(std::string_view type);
+[[nodiscard]] std::optional<std::int32_t> parse_int(std::string_view text);
+/// Returns true if the subject does not follow from the aggregate. An empty one counts if the aggregate is the source.
+[[nodiscard]] bool is_own_subject(const std::string& subject, const EventContent& event);
+/// Returns whether the attribute is stored in a column.
+[[nodiscard]] bool has_column(std::string_view attribute);
+
+/// Returns the text's start, `~` and a hash of `whole`, in at most 64 characters. It is stored, so it must not change.
+[[nodiscard]] std::string with_digest(std::string_view text, const std::string& whole);
+
+/// The remark of a received event holds this receipt.
+struct Receipt {
+  std::string_view origin{};    ///< The text is empty if the origin is unknown.
+  std::string_view first_no{};  ///< The event's number at the origin, or empty if the event has kept that.
+};
+/// Returns views into the event's remark, or nullopt if that is not a receipt.
+[[nodiscard]] std::optional<Receipt> receipt_of(const EventContent& event);
+[[nodiscard]] std::string remark_of(const Receipt& receipt);
+
+/// Presents an event's headers as CloudEvents attributes. The headers must outlive it.
+struct Envelope {
+  // Where these are set, they replace the values from the columns.
+  std::optional<std::string> id;
+  std::optional<std::string> source;
+  std::optional<std::string> type;
+  std::optional<std::string> subject;  ///< An empty string means that there is no subject.
+  std::optional<std::string> time;
+  std::optional<std::string> datacontenttype;
+  std::vector<JsonMember> extensions;  ///< They are strings, integers and booleans, each with its `text`.
+  bool exact{true};                    ///< An envelope is exact if the headers can be restored from its fields.
+};
+[[nodiscard]] Envelope envelope_of(const EventContent& event);
+
+}  // namespace waybill

@@ -1,0 +1,50 @@
+#include "waybill/json.hpp"
+
+#include "codec/json_object.hpp"
+#include "codec/quick_json.hpp"
+#include "waybill/limits.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kBlanks = " \t\n\r";
+
+}  // namespace
+
+bool is_valid_json(std::string_view text) {
+  // The parsers skip a byte-order mark, and one takes a NUL for the end of the text.
+  if (text.substr(0, 3) == "\xEF\xBB\xBF" || text.find('\0') != std::string_view::npos) return false;
+  return parse_quickly(text) || (!json_fault(text, kMaxJsonDepth) && nlohmann::json::accept(text));
+}
+
+bool is_json_object(std::string_view text) {
+  const std::size_t first = text.find_first_not_of(kBlanks);
+  return first != std::string_view::npos && text[first] == '{' && is_valid_json(text);
+}
+
+bool json_equal(std::string_view a, std::string_view b) {
+  // Checked first, so that no foreign text can nest deeper than the comparison may recurse.
+  if (!is_valid_json(a) || !is_valid_json(b)) return false;
+  return nlohmann::json::parse(a) == nlohmann::json::parse(b);
+}
+
+std::vector<std::string_view> split_array(std::string_view text, std::size_t most) {
+  if (!without_blanks(text).starts_with('[')) throw InvalidEvent("", "not a JSON array");
+  std::vector<std::string_view> elements;
+  std::size_t end = text.find('[');
+  while (text[end] != ']') {
+    const std::size_t begin = end + 1;
+    end = end_of_element(text, begin, ']');
+    if (end == text.size()) throw InvalidEvent("", "the JSON array has no end");
+    const std::string_view element = text.substr(begin, end - begin);
+    const bool is_empty = text[end] == ']' && element.find_first_not_of(kBlanks) == std::string_view::npos;
+    if (is_empty && elements.empty()) break;
+    if (elements.size() == most) throw InvalidEvent("", "more than " + std::to_string(most) + " elements");
+    elements.push_back(element);
+  }
+  if (text.find_first_not_of(kBlanks, end + 1) != std::string_view::npos)
+    throw InvalidEvent("", "there is more text after the JSON array");
+  return elements;
+}
+
+}  // namespace waybill

@@ -1,0 +1,198 @@
+#include "codec/json_object.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "utf8.hpp"
+#include "waybill/limits.hpp"
+
+namespace waybill {
+namespace {
+
+JsonKind kind_of(std::string_view value) {
+  switch (value.front()) {
+    case '[':
+      return JsonKind::array;
+    case '{':
+      return JsonKind::object;
+    case '"':
+      return JsonKind::string;
+    case 't':
+    case 'f':
+      return JsonKind::boolean;
+    case 'n':
+      return JsonKind::null;
+    default:
+      return value.find_first_of(".eE") == std::string_view::npos ? JsonKind::integer : JsonKind::floating;
+  }
+}
+
+/// Of an object without a fault.
+std::vector<JsonMember> split_object(std::string_view text, std::size_t most = SIZE_MAX) {
+  std::vector<JsonMember> members;
+  members.reserve(12);
+  for (std::size_t at = text.find('"'); at < text.size() && members.size() < most; at = text.find('"', at)) {
+    const std::size_t colon = end_of_element(text, at, ':');
+    const std::string_view key = without_blanks(text.substr(at, colon - at));
+    at = end_of_element(text, colon + 1, '}');
+    const std::string_view raw = without_blanks(text.substr(colon + 1, at - colon - 1));
+    const JsonKind kind = kind_of(raw);
+    members.push_back({json_unquote(key), key.substr(1, key.size() - 2), kind, raw,
+                       kind == JsonKind::string ? json_unquote(raw) : std::string{}});
+  }
+  return members;
+}
+
+/// Leaves the last member of each key, and returns a key that had several.
+std::optional<std::string> drop_repeated(std::vector<JsonMember>& members) {
+  constexpr std::size_t kFew = 32;  // an event has no more, and they are compared without allocating
+  std::optional<std::string> repeated;
+  std::set<std::string_view> later;
+  for (auto member = members.rbegin(); member != members.rend(); ++member) {
+    const auto same = [&](const JsonMember& other) { return other.key == member->key; };
+    if (members.size() > kFew ? later.insert(member->key).second : std::none_of(members.rbegin(), member, same))
+      continue;
+    repeated = member->key;
+    member->raw = {};
+  }
+  std::erase_if(members, [](const JsonMember& member) { return member.raw.empty(); });
+  return repeated;
+}
+
+std::vector<JsonMember> sorted_members(std::string_view object) {
+  std::vector<JsonMember> members = split_object(object);
+  drop_repeated(members);
+  std::sort(members.begin(), members.end(), [](const JsonMember& a, const JsonMember& b) { return a.key < b.key; });
+  return members;
+}
+
+/// Of values without a fault, and of bounded depth.
+bool same_value(std::string_view a, std::string_view b) {
+  a = without_blanks(a);
+  b = without_blanks(b);
+  if (a == b) return true;
+  const char opener = a.front() == b.front() ? a.front() : ' ';
+  if (opener == '"') return json_unquote(a) == json_unquote(b);
+  if (opener == '[') {
+    const auto left = split_array(a, a.size());
+    const auto right = split_array(b, b.size());
+    return std::equal(left.begin(), left.end(), right.begin(), right.end(), same_value);
+  }
+  if (opener != '{') return json_equal(a, b);
+  const auto left = sorted_members(a);
+  const auto right = sorted_members(b);
+  return std::equal(left.begin(), left.end(), right.begin(), right.end(), [](const JsonMember& x, const JsonMember& y) {
+    return x.key == y.key && same_value(x.raw, y.raw);
+  });
+}
+
+/// Of the string that opens at `at`, or the text's end. Most bytes stand in strings, and find() takes many at a time.
+std::size_t closing_quote(std::string_view text, std::size_t at) {
+  for (at = text.find('"', at + 1); at != std::string_view::npos; at = text.find('"', at + 1)) {
+    const std::size_t backslashes = at - 1 - text.find_last_not_of('\\', at - 1);
+    if (backslashes % 2 == 0) return at;
+  }
+  return text.size();
+}
+
+/// True for text that stands in JSON as it is.
+bool needs_no_escape(std::string_view text) {
+  return std::all_of(text.begin(), text.end(), [](char c) { return c >= 0x20 && c < 0x7F && c != '"' && c != '\\'; });
+}
+
+}  // namespace
+
+std::string_view without_blanks(std::string_view text) {
+  while (!text.empty() && is_json_blank(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_json_blank(text.back())) text.remove_suffix(1);
+  return text;
+}
+
+std::optional<JsonError> read_members(std::string_view text, std::size_t most, std::vector<JsonMember>& members) {
+  auto fault = json_fault(text, kMaxJsonDepth + 1);
+  const std::string_view value = without_blanks(text);
+  if (fault && !value.starts_with('[')) return JsonError{"", std::move(*fault)};
+  if (!value.starts_with('{')) return JsonError{"", "not a JSON object"};
+  members = split_object(value, most);
+  const auto repeated = drop_repeated(members);
+  if (!repeated) return std::nullopt;
+  return JsonError{utf8::for_message(*repeated), "key '" + utf8::for_message(*repeated) + "' is given twice"};
+}
+
+std::optional<std::vector<JsonMember>> stored_members(std::string_view text) {
+  if (!without_blanks(text).starts_with('{') || json_fault(text)) return std::nullopt;
+  std::vector<JsonMember> members = split_object(text);
+  drop_repeated(members);
+  return members;
+}
+
+JsonFields json_fields(std::string_view text, std::size_t most) {
+  JsonFields fields;
+  if (!without_blanks(text).starts_with('{') || json_fault(text)) return fields;
+  for (JsonMember& member : split_object(text, most)) fields.emplace_back(std::move(member.key), member.raw);
+  return fields;
+}
+
+std::string object_of(const std::vector<JsonMember>& members) {
+  JsonLine object{JsonLine::OnBadUtf8::strict, 256};
+  for (const JsonMember& member : members) object.json(member.raw_key, member.raw);
+  return std::move(object).finish();
+}
+
+const std::string& text_of(const JsonMember& member) {
+  if (member.kind != JsonKind::string) refuse(member.key, "must be a string");
+  const bool has_escapes = member.text.size() + 2 != member.raw.size();
+  if (has_escapes && !utf8_length(member.text))
+    refuse(member.key, "holds half of a surrogate pair, as when a text is cut inside an emoji");
+  return member.text;
+}
+
+bool same_json(std::string_view a, std::string_view b) {
+  return a == b || (!json_fault(a, kMaxJsonDepth) && !json_fault(b, kMaxJsonDepth) && same_value(a, b));
+}
+
+std::size_t end_of_element(std::string_view text, std::size_t at, char close) {
+  std::size_t depth = 0;
+  for (; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '"')
+      at = closing_quote(text, at);
+    else if (depth == 0 && (c == ',' || c == close))
+      return at;
+    else if (c == '[' || c == '{')
+      ++depth;
+    else if ((c == ']' || c == '}') && depth > 0)
+      --depth;
+  }
+  return text.size();
+}
+
+std::string on_one_line(std::string_view json) {
+  std::string line{json};
+  for (char& c : line)
+    if (c == '\n' || c == '\r' || c == '\t') c = ' ';
+  return line;
+}
+
+void JsonLine::text(std::string_view key, std::string_view value) {
+  start(key);
+  if (needs_no_escape(value)) {
+    line_ += '"';
+    line_ += value;
+    line_ += '"';
+  } else {
+    line_ += nlohmann::json(value).dump(-1, ' ', false, bad_utf8_);
+  }
+}
+
+void JsonLine::json(std::string_view key, std::string_view json) {
+  start(key);
+  const std::size_t from = line_.size();
+  line_ += json;
+  // Not find_first_of: that searches a set anew for each character of a payload.
+  const auto is_layout = [](char c) { return c == '\n' || c == '\r' || c == '\t'; };
+  if (std::any_of(json.begin(), json.end(), is_layout))
+    std::replace_if(line_.begin() + static_cast<std::ptrdiff_t>(from), line_.end(), is_layout, ' ');
+}
+
+}  // namespace waybill

@@ -1,0 +1,69 @@
+#include <algorithm>
+#include <limits>
+
+#include "codec/json_object.hpp"
+#include "waybill/detail/table_mapping.hpp"
+#include "waybill/limits.hpp"
+
+namespace waybill::detail {
+namespace {
+
+constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
+constexpr std::size_t kMostIndexDigits = 6;
+
+/// Removes the first step from `text`.
+std::optional<JsonStep> take_step(std::string_view& text) {
+  const bool is_index = text.starts_with('[');
+  const bool is_quoted = text.starts_with(".\"");
+  if (!is_index && !text.starts_with('.')) return std::nullopt;
+  text.remove_prefix(is_quoted ? 2 : 1);
+  const std::size_t end = text.find_first_of(is_index ? "]" : is_quoted ? "\"" : ".[");
+  const bool is_enclosed = is_index || is_quoted;
+  if (is_enclosed && end == std::string_view::npos) return std::nullopt;
+  const std::string_view name = text.substr(0, end);
+  text.remove_prefix(name.size() + (is_enclosed ? 1 : 0));
+  const bool is_valid =
+      is_index ? name.size() <= kMostIndexDigits && name.find_first_not_of("0123456789") == std::string_view::npos
+               : name.find_first_of(is_quoted ? "*" : "* ]") == std::string_view::npos;
+  return is_valid && !name.empty() ? std::optional(JsonStep{std::string(name), is_index}) : std::nullopt;
+}
+
+/// `json` is valid and has no blanks around it. Of two members with one name, the last counts.
+std::optional<std::string_view> step_into(std::string_view json, const JsonStep& step) {
+  if (step.is_index) {
+    if (!json.starts_with('[')) return std::nullopt;
+    const std::vector<std::string_view> elements = split_array(json, kAll);
+    const std::size_t place = std::stoul(step.name);
+    return place < elements.size() ? std::optional(without_blanks(elements[place])) : std::nullopt;
+  }
+  std::optional<std::string_view> found;
+  for (const auto& [name, value] : json_fields(json, kAll))
+    if (name == step.name) found = without_blanks(value);
+  return found;
+}
+
+}  // namespace
+
+std::optional<JsonPath> parse_json_path(std::string_view text) {
+  const auto is_control = [](unsigned char c) { return c < ' '; };
+  if (text.size() < 2 || !text.starts_with('$') || !utf8_length(text) ||
+      text.find_first_of("'\\`{}?") != std::string_view::npos || std::any_of(text.begin(), text.end(), is_control))
+    return std::nullopt;
+  JsonPath path;
+  for (text.remove_prefix(1); !text.empty();) {
+    std::optional<JsonStep> step = take_step(text);
+    if (!step || step->name.find('"') != std::string::npos) return std::nullopt;
+    path.push_back(std::move(*step));
+  }
+  return path;
+}
+
+std::optional<std::string_view> json_at(std::string_view json, const JsonPath& path) {
+  if (json_fault(json)) return std::nullopt;
+  std::optional<std::string_view> value = without_blanks(json);
+  for (const JsonStep& step : path)
+    if (value) value = step_into(*value, step);
+  return value;
+}
+
+}  // namespace waybill::detail

@@ -1,0 +1,25 @@
+#include "codec/quick_json.hpp"
+
+#include "waybill/detail/per_thread.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::size_t kLargest = 64U << 10;  // bytes; more would make its buffers grow for good
+constexpr std::size_t kDepth = 64;
+
+struct QuickParser : simdjson::dom::parser {};
+
+}  // namespace
+
+std::optional<simdjson::dom::element> parse_quickly(std::string_view text) {
+  if (text.empty() || text.size() > kLargest) return std::nullopt;  // it copies from where there may be nothing
+  auto* parser = detail::per_thread<QuickParser>();
+  if (parser == nullptr) return std::nullopt;
+  if (parser->max_depth() != kDepth && parser->allocate(4096, kDepth) != simdjson::SUCCESS) return std::nullopt;
+  simdjson::dom::element document;
+  if (parser->parse(text.data(), text.size(), true).get(document) != simdjson::SUCCESS) return std::nullopt;
+  return document;
+}
+
+}  // namespace waybill

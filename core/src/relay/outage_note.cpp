@@ -1,0 +1,199 @@
+#include "relay/outage_note.hpp"
+
+#include <algorithm>
+#include <exception>
+
+#include "codec/json_object.hpp"
+#include "utf8.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/new_event.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr std::string_view kOutagesNote = "outages";
+constexpr std::size_t kLongestAggregateId = 64;
+
+JsonLine outage_line() { return JsonLine(JsonLine::OnBadUtf8::replace, 256); }
+
+void put_outage_time(JsonLine& line, std::string_view key, std::optional<Timestamp> time) {
+  if (time) line.text(key, format_time(*time));
+}
+
+std::string outages_text(const NotedOutages& outages) {
+  std::string text;
+  for (const NotedOutage& one : outages) {
+    JsonLine line = outage_line();
+    line.text("key", one.key);
+    line.text("destination", one.destination);
+    put_outage_time(line, "since", one.since);
+    put_outage_time(line, "paused", one.paused);
+    line.text("probe_interval", format_duration(one.probe_interval));
+    line.text("error", one.error);
+    if (one.is_pause_told) line.text("told", "pause");
+    put_outage_time(line, "ended", one.ended);
+    line.text("ended_by", one.ended_by);
+    text.append(std::move(line).finish()) += '\n';
+  }
+  return text;
+}
+
+// Another version, or a person, may have written it: what can't be read counts as not there.
+NotedOutages outages_in(std::string_view text) {
+  constexpr std::size_t kMostMembers = 100;
+  NotedOutages outages;
+  for (std::size_t end = 0; (end = text.find('\n')) != std::string_view::npos; text.remove_prefix(end + 1)) {
+    NotedOutage one;
+    for (const auto& [key, literal] : json_fields(text.substr(0, end), kMostMembers)) {
+      const std::string value = literal.starts_with('"') ? json_unquote(literal) : std::string{};
+      if (key == "key") one.key = value;
+      if (key == "destination") one.destination = value;
+      if (key == "since") one.since = parse_time(value).value_or(Timestamp{});
+      if (key == "paused") one.paused = parse_time(value);
+      if (key == "probe_interval") one.probe_interval = parse_duration(value).value_or(kLongestProbeInterval);
+      if (key == "error") one.error = value;
+      if (key == "told") one.is_pause_told = true;
+      if (key == "ended") one.ended = parse_time(value);
+      if (key == "ended_by") one.ended_by = value;
+    }
+    if (!one.key.empty()) outages.push_back(std::move(one));
+  }
+  return outages;
+}
+
+/// The numbers of both events of an outage begin with this text.
+std::string outage_number(const Outage& outage) {
+  return "waybill-" + std::to_string(Partitions::hash_of(outage.key)) + "-" +
+         std::to_string(outage.paused.value_or(outage.since).time_since_epoch().count());
+}
+
+NewEvent outage_event(const NotedOutage& outage, bool is_end) {
+  const std::size_t colon = outage.key.find(':');
+  JsonLine payload = outage_line();
+  payload.text("kind", std::string_view(outage.key).substr(0, colon));
+  payload.text("name", std::string_view(outage.key).substr(colon + 1));
+  payload.text("destination", outage.destination);
+  payload.text("error", outage.error);
+  put_outage_time(payload, "down_since", outage.since);
+  put_outage_time(payload, "paused_at", outage.paused);
+  if (is_end) {
+    put_outage_time(payload, "resumed_at", outage.ended);
+    payload.text_or_null("resumed_by", outage.ended_by.empty() ? std::nullopt : std::optional(outage.ended_by));
+  }
+  const std::string type(is_end ? kResumedEventType : kPausedEventType);
+  // Two long keys with one start share an aggregate, which only orders their events together.
+  const OrderingKey about{"waybill.destination",
+                          utf8::clip(outage.key, kLongestAggregateId, [](char) { return false; })};
+  NewEvent event =
+      new_event(outage_number(outage) + (is_end ? "-resumed" : "-paused"), about, type, std::move(payload).finish());
+  event.topic = type;
+  return event;
+}
+
+void append_outage_event(IEventRepository& store, const NewEvent& event, const LogSink& log) {
+  try {
+    (void)store.append_if_room({&event, 1});
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::invalid) throw;
+    if (log)
+      log(LogLevel::warning, "the event " + event.event_type + " about " + event.aggregate_id +
+                                 " is left out, because the table does not take it: " + error.what());
+  }
+}
+
+void erase_outage(NotedOutages& outages, const NotedOutage* one) {
+  outages.erase(outages.begin() + (one - outages.data()));
+}
+
+void note_as_told(NotedOutages& noted, const NotedOutages& told) {
+  for (const NotedOutage& one : told) {
+    const auto same = std::find_if(noted.begin(), noted.end(), [&](const NotedOutage& other) {
+      return other.paused == one.paused && other.key == one.key;
+    });
+    if (same == noted.end()) continue;
+    same->is_pause_told = true;
+    if (one.ended) noted.erase(same);
+  }
+}
+
+}  // namespace
+
+NotedOutages edit_outages(IEventQueries& store, const std::function<void(NotedOutages&)>& edit) {
+  NotedOutages after;
+  edit_note(store, kOutagesNote, [&](std::string& text) {
+    const NotedOutages before = outages_in(text);
+    edit(after = before);
+    if (after != before) text = outages_text(after);
+  });
+  return after;
+}
+
+NotedOutage* current_outage(NotedOutages& outages, const std::string& key) {
+  for (NotedOutage& one : outages)
+    if (!one.ended && one.key == key) return &one;
+  return nullptr;
+}
+
+bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, std::string_view by) {
+  NotedOutage* outage = current_outage(outages, key);
+  if (outage == nullptr) return false;
+  if (!outage->paused) {
+    erase_outage(outages, outage);
+    return false;
+  }
+  outage->ended = now;
+  outage->ended_by = utf8::for_message(by);
+  // While the store takes no event, a destination that comes and goes must not make the note grow for ever.
+  constexpr std::ptrdiff_t kMostUntold = 100;
+  if (std::count_if(outages.begin(), outages.end(), [&](const NotedOutage& one) { return one.key == key; }) >
+      kMostUntold)
+    erase_outage(outages, outage);
+  return true;
+}
+
+void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log) {
+  NotedOutages told;
+  std::exception_ptr failure;
+  try {
+    for (const NotedOutage& one : outages) {
+      if (!one.owes_event()) continue;
+      if (!one.is_pause_told) append_outage_event(store, outage_event(one, false), log);
+      told.emplace_back(one).ended.reset();  // Its end is not told yet.
+      if (one.ended) append_outage_event(store, outage_event(one, true), log);
+      told.back().ended = one.ended;
+    }
+  } catch (const StorageError&) {
+    failure = std::current_exception();
+  }
+  // What was told is noted even after a failure, since an event that was delivered and purged is no duplicate any more.
+  if (!told.empty()) outages = edit_outages(store, [&](NotedOutages& noted) { note_as_told(noted, told); });
+  if (failure) std::rethrow_exception(failure);
+}
+
+std::vector<Outage> paused_destinations(IEventQueries& store) {
+  std::vector<Outage> paused;
+  for (const NotedOutage& one : outages_in(store.note(kOutagesNote).value_or("")))
+    if (one.paused && !one.ended) paused.push_back(static_cast<const Outage&>(one));
+  return paused;
+}
+
+bool resume_destination(IEventRepository& store, const std::string& key, std::string_view by) {
+  const Timestamp now = store.now();
+  bool was_paused = false;
+  NotedOutages outages = edit_outages(
+      store, [&](NotedOutages& noted) { was_paused = end_outage(noted, key, now, by.empty() ? "unknown" : by); });
+  try {
+    if (was_paused) tell_outages(store, outages, {});
+  } catch (const StorageError&) {
+    // The pause is lifted, and the note says that its event is owed.
+  }
+  return was_paused;
+}
+
+void forget_destination(IEventQueries& store, const std::string& key) {
+  (void)edit_outages(store, [&](NotedOutages& noted) {
+    if (const NotedOutage* outage = current_outage(noted, key)) erase_outage(noted, outage);
+  });
+}
+
+}  // namespace waybill

@@ -1,0 +1,95 @@
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <bit>
+#include <mutex>
+#include <utility>
+
+#include "relay/running.hpp"
+#include "waybill/owner.hpp"
+#include "waybill/partition_lease.hpp"
+#include "waybill/relay_runner.hpp"
+
+namespace waybill {
+
+/// Shares a runner's PartitionLease among its threads. Thread-safe, but only one thread may call keep().
+class Sharing {
+ public:
+  /// The partition lease is shorter than the events', so a dead relay's partitions are taken over within that. There is
+  /// one of the `gates` for each route.
+  Sharing(const RunnerOptions& options, std::vector<std::shared_ptr<Gate>> gates, std::function<void()> on_change,
+          LogSink log)
+      : length_(options.relay.claim.lease * 2 / 3),
+        gates_(std::move(gates)),
+        lease_(options.partition_group, options.partition_owner.empty() ? unique_owner() : options.partition_owner,
+               length_, gates_.size(), steady_time),
+        on_change_(std::move(on_change)),
+        log_(std::move(log)) {}
+
+  /// Returns the time between two renewals.
+  [[nodiscard]] Duration interval() const noexcept {
+    return std::min<Duration>(length_ / 8, std::chrono::milliseconds{250});
+  }
+  [[nodiscard]] Partitions held(std::size_t route) const {
+    return steady_time() < good_until_.load() ? lease_.held(route) : Partitions{0};
+  }
+
+  /// Returns true if the relay holds its whole share and nothing has changed. Throws StorageError.
+  bool renew(IEventRepository& store) {
+    const std::lock_guard lock(mutex_);
+    const std::vector<int> before = counts();
+    const Duration begun = steady_time();
+    std::vector<PartitionLease::Demand> demands;
+    for (const auto& gate : gates_) demands.push_back({gate->may_deliver(store.now())});
+    const bool whole = lease_.renew_routes(store, demands);
+    good_until_ = begun + length_ / 2;
+    const std::vector<int> after = counts();
+    if (after == before) return whole;
+    const auto [fewest, most] = std::minmax_element(after.begin(), after.end());
+    if (log_)
+      log_(LogLevel::info, "holds " + (*fewest == *most ? "" : std::to_string(*fewest) + " to ") +
+                               std::to_string(*most) + " of " + std::to_string(Partitions::kCount) + " partitions");
+    on_change_();
+    return false;
+  }
+
+  /// Renews and logs errors. Workers without a partition rarely use the store, so they would not notice its failure.
+  void keep(IEventRepository& store) {
+    try {
+      renew(store);
+      problem_.clear();
+    } catch (const StorageError& error) {
+      if (std::exchange(problem_, error.what()) != error.what() && log_)
+        log_(LogLevel::error, "partitions: " + problem_);
+    }
+  }
+
+  void resign(IEventRepository& store) {
+    const std::lock_guard lock(mutex_);
+    try {
+      lease_.resign(store);
+    } catch (const StorageError&) {
+      // The lease will run out by itself.
+    }
+  }
+
+ private:
+  /// Returns how many partitions of each route the relay holds.
+  [[nodiscard]] std::vector<int> counts() const {
+    std::vector<int> all;
+    for (std::size_t route = 0; route < gates_.size(); ++route) all.push_back(std::popcount(held(route).bits));
+    return all;
+  }
+
+  Duration length_;
+  std::vector<std::shared_ptr<Gate>> gates_;
+  PartitionLease lease_;
+  std::function<void()> on_change_;
+  LogSink log_;
+  std::mutex mutex_;
+  std::atomic<Duration> good_until_{};
+  std::string problem_;
+};
+
+}  // namespace waybill
