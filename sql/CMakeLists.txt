@@ -4,7 +4,7 @@ add_library(waybill::sql ALIAS waybill_sql)
 target_include_directories(waybill_sql INTERFACE "${CMAKE_CURRENT_BINARY_DIR}")
 
 foreach(dialect sqlite mysql postgres)
-  file(GLOB_RECURSE files CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${dialect}/*.sql")
+  file(GLOB_RECURSE files CONFIGURE_DEPENDS ${dialect}/*.sql common/*.sql)
   set(header "${CMAKE_CURRENT_BINARY_DIR}/waybill_sql_${dialect}.hpp")
   add_custom_command(OUTPUT "${header}"
     COMMAND ${CMAKE_COMMAND} -DDIALECT=${dialect} -DDIR=${CMAKE_CURRENT_SOURCE_DIR}/${dialect} -DOUT=${header}

@@ -46,22 +46,11 @@ WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
 -- keys…, ? how many.
 DELETE FROM {source} WHERE {key_name} IN ({list}) ORDER BY {key_name} LIMIT ?
 
--- name: adopted_delete_row
--- The columns of its key.
-DELETE FROM {source} WHERE {key_is}
-
 -- name: adopted_done
 -- ? before, ? limit. Delivered, and their rows say so. Also under a clock that was ahead.
 SELECT id FROM {delivery} FORCE INDEX (idx_status_retry_time)
 WHERE publish_status = 2 AND (update_time < ? OR update_time > UTC_TIMESTAMP(6) + INTERVAL 1 MINUTE){unowed}
 LIMIT ? FOR UPDATE SKIP LOCKED
-
--- name: adopted_find
-SELECT {columns} FROM biz_outbox_event
-
--- name: adopted_fingerprint
--- ? key.
-SELECT {fingerprint} FROM {source} AS t WHERE {key} = ?
 
 -- name: adopted_finished
 -- ? before, ? limit. The oldest first: those that stay are not walked each time.
@@ -89,13 +78,6 @@ SELECT id, event_no, event_type, publish_channel, topic, fail_reason FROM {deliv
 
 -- name: adopted_highest_id
 SELECT MAX(id) FROM {delivery}
-
--- name: adopted_is_served
--- ? table. A row when it has a delivery table.
-SELECT 1 FROM waybill_note WHERE name LIKE 'table of %' AND value = ? LIMIT 1
-
--- name: adopted_key_notes
-SELECT name, value FROM waybill_note WHERE name LIKE 'keys %'
 
 -- name: adopted_known_key
 -- ? up to this key. The highest row that is finished or registered.
@@ -170,9 +152,6 @@ ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version
 -- their success.
 SELECT d.id FROM {source} AS t{by_status} STRAIGHT_JOIN {delivery} AS d ON {link}
 WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}){up_to} LIMIT ?
-
--- name: adopted_row_of_both
-SELECT 1 FROM {source} AS t WHERE ({filter}) AND ({other_filter}) LIMIT 1
 
 -- name: adopted_show
 -- ids… The table's rows say what became of their events, unless they were finished by hand or replaced.

@@ -6,6 +6,3 @@ INSERT INTO biz_event_inbox (consumer, event_no, consume_time) VALUES (?, ?, UTC
 -- name: inbox_forget
 -- ? before, ? limit.
 DELETE FROM biz_event_inbox WHERE consume_time < ? ORDER BY consume_time LIMIT ?
-
--- name: inbox_find
-SELECT event_no FROM biz_event_inbox WHERE consumer = ? AND event_no = ?

@@ -6,11 +6,6 @@ SELECT {columns} FROM biz_outbox_event WHERE event_no = ?
 -- name: find_archived
 SELECT {columns} FROM biz_outbox_event_archive WHERE event_no = ?
 
--- name: attempts
--- ? event id, ? event table.
-SELECT attempt_time, outcome, route, took, reason FROM waybill_attempt
-WHERE event_id = ? AND event_table = ? ORDER BY id
-
 -- name: list
 SELECT {columns} FROM biz_outbox_event {index}
 WHERE {conditions}
@@ -19,6 +14,3 @@ ORDER BY id {direction} LIMIT ?
 -- name: ids_between
 -- Between which ids the events lie that match the conditions, which {index} answers alone.
 SELECT MIN(id), MAX(id) FROM biz_outbox_event FORCE INDEX ({index}) WHERE {conditions}
-
--- name: create_time_of
-SELECT create_time FROM biz_outbox_event WHERE id = ?

@@ -4,9 +4,6 @@
 INSERT INTO waybill_note (name, value) VALUES (?, ?)
 ON DUPLICATE KEY UPDATE value = waybill_note.value
 
--- name: note
-SELECT value FROM waybill_note WHERE name = ?
-
 -- name: set_note
 INSERT INTO waybill_note (name, value) VALUES (?, ?)
 ON DUPLICATE KEY UPDATE value = VALUES(value)

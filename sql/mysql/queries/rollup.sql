@@ -42,17 +42,6 @@ GROUP BY 1
 -- ? day.
 INSERT IGNORE INTO waybill_stat_day (stat_date) VALUES ({date})
 
--- name: queued_days
-SELECT {stat_day} FROM waybill_stat_day
-
--- name: stat_of_day
--- ? day.
-SELECT event_type, publish_status, event_count, purged_count FROM biz_event_stat WHERE stat_date = {date}
-
--- name: unqueue_day
--- ? day.
-DELETE FROM waybill_stat_day WHERE stat_date = {date}
-
 -- name: daily_stats
 -- {conditions}: from day, until day, type, as far as they are asked for.
 SELECT {stat_day}, event_type, publish_status, event_count FROM biz_event_stat

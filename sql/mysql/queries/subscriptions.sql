@@ -46,24 +46,8 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_held (
     KEY idx_held_aggregate (subscription, aggregate, dead, event_id)
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};
 
--- name: subscription_rows
--- ? event table.
-SELECT id, name, definition FROM waybill_subscription WHERE event_table = ?
-
 -- name: subscription_insert
 INSERT INTO waybill_subscription (event_table, name, definition, state, catching_up) VALUES (?, ?, ?, '', 0)
-
--- name: subscription_define
-UPDATE waybill_subscription SET definition = ? WHERE id = ?
-
--- name: subscription_state
-SELECT state FROM waybill_subscription WHERE id = ?
-
--- name: subscription_set_state
-UPDATE waybill_subscription SET state = ?, catching_up = ? WHERE id = ?
-
--- name: subscription_erase
-DELETE FROM waybill_subscription WHERE id = ?
 
 -- name: subscription_next_times
 -- Each part jumps from one subscription to the next in its index.
@@ -124,12 +108,6 @@ WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LI
 SELECT event_id FROM waybill_subscription_queue FORCE INDEX (PRIMARY)
 WHERE subscription = ? AND event_id IN ({list})
 
--- name: queue_before
-SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND queued < ? ORDER BY event_id LIMIT ?
-
--- name: queue_count
-SELECT COUNT(*), MIN(queued) FROM waybill_subscription_queue WHERE subscription = ?
-
 -- name: queue_put
 INSERT IGNORE INTO waybill_subscription_queue (subscription, event_id, queued) VALUES {rows}
 
@@ -169,10 +147,6 @@ WHERE subscription = ? AND aggregate = ? AND dead = ? ORDER BY event_id LIMIT ?
 SELECT aggregate FROM waybill_subscription_held FORCE INDEX (idx_held_aggregate)
 WHERE subscription = ? AND aggregate IN ({list}) GROUP BY subscription, aggregate
 
--- name: held_count
--- By whether they are dead, and whether they have failed.
-SELECT dead, attempts > 0, COUNT(*), MIN(queued) FROM waybill_subscription_held WHERE subscription = ? GROUP BY 1, 2
-
 -- name: held_put
 REPLACE INTO waybill_subscription_held (subscription, event_id, aggregate, due, dead, attempts, reason, queued, changed)
 VALUES {rows}
@@ -183,14 +157,6 @@ DELETE FROM waybill_subscription_held WHERE subscription = ? AND event_id IN ({l
 -- name: held_free
 -- ? now, ? subscription, ? never.
 UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? AND dead = 0
-
--- name: held_restart
--- ? ? now, ? subscription, ? never, ? ahead.
-UPDATE waybill_subscription_held SET due = due - changed + ?, changed = ?
-WHERE subscription = ? AND due < ? AND changed > ?
-
--- name: still_unowed
-SELECT id FROM biz_outbox_event WHERE id IN ({list}){unowed} ORDER BY id
 
 -- name: unowed
 -- A condition: no subscription needs the event any more. Queues have no index by event, so each that is not empty

@@ -59,10 +59,3 @@ ON DUPLICATE KEY UPDATE value = GREATEST(waybill_note.value, VALUES(value))
 -- name: lock_note
 -- ? name. Others may read it, but not change it until the transaction ends.
 SELECT value FROM waybill_note WHERE name = ? LOCK IN SHARE MODE
-
--- name: note_names
--- ? from this name, ? up to that one.
-SELECT name FROM waybill_note WHERE name >= ? AND name < ? ORDER BY name
-
--- name: erase_note
-DELETE FROM waybill_note WHERE name = ?

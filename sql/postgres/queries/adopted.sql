@@ -93,19 +93,10 @@ SELECT count(*) FROM (
 -- name: adopted_delete
 DELETE FROM {source} WHERE {key_name} IN ({list})
 
--- name: adopted_delete_row
-DELETE FROM {source} WHERE {key_is}
-
 -- name: adopted_done
 SELECT id FROM {delivery}
 WHERE publish_status = 2 AND (update_time < ? OR update_time > $now + INTERVAL '1 minute'){unowed}
 LIMIT ? FOR UPDATE SKIP LOCKED
-
--- name: adopted_find
-SELECT {columns} FROM biz_outbox_event
-
--- name: adopted_fingerprint
-SELECT {fingerprint} FROM {source} AS t WHERE {key} = ?
 
 -- name: adopted_finished
 SELECT {key_text} FROM {source} AS t WHERE {finished_by_key} AND {visible} AND {finished_time} < ?{unowed}
@@ -127,12 +118,6 @@ WHERE id = ? AND publish_status + 0 = 3
 
 -- name: adopted_highest_id
 SELECT (SELECT id FROM {delivery} ORDER BY id DESC LIMIT 1)
-
--- name: adopted_is_served
-SELECT 1 FROM waybill_note WHERE name LIKE 'table of %' AND value = ? LIMIT 1
-
--- name: adopted_key_notes
-SELECT name, value FROM waybill_note WHERE name LIKE 'keys %'
 
 -- name: adopted_known_key
 SELECT {key} FROM {source} AS t WHERE {key} <= ? AND {visible}
@@ -205,9 +190,6 @@ ORDER BY {order} ON CONFLICT DO NOTHING
 SELECT d.id FROM (SELECT * FROM {source} AS t WHERE {live} AND {visible}{up_to} OFFSET 0) AS t,
     LATERAL (SELECT d.id FROM {delivery} AS d WHERE {link} AND d.publish_status <> 1 AND NOT ({current}) OFFSET 0) AS d
 LIMIT ?
-
--- name: adopted_row_of_both
-SELECT 1 FROM {source} AS t WHERE ({filter}) AND ({other_filter}) LIMIT 1
 
 -- name: adopted_show
 UPDATE {source} AS t SET {assignments}

@@ -32,6 +32,3 @@ INSERT INTO biz_event_inbox (consumer, event_no, consume_time) VALUES (?, ?, $no
 -- name: inbox_forget
 DELETE FROM biz_event_inbox
 WHERE ctid = ANY (ARRAY(SELECT ctid FROM biz_event_inbox WHERE consume_time < ? ORDER BY consume_time LIMIT ?))
-
--- name: inbox_find
-SELECT event_no FROM biz_event_inbox WHERE consumer = ? AND event_no = ?

@@ -59,10 +59,6 @@ END $create$
 -- name: copy_change_column
 ALTER TABLE {copy} ALTER {column} TYPE {type} USING CAST({converted} AS {type})
 
--- name: copy_new_row
--- The trigger is named after this text or the next, and relays of all releases know it by that name: don't change them.
-INSERT INTO {copy} ({copied}) VALUES ({new_values})
-
 -- name: copy_new_row_if
 INSERT INTO {copy} ({copied}) SELECT {copied_values} FROM (SELECT NEW.*) AS t WHERE {filter}
 
@@ -74,20 +70,6 @@ WHERE {filter} AND NOT EXISTS (SELECT FROM {copy} AS c WHERE {copy_of}) ORDER BY
 -- A newer copy with the same key is that of another row.
 DELETE FROM {original} AS t USING {copy} AS c WHERE c.waybill_id IN ({list}) AND {original_of}
   AND NOT EXISTS (SELECT FROM {copy} AS newer WHERE {newer_copy} AND newer.waybill_id + 0 > c.waybill_id OFFSET 0)
-
--- name: copy_missed_rows
--- ? most: counts the rows without a copy, among so many with the highest keys.
-SELECT COUNT(*) FROM {original} AS t
-WHERE ({keys}) IN (SELECT * FROM (SELECT {keys} FROM {original} AS t ORDER BY {keys_downwards} LIMIT ?) AS highest)
-  AND {filter} AND NOT EXISTS (SELECT 1 FROM {copy} AS c WHERE {copy_of})
-
--- name: copy_fill_column
--- Gives unfinished copies the value that they lack, if their rows are still there.
-UPDATE {copy} AS c SET {column} = (SELECT {value} FROM {original} AS t WHERE {original_of})
-WHERE waybill_status IN (0, 3) AND {column} IS NULL
-
--- name: copy_any_pending
-SELECT 1 FROM {copy} WHERE waybill_status = 0 LIMIT 1
 
 -- name: copy_triggers
 -- ? table: name, runs for the table's writers, is up to date.

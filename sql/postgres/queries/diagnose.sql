@@ -122,6 +122,3 @@ SELECT /* report */ COUNT(*), MIN(event_no::text) FROM {table} WHERE {column} IS
 -- name: repeated_numbers
 SELECT /* report */ COUNT(*), MIN(event_no::text)
 FROM (SELECT event_no FROM {table} GROUP BY event_no HAVING COUNT(*) > 1) AS repeated
-
--- name: newest_rows
-SELECT {what} FROM biz_outbox_event ORDER BY id DESC LIMIT 1000

@@ -7,15 +7,8 @@ SELECT {columns} FROM biz_outbox_event WHERE event_no = ?
 -- name: find_archived
 SELECT {columns} FROM biz_outbox_event_archive WHERE event_no = ?
 
--- name: attempts
-SELECT attempt_time, outcome, route, took, reason FROM waybill_attempt WHERE event_id = ? AND event_table = ?
-ORDER BY id
-
 -- name: list
 SELECT /* report */ {columns} FROM biz_outbox_event WHERE {conditions} ORDER BY id {direction} LIMIT ?
-
--- name: create_time_of
-SELECT create_time FROM biz_outbox_event WHERE id = ?
 
 -- name: count_all
 SELECT /* report */ {status_counts} FROM biz_outbox_event WHERE deleted = 0 GROUP BY publish_status
@@ -48,9 +41,6 @@ UPDATE biz_outbox_event SET last_publish_time = COALESCE(?, update_time) WHERE i
 -- name: add_note
 -- A note that exists is locked, but not written.
 INSERT INTO waybill_note VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET value = waybill_note.value WHERE false
-
--- name: note
-SELECT value FROM waybill_note WHERE name = ?
 
 -- name: set_note
 INSERT INTO waybill_note VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET value = excluded.value

@@ -32,15 +32,6 @@ GROUP BY 1
 -- name: queue_day
 INSERT INTO waybill_stat_day VALUES ({date}) ON CONFLICT DO NOTHING
 
--- name: queued_days
-SELECT {stat_day} FROM waybill_stat_day
-
--- name: stat_of_day
-SELECT event_type, publish_status, event_count, purged_count FROM biz_event_stat WHERE stat_date = {date}
-
--- name: unqueue_day
-DELETE FROM waybill_stat_day WHERE stat_date = {date}
-
 -- name: daily_stats
 SELECT {stat_day}, event_type, publish_status, event_count FROM biz_event_stat WHERE {conditions}
 ORDER BY stat_date, event_type, publish_status

@@ -23,24 +23,9 @@ CREATE INDEX IF NOT EXISTS idx_held_due ON waybill_subscription_held ((subscript
 CREATE INDEX IF NOT EXISTS idx_held_aggregate
 ON waybill_subscription_held ((subscription * 1), aggregate, dead, event_id);
 
--- name: subscription_rows
-SELECT id, name, definition FROM waybill_subscription WHERE event_table = ?
-
 -- name: subscription_insert
 INSERT INTO waybill_subscription (event_table, name, definition, state, catching_up) VALUES (?, ?, ?, '', 0)
 RETURNING id
-
--- name: subscription_define
-UPDATE waybill_subscription SET definition = ? WHERE id = ?
-
--- name: subscription_state
-SELECT state FROM waybill_subscription WHERE id = ?
-
--- name: subscription_set_state
-UPDATE waybill_subscription SET state = ?, catching_up = ? WHERE id = ?
-
--- name: subscription_erase
-DELETE FROM waybill_subscription WHERE id = ?
 
 -- name: subscription_next_times
 -- Each part jumps from one subscription to the next in its index.
@@ -98,12 +83,6 @@ WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LI
 -- name: queue_among
 SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND event_id IN ({list})
 
--- name: queue_before
-SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND queued < ? ORDER BY event_id LIMIT ?
-
--- name: queue_count
-SELECT COUNT(*), MIN(queued) FROM waybill_subscription_queue WHERE subscription = ?
-
 -- name: queue_put
 INSERT INTO waybill_subscription_queue VALUES {rows} ON CONFLICT DO NOTHING
 
@@ -134,9 +113,6 @@ WHERE subscription * 1 = ? AND aggregate = ? AND dead = ? ORDER BY event_id LIMI
 SELECT DISTINCT wanted FROM (SELECT ? AS one) AS given, unnest(ARRAY[{list}]) AS wanted
 WHERE (SELECT true FROM waybill_subscription_held WHERE subscription * 1 = one AND aggregate = wanted LIMIT 1)
 
--- name: held_count
-SELECT dead, attempts > 0, COUNT(*), MIN(queued) FROM waybill_subscription_held WHERE subscription = ? GROUP BY 1, 2
-
 -- name: held_put
 INSERT INTO waybill_subscription_held (subscription, event_id, aggregate, due, dead, attempts, reason, queued, changed)
 VALUES {rows} ON CONFLICT (subscription, event_id) DO UPDATE SET aggregate = excluded.aggregate, due = excluded.due,
@@ -148,13 +124,6 @@ DELETE FROM waybill_subscription_held WHERE subscription = ? AND event_id IN ({l
 
 -- name: held_free
 UPDATE waybill_subscription_held SET due = ? WHERE subscription + 0 = ? AND due = ? AND dead = 0
-
--- name: held_restart
-UPDATE waybill_subscription_held SET due = due - changed + ?, changed = ?
-WHERE subscription = ? AND due < ? AND changed > ?
-
--- name: still_unowed
-SELECT id FROM biz_outbox_event WHERE id IN ({list}){unowed} ORDER BY id
 
 -- name: unowed
 -- A condition: no subscription needs the event any more.

@@ -39,25 +39,12 @@ DO UPDATE SET purged_count = biz_event_stat.purged_count + excluded.purged_count
 -- name: forget_attempts
 DELETE FROM waybill_attempt WHERE attempt_time < ? AND event_table = ?
 
--- name: number_of_row
-SELECT event_no FROM biz_outbox_event WHERE id = ?
-
--- name: archived_id
-SELECT id FROM biz_outbox_event_archive WHERE id = ?
-
 -- name: highest_id
 SELECT (SELECT id FROM {table} ORDER BY id DESC LIMIT 1)
 
 -- name: archive_copy_as
 INSERT INTO biz_outbox_event_archive (id, event_no, {others}, archive_time)
 SELECT ?, ?, {others}, $now FROM biz_outbox_event WHERE id = ?
-
--- name: renumber
-UPDATE biz_outbox_event SET event_no = ? WHERE id = ?
-
--- name: set_aside
-UPDATE biz_outbox_event SET event_no = ?, publish_status = ?, fail_reason = ?, update_time = ?, next_retry_time = NULL,
-    locked_by = NULL, lock_until = NULL WHERE id = ?
 
 -- name: latest_change
 SELECT MAX(COALESCE(published_time, update_time - INTERVAL '14 hours'))

@@ -46,9 +46,3 @@ ON CONFLICT (name) DO UPDATE SET value = GREATEST(waybill_note.value COLLATE "C"
 
 -- name: lock_note
 SELECT value FROM waybill_note WHERE name = ? FOR SHARE
-
--- name: note_names
-SELECT name FROM waybill_note WHERE name >= ? AND name < ? ORDER BY name
-
--- name: erase_note
-DELETE FROM waybill_note WHERE name = ?

@@ -23,11 +23,8 @@ DROP TRIGGER IF EXISTS {trigger}
 CREATE TRIGGER {trigger} AFTER INSERT ON {original} FOR EACH ROW
 BEGIN {copying}; END
 
--- name: copy_new_row
--- The trigger is named after this text or the next, and relays of all releases know it by that name: don't change them.
-INSERT INTO {copy} ({copied}) VALUES ({new_values})
-
 -- name: copy_new_row_if
+-- A trigger is named after this text, and relays of all releases know it by that name: don't change the text.
 -- The filter speaks of the table as t, and may name columns that are not copied.
 INSERT INTO {copy} ({copied}) SELECT {copied_values} FROM {original} AS t WHERE {is_new} AND {filter}
 
@@ -45,20 +42,6 @@ DELETE FROM {original} AS t WHERE ({copy_key}) IN (
     LEFT JOIN {copy} AS newer ON {newer_copy} AND newer.waybill_id > c.waybill_id
     WHERE c.waybill_id IN (SELECT value FROM json_each(?1)) AND newer.waybill_id IS NULL)
   AND EXISTS (SELECT 1 FROM {copy} AS c WHERE {copy_of})
-
--- name: copy_missed_rows
--- ? most: counts the rows without a copy, among so many with the highest keys.
-SELECT COUNT(*) FROM {original} AS t
-WHERE ({keys}) IN (SELECT * FROM (SELECT {keys} FROM {original} AS t ORDER BY {keys_downwards} LIMIT ?) AS highest)
-  AND {filter} AND NOT EXISTS (SELECT 1 FROM {copy} AS c WHERE {copy_of})
-
--- name: copy_fill_column
--- Gives unfinished copies the value that they lack, if their rows are still there.
-UPDATE {copy} AS c SET {column} = (SELECT {value} FROM {original} AS t WHERE {original_of})
-WHERE waybill_status IN (0, 3) AND {column} IS NULL
-
--- name: copy_any_pending
-SELECT 1 FROM {copy} WHERE waybill_status = 0 LIMIT 1
 
 -- name: copy_triggers
 -- ? table: name, runs for the table's writers, is up to date.

@@ -46,9 +46,5 @@ SELECT count(*), min(event_no) FROM {table} WHERE {column} IS NULL
 -- How many, and one of them. Only asked where a tool has taken the unique key away.
 SELECT count(*), min(event_no) FROM (SELECT event_no FROM {table} GROUP BY event_no HAVING count(*) > 1) AS repeated
 
--- name: newest_rows
--- A sample of what the writers send.
-SELECT {what} FROM biz_outbox_event ORDER BY id DESC LIMIT 1000
-
 -- name: highest_id
 SELECT max(id) FROM {table}

@@ -8,6 +8,3 @@ ON CONFLICT (consumer, event_no) DO NOTHING
 -- ?1 before, ?2 limit.
 DELETE FROM biz_event_inbox WHERE (consumer, event_no) IN (
     SELECT consumer, event_no FROM biz_event_inbox WHERE consume_time < ?1 ORDER BY consume_time LIMIT ?2)
-
--- name: inbox_find
-SELECT event_no FROM biz_event_inbox WHERE consumer = ?1 AND event_no = ?2

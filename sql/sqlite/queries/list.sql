@@ -13,11 +13,6 @@ SELECT {columns} FROM biz_outbox_event WHERE id = ?1
 SELECT {columns} FROM biz_outbox_event_archive WHERE id = (
     SELECT min(+id) FROM biz_outbox_event_archive WHERE event_no IN (?1, CAST(?1 AS BLOB)))
 
--- name: attempts
--- ?1 event id, ?2 event table.
-SELECT attempt_time, outcome, route, took, reason FROM waybill_attempt
-WHERE event_id = ?1 AND event_table = ?2 ORDER BY id
-
 -- name: filter
 -- The conditions of EventFilter beside the one that drives the query; NULL: any.
 (?2 IS NULL OR publish_status IN (SELECT value FROM json_each(?2)))
@@ -154,9 +149,6 @@ WHERE topic = ?1 AND create_time >= ?2 AND create_time < ?3
 -- How many events a type has in a time, between which ids: ?1 type, ?2 from, ?3 until.
 SELECT count(*), min(id), max(id) FROM biz_outbox_event INDEXED BY idx_event_type_create_time
 WHERE event_type = ?1 AND create_time >= ?2 AND create_time < ?3
-
--- name: create_time_of
-SELECT create_time FROM biz_outbox_event WHERE id = ?1
 
 -- name: newest_time
 -- When the newest event was created.

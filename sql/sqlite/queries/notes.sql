@@ -6,9 +6,6 @@ INSERT INTO waybill_note (name, value) VALUES (?1, ?2) ON CONFLICT (name) DO NOT
 -- name: forget_note
 DELETE FROM waybill_note WHERE name = ?1 AND value = ?2
 
--- name: note
-SELECT value FROM waybill_note WHERE name = ?1
-
 -- name: set_note
 INSERT INTO waybill_note (name, value) VALUES (?1, ?2)
 ON CONFLICT (name) DO UPDATE SET value = excluded.value WHERE value <> excluded.value

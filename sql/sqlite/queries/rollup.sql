@@ -48,17 +48,6 @@ SELECT {day}, max(id), min(id) FROM {table} WHERE id > ?1 GROUP BY 1
 -- ?1 day.
 INSERT INTO waybill_stat_day (stat_date) VALUES ({date}) ON CONFLICT (stat_date) DO NOTHING
 
--- name: queued_days
-SELECT {stat_day} FROM waybill_stat_day
-
--- name: stat_of_day
--- ?1 day.
-SELECT event_type, publish_status, event_count, purged_count FROM biz_event_stat WHERE stat_date = {date}
-
--- name: unqueue_day
--- ?1 day.
-DELETE FROM waybill_stat_day WHERE stat_date = {date}
-
 -- name: daily_stats
 -- ?1 from, ?2 until (days), ?3 event type; NULL: any.
 SELECT {stat_day}, event_type, publish_status, event_count FROM biz_event_stat

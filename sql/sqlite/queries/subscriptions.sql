@@ -46,24 +46,8 @@ CREATE INDEX IF NOT EXISTS idx_held_event ON waybill_subscription_held (subscrip
 CREATE INDEX IF NOT EXISTS idx_held_due ON waybill_subscription_held (subscription, due, event_id);
 CREATE INDEX IF NOT EXISTS idx_held_aggregate ON waybill_subscription_held (subscription, aggregate, dead, event_id);
 
--- name: subscription_rows
--- ? event table.
-SELECT id, name, definition FROM waybill_subscription WHERE event_table = ?
-
 -- name: subscription_insert
 INSERT INTO waybill_subscription (event_table, name, definition, state, catching_up) VALUES (?, ?, ?, '', 0)
-
--- name: subscription_define
-UPDATE waybill_subscription SET definition = ? WHERE id = ?
-
--- name: subscription_state
-SELECT state FROM waybill_subscription WHERE id = ?
-
--- name: subscription_set_state
-UPDATE waybill_subscription SET state = ?, catching_up = ? WHERE id = ?
-
--- name: subscription_erase
-DELETE FROM waybill_subscription WHERE id = ?
 
 -- name: subscription_next_times
 SELECT id, coalesce((SELECT 0 FROM waybill_subscription_queue WHERE subscription = one.id),
@@ -124,12 +108,6 @@ WHERE subscription = ? AND event_id {onwards} ? ORDER BY event_id {direction} LI
 SELECT event_id FROM waybill_subscription_queue
 WHERE subscription = ? AND event_id IN (SELECT value FROM json_each(?))
 
--- name: queue_before
-SELECT event_id FROM waybill_subscription_queue WHERE subscription = ? AND queued < ? ORDER BY event_id LIMIT ?
-
--- name: queue_count
-SELECT COUNT(*), MIN(queued) FROM waybill_subscription_queue WHERE subscription = ?
-
 -- name: queue_put
 INSERT OR IGNORE INTO waybill_subscription_queue (subscription, event_id, queued) VALUES {rows}
 
@@ -187,10 +165,6 @@ SELECT value FROM json_each(?2)
 WHERE EXISTS (SELECT 1 FROM waybill_subscription_held INDEXED BY idx_held_aggregate
               WHERE subscription = ?1 AND aggregate = value)
 
--- name: held_count
--- By whether they are dead, and whether they have failed.
-SELECT dead, attempts > 0, COUNT(*), MIN(queued) FROM waybill_subscription_held WHERE subscription = ? GROUP BY 1, 2
-
 -- name: held_put
 REPLACE INTO waybill_subscription_held (subscription, event_id, aggregate, due, dead, attempts, reason, queued, changed)
 VALUES {rows}
@@ -201,14 +175,6 @@ DELETE FROM waybill_subscription_held WHERE subscription = ? AND event_id IN (SE
 -- name: held_free
 -- ? now, ? subscription, ? never.
 UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? AND dead = 0
-
--- name: held_restart
--- ? ? now, ? subscription, ? never, ? ahead.
-UPDATE waybill_subscription_held SET due = due - changed + ?, changed = ?
-WHERE subscription = ? AND due < ? AND changed > ?
-
--- name: still_unowed
-SELECT id FROM biz_outbox_event WHERE id IN ({list}){unowed} ORDER BY id
 
 -- name: unowed
 -- A condition: no subscription needs the event any more. Queues have no index by event, so each that is not empty

@@ -62,25 +62,7 @@ ON CONFLICT DO UPDATE SET purged_count = purged_count + excluded.purged_count
 DELETE FROM waybill_attempt WHERE id IN (
     SELECT id FROM waybill_attempt WHERE attempt_time < ?1 AND event_table = ?2 LIMIT ?3)
 
--- name: number_of_row
--- This and the next two serve a row whose id or number the archive has already: see common/repetitions.hpp.
-SELECT event_no FROM biz_outbox_event WHERE id = ?1
-
--- name: archived_id
-SELECT id FROM biz_outbox_event_archive WHERE id = ?1
-
 -- name: archive_copy_as
 -- ?1 its id and ?2 its number in the archive, ?3 now, ?4 id.
 INSERT INTO biz_outbox_event_archive (id, event_no, {others}, archive_time)
 SELECT ?1, ?2, {others}, ?3 FROM biz_outbox_event WHERE id = ?4
-
--- name: renumber
--- ?1 number, ?2 id.
-UPDATE biz_outbox_event SET event_no = ?1 WHERE id = ?2
-
--- name: set_aside
--- ?1 number, ?2 status, ?3 reason, ?4 now, ?5 id: an event that this transaction has claimed is cancelled or dead.
-UPDATE biz_outbox_event
-SET event_no = ?1, publish_status = ?2, fail_reason = ?3, update_time = ?4, next_retry_time = NULL, locked_by = NULL,
-    lock_until = NULL
-WHERE id = ?5

@@ -65,10 +65,3 @@ ON CONFLICT (name) DO UPDATE SET value = max(value, excluded.value)
 -- name: lock_note
 -- ?1 name.
 SELECT value FROM waybill_note WHERE name = ?1
-
--- name: note_names
--- ?1 from this name, ?2 up to that one.
-SELECT name FROM waybill_note WHERE name >= ?1 AND name < ?2 ORDER BY name
-
--- name: erase_note
-DELETE FROM waybill_note WHERE name = ?1
