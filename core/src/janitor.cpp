@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/pacer.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
@@ -12,16 +14,14 @@ namespace {
 constexpr std::size_t kLeastOfAStep = 32;
 constexpr std::size_t kMostOfAStep = 200;
 constexpr Duration kWantedStep = std::chrono::milliseconds{5};
-/// The rest is longer than SQLite's busy handler sleeps after it has waited for one step.
-constexpr Duration kLeastRestOfAStep = std::chrono::milliseconds{12};
-constexpr Duration kMostRestOfAStep = std::chrono::seconds{1};
+/// The janitor works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause for
+/// others. Its shortest pause is longer than SQLite's busy handler sleeps after it has waited for one step.
+constexpr Pacing kStepPacing{3, std::chrono::milliseconds{12}, std::chrono::seconds{1}};
 constexpr Duration kLongestTurn = std::chrono::minutes{20};
 
 std::string turn_note_of(const Retention& retention) {
-  std::string name = "upkeep";
-  for (const auto& age : {retention.archive_after, retention.purge_after})
-    name += " " + (age ? format_duration(*age) : "-");
-  return name;
+  const auto text_of = [](std::optional<Duration> age) { return age ? format_duration(*age) : "-"; };
+  return notes::named(notes::kUpkeep, text_of(retention.archive_after) + " " + text_of(retention.purge_after));
 }
 
 /// A turn is written `END OWNER`.
@@ -92,10 +92,8 @@ bool Janitor::hold_turn() {
   return true;
 }
 
-// The janitor works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause for
-// others.
 bool Janitor::go_on_after(Duration took) {
-  ended_ = !rest_(std::clamp(3 * took, kLeastRestOfAStep, kMostRestOfAStep)) || !hold_turn();
+  ended_ = !rest_(kStepPacing.pause_after(took)) || !hold_turn();
   return !ended_;
 }
 

@@ -116,6 +116,8 @@ std::optional<std::uint64_t> read_quantity(std::string_view text, const std::arr
 }  // namespace
 
 // Not std::chrono's clock: a libstdc++ that was built with a time_t of 32 bits says 1970 from 2038 on.
+Duration steady_time() { return std::chrono::floor<Duration>(std::chrono::steady_clock::now().time_since_epoch()); }
+
 Timestamp SystemClock::now() const {
   timespec time{};
   ::clock_gettime(CLOCK_REALTIME, &time);

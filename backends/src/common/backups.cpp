@@ -11,11 +11,10 @@
 #include <system_error>
 
 #include "common/dialect.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {
-
-constexpr std::string_view kRestoreNote = "restored";
 
 /// Returns an empty name if the database has no such table.
 std::string table_of_events(Statements& statements, const TableModel& model) {
@@ -87,14 +86,14 @@ std::uint64_t count_stored_events(Statements& statements, const std::optional<Ta
 std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more) {
   std::string words = "restored from " + (taken.empty() ? "a copy" : "the backup of " + taken) + more;
   const std::string note = format_time(now) + ": " + words;
-  statements.named("set_note").add(kRestoreNote, note).run();
+  statements.named("set_note").add(notes::kRestored, note).run();
   return words;
 }
 
 // The finding is not a warning: the restore was intended, and nothing could be done to clear it.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings) {
   try {
-    const std::string note = first_text(statements.named("note").add(kRestoreNote)).value_or("");
+    const std::string note = first_text(statements.named("note").add(notes::kRestored)).value_or("");
     const std::optional<Timestamp> time = parse_time(note.substr(0, note.find(": ")));
     if (time && *time > now - std::chrono::days{30}) findings.push_back({Finding::Level::ok, "restored", note, {}});
   } catch (const StorageError&) {

@@ -4,12 +4,13 @@
 
 #include "common/counters.hpp"
 #include "common/event_row.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 
 void mark_replayed(OpenStore& store) {
   try {
-    if (!read_note(store, kReplayedNote)) write_note(store, kReplayedNote, "yes");
+    if (!read_note(store, notes::kReplayed)) write_note(store, notes::kReplayed, "yes");
   } catch (const StorageError& error) {
     // The replay works without it.
     if (error.code() != ErrorCode::full && error.code() != ErrorCode::denied) throw;
@@ -17,8 +18,9 @@ void mark_replayed(OpenStore& store) {
 }
 
 std::optional<Timestamp> last_position_time(Statements& statements) {
-  if (!statements.texts().is_outbox() || !first_text(statements.named("note").add(kReplayedNote))) return std::nullopt;
-  const std::string gone = first_text(statements.named("note").add("gone")).value_or("");
+  if (!statements.texts().is_outbox() || !first_text(statements.named("note").add(notes::kReplayed)))
+    return std::nullopt;
+  const std::string gone = first_text(statements.named("note").add(notes::kGone)).value_or("");
   return std::max(first_time(statements.named("last_published")).value_or(Timestamp{}),
                   parse_position(gone).value_or(Position{}).time);
 }

@@ -5,8 +5,6 @@
 
 namespace waybill::backends {
 
-inline constexpr std::string_view kReplayedNote = "replayed";
-
 /// Makes later claims keep the positions rising. A store that is never replayed keeps the clock's own times.
 void mark_replayed(OpenStore& store);
 /// Returns the time of the last position, even of an archived or purged event, or nullopt if never replayed.

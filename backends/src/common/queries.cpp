@@ -6,6 +6,7 @@
 #include "common/event_row.hpp"
 #include "common/requests.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 
@@ -95,7 +96,7 @@ PublishedPage read_published(Statements& statements, const PublishedRequest& req
   }
   page.more = left == 0 || budget.spent();
   // This note has the position of the last event that was archived or purged.
-  const std::string gone = first_text(statements.named("note").add("gone")).value_or("");
+  const std::string gone = first_text(statements.named("note").add(notes::kGone)).value_or("");
   page.complete = parse_position(gone).value_or(Position{}) <= request.after;
   return page;
 }

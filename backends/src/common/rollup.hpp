@@ -8,6 +8,7 @@
 
 #include "common/statements.hpp"
 #include "waybill/daily_stats.hpp"
+#include "waybill/detail/pacer.hpp"
 #include "waybill/published.hpp"
 
 namespace waybill::backends {
@@ -41,22 +42,23 @@ using DayTotals = std::map<Day, std::int64_t>;
 /// them.
 class AuditSchedule {
  public:
+  explicit AuditSchedule(const IClock* clock) : pacer_({20, Duration{0}, std::chrono::hours{1}}, stopwatch_of(clock)) {}
+
   /// Calls `roll_up(audits)`. A series of calls audits once, and in the background that takes a small share of the
   /// time.
   template <class RollUp>
   RollupResult run(bool background, RollUp roll_up) {
-    const auto begun = std::chrono::steady_clock::now();
-    const bool audits = !in_series_ && (!background || begun >= rest_until_);
+    const bool audits = !in_series_ && (!background || pacer_.is_due());
+    pacer_.begin();
     const RollupResult result = roll_up(audits);
     in_series_ = result.more;
-    if (audits) rest_until_ = begun + kTimePerAudit * (std::chrono::steady_clock::now() - begun);
+    if (audits) pacer_.end();
     return result;
   }
 
  private:
-  static constexpr int kTimePerAudit = 20;
+  Pacer pacer_;
   bool in_series_{false};
-  std::chrono::steady_clock::time_point rest_until_{};
 };
 
 /// How a dialect finds the events of days.

@@ -291,7 +291,7 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   RefusedRows refused_{store_, store_.options().table.has_value(), store_.options().log, writes()};
   Unclaimed write_once_table_{store_, ages_, refused_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
-  AuditSchedule audits_;
+  AuditSchedule audits_{store_.options().clock.get()};
   Priority priority_{Priority::foreground};
   bool replayed_{false};
 };

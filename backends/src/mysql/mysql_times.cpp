@@ -6,6 +6,7 @@
 #include "common/times/column_times.hpp"
 #include "mysql/mysql_store.hpp"
 #include "mysql/mysql_zone.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -65,13 +66,13 @@ bool move_tables(Connection& connection, const std::string& noted, const backend
   }
   const bool has_marks = has_table(statements, "waybill_subscription_mark");
   Transaction transaction(connection);
-  statements.named("add_note").add(kZoneNote, "").run();  // The INSERT locks the note, even a new one.
+  statements.named("add_note").add(notes::kTimeZone, "").run();  // The INSERT locks the note, even a new one.
   if (noted_zone(statements) != noted) return false;
   for (const auto& [table, list] : assignments)
     statements.prepare(sql::mysql::move_times, {{"table", table}, {"assignments", list}})->run();
   // Otherwise subscriptions would take each event whose create_time now reads differently for a new one.
   if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
-  statements.named("set_note").add(kZoneNote, to.name()).run();
+  statements.named("set_note").add(notes::kTimeZone, to.name()).run();
   try {
     transaction.commit();
   } catch (const LostCommit& lost) {

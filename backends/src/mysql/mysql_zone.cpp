@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mysql/mysql_errors.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -72,7 +73,7 @@ std::optional<std::string> noted_zone(Statements& statements) {
   constexpr unsigned kNoSuchTable = 1146;
   constexpr unsigned kNoDatabaseChosen = 1046;
   try {
-    return first_text(statements.named("note").add(kZoneNote)).value_or("");
+    return first_text(statements.named("note").add(notes::kTimeZone)).value_or("");
   } catch (const ServerError& error) {
     if (error.number() == kNoSuchTable || error.number() == kNoDatabaseChosen) return "";
     if (error.code() != ErrorCode::denied) throw;

@@ -12,8 +12,6 @@ namespace waybill::mysql {
 
 using Zone = std::shared_ptr<const backends::TimeZone>;
 
-inline constexpr std::string_view kZoneNote = "time zone";
-
 /// Like driver_of(), for the zone that the database records, or else the `asked` one. Throws ConfigError for an unknown
 /// zone, and StorageError `denied` if the tables have a zone that this user may not read.
 [[nodiscard]] backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestamp now);

@@ -5,9 +5,8 @@
 #include <unordered_set>
 
 #include "common/event_row.hpp"
-#include "common/positions.hpp"
 #include "postgres/postgres_store.hpp"
-#include "waybill/subscription_tables.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
@@ -65,7 +64,7 @@ Direct run_direct(Store& store, std::span<const Settlement> settlements, const C
     requests.push_back(&settle.request());
   }
   claim.add(request.limit, std::min<std::uint64_t>(ByteBudget(request.max_bytes).left(), INT64_MAX), request.owner);
-  claim.add(request.lease.count(), request.ordering != Ordering::none, backends::kReplayedNote, kSubscriptionsNote);
+  claim.add(request.lease.count(), request.ordering != Ordering::none, notes::kReplayed, notes::kSubscriptions);
   requests.push_back(&claim.request());
   Connection& connection = store.connection();
   connection.pipeline().require_alive();

@@ -9,17 +9,21 @@ namespace waybill::postgres {
 namespace {
 
 constexpr std::chrono::milliseconds kRefreshEvery{50};
-constexpr std::chrono::seconds kShortestSweepRest{1};
-constexpr int kRestPerSweep = 30;  ///< A sweep rests so many times as long as it took.
+constexpr Pacing kSweepPacing{30, std::chrono::seconds{1}, std::chrono::seconds{60}};
 /// Fewer ids leave too few dead entries to matter, and their table is always scanned from the front.
 constexpr std::uint64_t kFewestIds = 10'000;
 
 }  // namespace
 
+Floors::Floors(SessionValues& values)
+    : values_(values),
+      refreshes_({0, kRefreshEvery, kRefreshEvery}, stopwatch_of(values.clock)),
+      sweeps_(kSweepPacing, stopwatch_of(values.clock)) {}
+
 void Floors::refresh(Statements& statements) {
-  const auto begun = std::chrono::steady_clock::now();
-  if (begun < refresh_at_) return apply();
-  const bool sweeps = begun >= sweep_at_;
+  const bool sweeps = sweeps_.is_due();
+  if (!sweeps && !refreshes_.is_due()) return apply();
+  sweeps_.begin();
   const Query facts(statements.get(sql::postgres::floor_facts).add(sweeps ? kLowestId : new_floor_, sweeps));
   (void)facts->next();
   const auto id_or = [&](int column, std::int64_t none) {
@@ -36,10 +40,8 @@ void Floors::refresh(Statements& statements) {
   new_floor_ = floor;
   apply();
   follow_writers(highest, facts->text(4));
-  const auto ended = std::chrono::steady_clock::now();
-  if (sweeps)
-    sweep_at_ = ended + std::max<std::chrono::nanoseconds>(kShortestSweepRest, kRestPerSweep * (ended - begun));
-  refresh_at_ = is_large ? ended + kRefreshEvery : sweep_at_;
+  if (sweeps) sweeps_.end();
+  refreshes_.pause_for(is_large ? kRefreshEvery : sweeps_.left());
 }
 
 void Floors::apply() noexcept {

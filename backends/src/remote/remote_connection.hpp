@@ -71,6 +71,8 @@ class Connection {
   virtual void shorten_lock_wait() = 0;
   virtual void restore_lock_wait() {}
 
+  /// The clock is nullptr if the store uses the server's clock.
+  [[nodiscard]] const IClock* clock() const noexcept { return clock_.get(); }
   /// Returns the server's time, or that of the store's own clock. It asks the server at most once a second.
   [[nodiscard]] Timestamp now();
   /// The next now() asks the server, whose clock may have been set.
@@ -103,9 +105,6 @@ class Connection {
   [[nodiscard]] virtual std::vector<Finding> writer_findings(Statements& table) = 0;
 
  protected:
-  /// The clock is nullptr if the store uses the server's clock.
-  [[nodiscard]] const IClock* clock() const noexcept { return clock_.get(); }
-
  private:
   std::shared_ptr<const IClock> clock_;
   Timestamp server_time_{};

@@ -26,8 +26,9 @@ class Own final : public backends::OwnTable {
 class Adopted final : public backends::AdoptedStore {
  public:
   Adopted(Connection& connection, const TableModel& model, const Settings& settings)
-      : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model),
-                     {.writable = settings.mode != OpenMode::read_only, .log = settings.log}),
+      : AdoptedStore(
+            connection.statements().driver(), read_served_table(connection.statements(), model),
+            {.writable = settings.mode != OpenMode::read_only, .log = settings.log, .clock = settings.clock.get()}),
         connection_(connection) {}
 
   std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {

@@ -11,6 +11,7 @@
 #include "sqlite/recovery/sqlite_quarantine.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_schema.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -156,7 +157,7 @@ bool Store::open_once(bool damage_seen) {
   reserve().tend();
   if (!recovery.fresh) return false;
   appended_ = false;
-  if (!recovery.set_aside.empty()) write_note(*this, "quarantined", recovery.set_aside);
+  if (!recovery.set_aside.empty()) write_note(*this, notes::kQuarantined, recovery.set_aside);
   if (options_.log)
     options_.log(LogLevel::error,
                  "'" + options_.path + "' was " +

@@ -74,7 +74,8 @@ class Adopted final : public backends::AdoptedStore {
       : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model),
                      {.writable = options.mode != OpenMode::read_only,
                       .has_bounds = options.max_events != 0 || options.max_bytes != 0,
-                      .log = options.log}),
+                      .log = options.log,
+                      .clock = options.clock.get()}),
         connection_(connection),
         options_(options) {}
 

@@ -16,11 +16,16 @@ using Duration = std::chrono::microseconds;
 using Day = std::chrono::sys_days;
 [[nodiscard]] constexpr Day day_of(Timestamp time) { return std::chrono::floor<std::chrono::days>(time); }
 
+/// Returns the time since some moment, by a clock that nobody sets.
+[[nodiscard]] Duration steady_time();
+
 /// Where "now" comes from. Implementations are thread-safe.
 class IClock {
  public:
   virtual ~IClock() = default;
   [[nodiscard]] virtual Timestamp now() const = 0;
+  /// A store times the pauses between its scans for late commits by this reading, which must never go back.
+  [[nodiscard]] virtual Duration steady_time() const { return waybill::steady_time(); }
 };
 
 /// The machine's wall clock.

@@ -16,12 +16,12 @@
 #include "control/json_note.hpp"
 #include "control/relay_registration.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr std::string_view kRelaysNote = "relays";
 constexpr Duration kLostAfter = 4 * RelayRegistration::kRenewEvery;
 constexpr std::size_t kMostLeasesCounted = 10000;
 
@@ -205,7 +205,8 @@ std::vector<ListedRelay> listed_relays(IEventRepository& store) {
   const std::string file = store.store_traits().file;
   std::vector<ListedRelay> relays;
   const Timestamp now = store.now();
-  for (const nlohmann::json& entry : read_json_note(store, kRelaysNote)) relays.push_back(relay_in(entry, file, now));
+  for (const nlohmann::json& entry : read_json_note(store, notes::kRelays))
+    relays.push_back(relay_in(entry, file, now));
   return relays;
 }
 
@@ -273,7 +274,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
     own["pid_space"] = space_of_process_ids();
   }
   bool was_listed = false;
-  edit_json_note(store, kRelaysNote, [&](nlohmann::json& entries) {
+  edit_json_note(store, notes::kRelays, [&](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
     was_listed = false;
     others_.clear();
@@ -295,7 +296,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
 
 void RelayRegistration::leave(IEventRepository& store) const {
   if (!relay_.running) return;
-  edit_json_note(store, kRelaysNote, [this](nlohmann::json& entries) {
+  edit_json_note(store, notes::kRelays, [this](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
     for (const nlohmann::json& entry : entries)
       if (count_at(entry, "id") != relay_.id) kept.push_back(entry);

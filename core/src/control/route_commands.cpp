@@ -10,6 +10,7 @@
 #include "control/command_follower.hpp"
 #include "control/json_note.hpp"
 #include "subscriptions/transaction.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/health.hpp"
 #include "waybill/quoting.hpp"
 
@@ -18,7 +19,6 @@ namespace {
 
 /// The note holds {PATTERN: {"tries": 2, "paused": {"since", "by", "reason"}}}. Tries are counted and not timed, so
 /// that no step of a clock can hide one.
-constexpr std::string_view kCommandsNote = "orders";
 constexpr std::chrono::milliseconds kCommandsHold{200};  ///< For so long a relay goes by what it has read.
 constexpr std::size_t kLongestPauseReason = 1000;
 
@@ -32,7 +32,7 @@ std::vector<RouteState> known_routes(IEventQueries& store, const DestinationComm
   std::vector<RouteState> known = saved_routes(store).value_or(std::vector<RouteState>{});
   for (RouteState& route : states_of(command.new_routes)) add_route(std::move(route), known);
   // A pause outlives its route, and an operator must still be able to lift it.
-  const nlohmann::json commands = read_json_note(store, kCommandsNote);
+  const nlohmann::json commands = read_json_note(store, notes::kCommands);
   for (const auto& entry : commands.items())
     if (pause_in(entry.value())) add_route({RoutePattern::parse(entry.key()), entry.key()}, known);
   return known;
@@ -105,7 +105,7 @@ void enter_command(const DestinationCommand& command, Timestamp now, nlohmann::j
 /// writer warns of it.
 nlohmann::json commands_if_readable(IEventQueries& store) {
   try {
-    return read_json_note(store, kCommandsNote);
+    return read_json_note(store, notes::kCommands);
   } catch (const StorageError& error) {
     if (waiting_helps(error.code())) throw;
   } catch (const std::exception&) {
@@ -150,7 +150,7 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
   const bool has_routes = !result.destinations.front().pattern.empty();  // Routes come first.
   const Timestamp now = store.now();
   if (has_routes)
-    edit_json_note(store, kCommandsNote, [&](nlohmann::json& commands) {
+    edit_json_note(store, notes::kCommands, [&](nlohmann::json& commands) {
       for (CommandedDestination& one : result.destinations)
         if (!one.pattern.empty()) enter_command(command, now, commands, one);
     });
@@ -180,7 +180,7 @@ Pause pause_of(const Outage& outage) {
 }
 
 void add_pauses(IEventQueries& store, std::vector<RouteState>& routes) {
-  const nlohmann::json commands = read_json_note(store, kCommandsNote);
+  const nlohmann::json commands = read_json_note(store, notes::kCommands);
   const std::vector<Outage> outages = paused_destinations(store);
   for (RouteState& route : routes) {
     route.paused = pause_in(member_at(commands, route.pattern.to_string()));

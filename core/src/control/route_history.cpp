@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "control/json_note.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill {
 namespace {
@@ -19,7 +20,7 @@ constexpr std::uint64_t kStepsOnSheet = 10;
 std::uint64_t sheets_of(const HistoryScale& scale) { return (scale.steps + kStepsOnSheet - 1) / kStepsOnSheet + 1; }
 
 std::string sheet_name(const HistoryScale& scale, std::uint64_t sheet) {
-  return std::string{scale.name} + "s " + std::to_string(sheet % sheets_of(scale));
+  return notes::named(scale.note, std::to_string(sheet % sheets_of(scale)));
 }
 
 std::uint64_t step_at(Timestamp time, const HistoryScale& scale) {

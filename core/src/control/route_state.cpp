@@ -4,12 +4,11 @@
 #include <nlohmann/json.hpp>
 
 #include "control/json_note.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
 
 namespace waybill {
 namespace {
-
-constexpr std::string_view kRoutesNote = "routes";
 
 RouteState route_in(const nlohmann::json& entry) {
   DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
@@ -92,7 +91,7 @@ void add_route(RouteState route, std::vector<RouteState>& routes) {
 }
 
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer) {
-  edit_json_note(store, kRoutesNote, [&](nlohmann::json& entries) {
+  edit_json_note(store, notes::kRoutes, [&](nlohmann::json& entries) {
     // The list is read after the note, so it has every relay that has written into the note.
     const std::vector<std::uint64_t> others = writer.others();
     nlohmann::json list = nlohmann::json::array();
@@ -108,7 +107,7 @@ void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, co
 }
 
 std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
-  const nlohmann::json entries = read_json_note(store, kRoutesNote);
+  const nlohmann::json entries = read_json_note(store, notes::kRoutes);
   if (!entries.is_array()) return std::nullopt;
   std::vector<RouteState> routes;
   for (const nlohmann::json& entry : entries)

@@ -3,14 +3,13 @@
 #include <nlohmann/json.hpp>
 
 #include "control/json_note.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/fitted.hpp"
 
 namespace waybill {
 namespace {
 
-constexpr std::string_view kLossesNote = "waybill.source_losses";
-
-std::string place_note(const std::string& source) { return fitted("waybill.source " + source); }
+std::string place_note(const std::string& source) { return fitted(notes::named(notes::kSourcePlace, source)); }
 
 }  // namespace
 
@@ -38,7 +37,7 @@ void record_loss(IEventRepository& store, const std::string& source, std::option
                  const std::string& reason) {
   const std::string now = format_time(store.now());
   const std::string counter = messages ? "messages" : "uncounted";
-  edit_json_note(store, kLossesNote, [&](nlohmann::json& note) {
+  edit_json_note(store, notes::kSourceLosses, [&](nlohmann::json& note) {
     nlohmann::json& entry = object_at(note, source);
     const std::uint64_t sum = count_at(entry, counter) + messages.value_or(1);
     entry[counter] = sum;
@@ -51,7 +50,7 @@ std::vector<SourceLosses> read_losses(IEventQueries& store) {
   std::vector<SourceLosses> all;
   nlohmann::json note;
   try {
-    note = read_json_note(store, kLossesNote);
+    note = read_json_note(store, notes::kSourceLosses);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::denied) throw;
   }

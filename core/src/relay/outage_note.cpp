@@ -11,7 +11,6 @@
 namespace waybill {
 namespace {
 
-constexpr std::string_view kOutagesNote = "outages";
 constexpr std::size_t kLongestAggregateId = 64;
 
 JsonLine outage_line() { return JsonLine(JsonLine::OnBadUtf8::replace, 256); }
@@ -120,7 +119,7 @@ void note_as_told(NotedOutages& noted, const NotedOutages& told) {
 
 NotedOutages edit_outages(IEventQueries& store, const std::function<void(NotedOutages&)>& edit) {
   NotedOutages after;
-  edit_note(store, kOutagesNote, [&](std::string& text) {
+  edit_note(store, notes::kOutages, [&](std::string& text) {
     const NotedOutages before = outages_in(text);
     edit(after = before);
     if (after != before) text = outages_text(after);
@@ -172,7 +171,7 @@ void tell_outages(IEventRepository& store, NotedOutages& outages, const LogSink&
 
 std::vector<Outage> paused_destinations(IEventQueries& store) {
   std::vector<Outage> paused;
-  for (const NotedOutage& one : outages_in(store.note(kOutagesNote).value_or("")))
+  for (const NotedOutage& one : outages_in(store.note(notes::kOutages).value_or("")))
     if (one.paused && !one.ended) paused.push_back(static_cast<const Outage&>(one));
   return paused;
 }

@@ -112,7 +112,7 @@ std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
 
 PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes,
                                std::function<Duration()> stopwatch)
-    : note_(std::string(notes::kPartitions).append(group)),
+    : note_(notes::named(notes::kPartitions, group)),
       owner_(std::move(owner)),
       length_(length),
       stopwatch_(std::move(stopwatch)),

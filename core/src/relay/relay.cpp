@@ -17,8 +17,6 @@ constexpr int kBudgetPerWait = 8;
 constexpr unsigned kMostStepsInTurn = 256;
 /// Most locks are those of another relay or of the heartbeat, and last for one commit.
 constexpr Duration kFirstLockedPause = std::chrono::milliseconds{5};
-/// A store may have to wait to find a lock. The pause is so many times as long, which leaves the time to other events.
-constexpr int kPausePerLockedTry = 4;
 
 void skip_locked_rows(std::span<Settlement> settlements) {
   for (Settlement& settlement : settlements) settlement.skip_locked = true;
@@ -247,8 +245,9 @@ void Relay::retry_locked(StepResult& result) {
   const Duration before = state.locked_pause;
   settle(state.locked, result);
   state.locked_tried = last_known_time();
-  state.locked_pause = std::max(std::clamp(2 * before, kFirstLockedPause, kLongestLockedPause),
-                                kPausePerLockedTry * (state.locked_tried - begun));
+  const Duration doubled = std::clamp(2 * before, kFirstLockedPause, kLongestLockedPause);
+  // A store may have to wait to find a lock. A longer pause then leaves the time to other events.
+  state.locked_pause = Pacing{4, doubled, std::chrono::seconds{10}}.pause_after(state.locked_tried - begun);
   if (state.locked.settlements.empty())
     state.locked_pause = Duration{0};
   else if (before < kLongestLockedPause && state.locked_pause >= kLongestLockedPause)

@@ -176,7 +176,8 @@ bool RelayRunner::step(Worker& worker) {
   const auto until = steady_clock::now() + wait;
   // Each commit is news to all workers, and for most of them in vain: together they must not take the store's time from
   // those who write to it.
-  const Duration deaf = std::min({wait, options_.poll, took * kRestPerLook * static_cast<int>(workers_.size() - 1)});
+  const int others = static_cast<int>(workers_.size() - 1);
+  const Duration deaf = Pacing{kRestPerLook * others, Duration{0}, std::min(wait, options_.poll)}.pause_after(took);
   if (result.looked && deaf > Duration{0}) pause(deaf);
   rest(worker, until);
   return true;

@@ -47,22 +47,16 @@ void PeriodicTask::run(const Task& task, Duration wait) {
 
 void ThrottledTask::want_in(Duration time) {
   wanted_ = true;
-  rested_ = std::chrono::steady_clock::now() + time;
-}
-
-std::optional<Duration> ThrottledTask::wait() const {
-  if (!wanted_) return std::nullopt;
-  return std::max(Duration{0}, std::chrono::ceil<Duration>(rested_ - std::chrono::steady_clock::now()));
+  pacer_.pause_for(time);
 }
 
 void ThrottledTask::run_if_due(const std::function<void()>& work) {
-  const auto begun = std::chrono::steady_clock::now();
-  if (!wanted_ || begun < rested_) return;
-  rested_ = begun + std::max<Duration>(least_, std::chrono::seconds{2});
+  if (!wanted_ || !pacer_.is_due()) return;
+  pacer_.begin();
+  pacer_.pause_for(std::max<Duration>(pacer_.pacing().shortest, std::chrono::seconds{2}));  // The work may throw.
   work();
   wanted_ = false;
-  const auto ended = std::chrono::steady_clock::now();
-  rested_ = ended + std::max(least_, std::chrono::ceil<Duration>(ended - begun) * factor_);
+  pacer_.end();
 }
 
 }  // namespace waybill

@@ -48,8 +48,6 @@ class StatusWriter {
   void warn_unroutable(IEventRepository& store) noexcept;
   void warn_of_conflicts() noexcept;
 
-  static constexpr int kRestPerCount = 100;
-
   const Parts parts_;
   bool closing_{false};
   std::vector<RouteState> noted_;       ///< The routes as last written; empty when they have to be written again.
@@ -61,9 +59,9 @@ class StatusWriter {
   ThrottledTask sources_{std::chrono::seconds{2}};
   ThrottledTask states_{Duration{0}};
   ThrottledTask others_{std::chrono::seconds{2}};
-  ThrottledTask counting_{std::chrono::seconds{5}, kRestPerCount};
+  ThrottledTask counting_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   ThrottledTask history_{std::chrono::seconds{15}};
-  ThrottledTask unroutable_{std::chrono::minutes{1}, kRestPerCount};
+  ThrottledTask unroutable_{Pacing{100, std::chrono::minutes{1}, std::chrono::hours{1}}};
 };
 
 }  // namespace waybill

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "scans.hpp"
+#include "waybill/detail/pacer.hpp"
 
 namespace waybill::subscribed {
 
@@ -25,33 +26,32 @@ class Paced {
  public:
   using Commits = std::optional<std::int64_t>;
 
-  /// Rests `between` two scans, and after each step `rest_factor` times as long as that took.
-  Paced(Duration between, int rest_factor) : between_(between), rest_factor_(rest_factor) {}
+  /// `pacing.shortest` is the pause between two scans. Between the steps of one, there is no lower bound.
+  Paced(Pacing pacing, Stopwatch stopwatch) : pacer_(pacing, std::move(stopwatch)) {}
 
   /// Begins again, and takes no rest until it has reached the end.
   void hurry() {
     scan_ = {};
     is_midway_ = is_hurrying_ = true;
-    timer_.expire();
+    pacer_.make_due();
   }
   [[nodiscard]] bool is_hurrying() const noexcept { return is_hurrying_; }
+  [[nodiscard]] bool is_overdue() const { return pacer_.is_overdue(); }
 
   /// Returns the time until the next step, or nullopt if only a commit would call for one.
-  [[nodiscard]] std::optional<Duration> left(Commits commits, Duration time) const {
-    return is_midway_ || !commits || commits != begun_at_ ? std::optional(timer_.left(time)) : std::nullopt;
+  [[nodiscard]] std::optional<Duration> left(Commits commits) const {
+    return is_midway_ || !commits || commits != begun_at_ ? std::optional(pacer_.left()) : std::nullopt;
   }
 
   /// While the relay `is_busy` with deliveries, the rests are longer, since the scan takes its time from those.
-  void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits, bool is_busy,
-                   const std::function<Duration()>& stopwatch, Ids& found) {
-    const Duration begun = stopwatch();
-    if (left(commits, begun) != Duration{0}) return;
+  void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits, bool is_busy, Ids& found) {
+    if (left(commits) != Duration{0}) return;
+    pacer_.begin();
     if (!std::exchange(is_midway_, true)) begun_at_ = commits;
     is_midway_ = has_more_to_discover(store) || scan_step(store, catalog, scan_, found);
     is_hurrying_ = is_hurrying_ && is_midway_;
-    const Duration ended = stopwatch();
-    const int factor = is_busy ? 4 * rest_factor_ : rest_factor_;
-    if (!is_hurrying_) timer_.set(ended + factor * (ended - begun) + (is_midway_ ? Duration{0} : between_));
+    const auto& [factor, shortest, longest] = pacer_.pacing();
+    if (!is_hurrying_) pacer_.end({is_busy ? 4 * factor : factor, is_midway_ ? Duration{0} : shortest, longest});
   }
 
  private:
@@ -63,9 +63,7 @@ class Paced {
   }
 
   Scan scan_;
-  Duration between_;
-  int rest_factor_;
-  Timer timer_;
+  Pacer pacer_;
   Commits begun_at_;
   bool is_midway_{false};
   bool is_hurrying_{false};

@@ -19,9 +19,12 @@ namespace waybill::subscribed {
 namespace {
 
 constexpr std::size_t kClaimsAtOnce = 32;  // so that a transaction stays short
-constexpr Duration kRefreshInterval = std::chrono::milliseconds{50};
 constexpr Duration kPeriodicInterval = std::chrono::minutes{1};
-constexpr int kRestPerRefresh = 10;  // times as long as it took
+constexpr Duration kLongestPause = std::chrono::seconds{5};
+constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kLongestPause};
+constexpr Pacing kPendingPacing{10, std::chrono::milliseconds{100}, kLongestPause};
+constexpr Pacing kDeliveryPacing{20, std::chrono::milliseconds{500}, kLongestPause};
+constexpr Pacing kTablePacing{50, std::chrono::milliseconds{1500}, kLongestPause};
 
 std::function<double()> one_at_a_time(std::function<double()> random) {
   return [random = std::move(random), mutex = std::make_shared<std::mutex>()] {
@@ -50,7 +53,7 @@ class SubscriptionRelay::Impl {
   Step step(std::size_t room, bool works);
   void look_everywhere() {
     for_each_scan([](auto& scan) { scan.hurry(); });
-    refresh_timer_.expire();
+    refreshes_.make_due();
   }
   [[nodiscard]] std::size_t under_way() const noexcept { return under_way_.size(); }
   void stop_dispatchers(void (Dispatcher::*tell)() noexcept) {
@@ -64,7 +67,7 @@ class SubscriptionRelay::Impl {
   }
 
  private:
-  [[nodiscard]] Duration time() const { return context_.options.relay.stopwatch(); }
+  [[nodiscard]] Duration time() const { return stopwatch_(); }
   [[nodiscard]] bool is_ours(const subscribed::Progress* leased, const Batch& batch) const {
     return leased != nullptr && leased->version == batch.version && leased->owner == context_.options.relay.claim.owner;
   }
@@ -110,10 +113,11 @@ class SubscriptionRelay::Impl {
   bool more_events_{false};  ///< fan_out() has more to do.
   subscribed::Ids found_;    ///< Scans have found these ids for fan_out().
   std::optional<std::int64_t> commits_;
-  subscribed::Paced<subscribed::PendingScan> pending_scan_{std::chrono::milliseconds{100}, 10};
-  subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{std::chrono::milliseconds{500}, 20};
-  subscribed::Paced<subscribed::TableScan> table_scan_{std::chrono::milliseconds{1500}, 50};
-  subscribed::Timer refresh_timer_;
+  const Stopwatch& stopwatch_{context_.options.relay.stopwatch};
+  subscribed::Paced<subscribed::PendingScan> pending_scan_{subscribed::kPendingPacing, stopwatch_};
+  subscribed::Paced<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryPacing, stopwatch_};
+  subscribed::Paced<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
+  Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
   subscribed::Timer periodic_timer_;
   StepDetector steps_;
 };
@@ -177,13 +181,13 @@ void SubscriptionRelay::Impl::update_watch() {
 
 // The workers know what this relay has done, but not what other processes have queued or released.
 void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
-  const Duration begun = time();
-  if (!is_stale_ || !refresh_timer_.is_due(begun)) return;
+  if (!is_stale_ || !refreshes_.is_due()) return;
+  refreshes_.begin();
   for (const auto& [id, when] : txn.tables.next_times())
     if (const auto worker = workers_.find(id); worker != workers_.end())
       worker->second.work_at = std::min(worker->second.work_at, when);
   is_stale_ = false;
-  refresh_timer_.set(begun + std::max(subscribed::kRefreshInterval, subscribed::kRestPerRefresh * (time() - begun)));
+  refreshes_.end();
 }
 
 bool SubscriptionRelay::Impl::is_ready(const Worker& worker, Timestamp now) const {
@@ -397,13 +401,12 @@ std::function<void()> SubscriptionRelay::Impl::delivery_of(std::shared_ptr<Batch
   };
 }
 
-// Scans wait while fan_out() has work enough, since they would mostly find what it is about to find itself.
+// While fan_out() has work enough, scans take their longest pause, since they would mostly find what it is about to.
 void SubscriptionRelay::Impl::scan() {
-  if (more_events_) return;
   commits_ = subscribed::tables_of(store_).commits();
   for_each_scan([&](auto& scan) {
-    if (found_.empty())
-      scan.step_if_due(store_, catalog_, commits_, !under_way_.empty(), context_.options.relay.stopwatch, found_);
+    if (found_.empty() && (!more_events_ || scan.is_overdue()))
+      scan.step_if_due(store_, catalog_, commits_, !under_way_.empty(), found_);
   });
 }
 
@@ -428,12 +431,12 @@ void SubscriptionRelay::Impl::set_next_due(StepResult& result, std::size_t room)
   const Timestamp now = store_.now();
   const Duration at = time();
   Timestamp next = now + periodic_timer_.left(at);
-  if (is_stale_) next = std::min(next, now + refresh_timer_.left(time()));
+  if (is_stale_) next = std::min(next, now + refreshes_.left());
   if (const auto look = outages_.next_look()) next = std::min(next, now + (std::max(*look, at) - at));
   for (const auto& batch : under_way_) next = std::min(next, now + batch->heartbeat.left(at));
   result.more = more_events_;
   for_each_scan([&](const auto& scan) {
-    const std::optional<Duration> left = scan.left(commits_, time());
+    const std::optional<Duration> left = scan.left(commits_);
     if (left) next = std::min(next, now + *left);
     result.more = result.more || scan.is_hurrying();
   });

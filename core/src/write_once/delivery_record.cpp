@@ -6,13 +6,13 @@
 #include <deque>
 #include <set>
 
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill::write_once {
 namespace {
 
-constexpr std::string_view kRecordPrefix = "delivered ";
 constexpr std::string_view kRecordFormat = "1";
 constexpr int kRecordBase = 36;
 
@@ -47,7 +47,7 @@ Record parse_record(const RecordName& name, std::string_view text) {
 }  // namespace
 
 std::string name_of(const Record& record) {
-  return std::string(kRecordPrefix) + std::to_string(record.front().sent.time_since_epoch().count()) + '.' +
+  return std::string(notes::kDelivered) + std::to_string(record.front().sent.time_since_epoch().count()) + '.' +
          std::to_string(record.front().id) + ' ' + std::to_string(record.size());
 }
 
@@ -71,14 +71,14 @@ std::vector<RecordName> record_names(IEventRepository& store) {
   IWriteOnceTable* table = store.write_once_table();
   std::vector<std::string> notes;
   try {
-    if (table != nullptr) notes = table->note_names(kRecordPrefix);
+    if (table != nullptr) notes = table->note_names(notes::kDelivered);
   } catch (const StorageError& error) {
     // A database user with privileges on the events alone goes by the rows.
     if (error.code() != ErrorCode::denied) throw;
   }
   std::vector<RecordName> names;
   for (const std::string& note : notes) {
-    std::string_view rest = std::string_view(note).substr(kRecordPrefix.size());
+    std::string_view rest = std::string_view(note).substr(notes::kDelivered.size());
     RecordName name{note, {}};
     std::int64_t sent = 0;
     if (!read_whole(detail::cut_word(rest, '.'), sent, 10) ||

@@ -60,6 +60,7 @@ END $create$
 ALTER TABLE {copy} ALTER {column} TYPE {type} USING CAST({converted} AS {type})
 
 -- name: copy_new_row_if
+-- A trigger is named after this text, and relays of all releases know it by that name: don't change the text.
 INSERT INTO {copy} ({copied}) SELECT {copied_values} FROM (SELECT NEW.*) AS t WHERE {filter}
 
 -- name: copy_rows

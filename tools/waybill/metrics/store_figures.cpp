@@ -10,6 +10,7 @@
 
 #include "metrics/service_metrics.hpp"
 #include "metrics/subscription_figures.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::server {
@@ -19,10 +20,8 @@ using Type = MetricsPage::Type;
 
 using Json = nlohmann::json;
 
-constexpr std::chrono::seconds kPause{1};
 constexpr std::chrono::minutes kRememberEvery{1};
 constexpr std::chrono::minutes kFindEvery{1};
-constexpr std::string_view kNote = "figures";
 
 /// Returns 0 when there is no such file.
 double size_of(const std::string& file) {
@@ -61,8 +60,8 @@ StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Mem
 }
 
 Duration pause_after_count(Duration took) {
-  const Duration pause = std::max<Duration>(kPause, 100 * took);
-  return took < std::chrono::seconds{1} ? std::min<Duration>(pause, std::chrono::seconds{10}) : pause;
+  const Duration longest = std::chrono::seconds{took < std::chrono::seconds{1} ? 10 : 600};
+  return Pacing{100, std::chrono::seconds{1}, longest}.pause_after(took);
 }
 
 void StoreFigures::look() noexcept {
@@ -100,7 +99,7 @@ void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
 
 /// Publishes the figures that an earlier process has saved, but counts anew what is quick to count.
 void StoreFigures::recall() {
-  const Json note = Json::parse(store_->note(kNote).value_or(""), nullptr, false);
+  const Json note = Json::parse(store_->note(notes::kFigures).value_or(""), nullptr, false);
   if (!note.is_object()) return;
   auto figures = std::make_shared<Figures>();
   std::vector<Timeline::Row> timeline;
@@ -142,7 +141,7 @@ void StoreFigures::remember() {
     note["timeline"] = timeline_.rows();
   }
   try {
-    store_->set_note(kNote, note.dump());
+    store_->set_note(notes::kFigures, note.dump());
     if (keep_) keep_(*store_, *figures);
   } catch (const StorageError&) {
     // Then the next server counts before it answers. The next count reports a store that is unavailable.

@@ -85,8 +85,8 @@ class StoreFigures {
   PeriodicTask counting_;  ///< The task comes last, so that it ends first.
 };
 
-/// Returns the pause after a count that took so long: a hundred times as long, so that counting takes a small share of
-/// the store's time. After less than a second, which any count may take on a busy machine, it is 10 seconds at most.
+/// Returns the pause after a count that took so long: a hundred times as long and 10 minutes at most. After less than a
+/// second, which any count may take on a busy machine, it is 10 seconds at most.
 [[nodiscard]] Duration pause_after_count(Duration took);
 
 /// Writes this process's memory, open files, processor time and written bytes, under Prometheus' usual names.

@@ -30,7 +30,7 @@ class DrainProgress {
   std::chrono::steady_clock::time_point begun_{std::chrono::steady_clock::now()};
   std::unique_ptr<IEventRepository> connection_;
   std::optional<std::uint64_t> all_;  ///< The events that were done or left at the last count.
-  ThrottledTask counting_{std::chrono::seconds{5}, 100};
+  ThrottledTask counting_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   PeriodicTask showing_;
 };
 

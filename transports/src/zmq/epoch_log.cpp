@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "waybill/detail/hash.hpp"
+#include "waybill/detail/notes.hpp"
 #include "zmq/wire.hpp"
 
 namespace waybill::transports {
@@ -15,7 +16,7 @@ constexpr std::size_t kMostEpochs = 100;
 
 /// A note's name has up to 64 bytes, an endpoint more.
 std::string note_name(const std::string& publisher) {
-  return "zmq epochs " + detail::hex_digits(detail::fnv1a(publisher));
+  return notes::named(notes::kZmqEpochs, detail::hex_digits(detail::fnv1a(publisher)));
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include "common/adopted/adopted_columns.hpp"
 #include "common/dialect.hpp"
 #include "common/schema/schema.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/fitted.hpp"
 
 namespace waybill::backends {
@@ -21,7 +22,7 @@ struct KnownFilter {
 using KnownFilters = std::vector<KnownFilter>;
 
 std::string filters_note(const Driver& driver, const TableModel& model) {
-  return driver.kept_name("filters of " + model.table);
+  return driver.kept_name(notes::named(notes::kFilters, model.table));
 }
 
 /// Parses the note, which lists the newest filter first.

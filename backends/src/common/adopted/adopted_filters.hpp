@@ -2,6 +2,7 @@
 // Decides where an adopted table's delivery state is kept when several filters divide its rows.
 
 #include "common/schema/table_facts.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/finding.hpp"
 #include "waybill/table_model.hpp"
 
@@ -24,7 +25,7 @@ struct FilterState {
 
 /// Returns the name of the note that records which table a delivery table serves.
 [[nodiscard]] inline std::string served_note(const Driver& driver, const std::string& delivery_table) {
-  return driver.kept_name("table of " + delivery_table);
+  return driver.kept_name(notes::named(notes::kServedTable, delivery_table));
 }
 
 }  // namespace waybill::backends

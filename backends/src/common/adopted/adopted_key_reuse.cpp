@@ -4,13 +4,14 @@
 
 #include "common/adopted/adopted_columns.hpp"
 #include "common/backups.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {
 
 constexpr std::int64_t kHighestKey = std::numeric_limits<std::int64_t>::max();
 
-std::string keys_note(const TableModel& model) { return "keys " + tag_of(model.delivery_table); }
+std::string keys_note(const TableModel& model) { return notes::named(notes::kKeys, tag_of(model.delivery_table)); }
 
 std::int64_t number_in(const std::string& text) { return std::strtoll(text.c_str(), nullptr, 10); }
 
@@ -22,7 +23,9 @@ std::string field_of(std::int64_t number) {
 
 }  // namespace
 
-std::string KeyReuse::ranges_note(const TableModel& model) { return "generations " + tag_of(model.delivery_table); }
+std::string KeyReuse::ranges_note(const TableModel& model) {
+  return notes::named(notes::kGenerations, tag_of(model.delivery_table));
+}
 
 KeyReuse::Note KeyReuse::Note::of(const AdoptedTable& table) {
   return {.ranges_note = KeyReuse::ranges_note(table.model()), .table = table.facts().name, .key = table.key().front()};

@@ -13,26 +13,16 @@
 namespace waybill::backends {
 namespace {
 
-using std::chrono::steady_clock;
-
 constexpr std::size_t kFewest = 1000;
 constexpr std::size_t kMost = 10000;
-constexpr int kRestFactor = 10;
-constexpr std::chrono::milliseconds kShortestRest{200};
-constexpr std::chrono::seconds kLongestRest{5};
 constexpr std::chrono::seconds kKeepDone{5};  ///< A lost COMMIT may be looked up, or a hint followed, for so long.
 constexpr std::size_t kMostTidied = 5000;
-
-steady_clock::time_point end_of_rest(steady_clock::time_point begun, steady_clock::duration shortest) {
-  const auto now = steady_clock::now();
-  return now + std::clamp<steady_clock::duration>((now - begun) * kRestFactor, shortest, kLongestRest);
-}
 
 }  // namespace
 
 bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
   was_locked_out_ = false;
-  const bool is_resting = steady_clock::now() < rest_until_;
+  const bool is_resting = !searches_.is_due();
   // A backlog is registered further only when claims run short, since each search walks the registered rows.
   if (!complete_ && is_resting && has_enough_) return true;
   if (!complete_ || !is_resting) return lock_registration(waits) && look_at_all(request);
@@ -49,8 +39,8 @@ bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
 // The caller pauses by itself, and after a full search it may wait for the next commit. So only a search that continues
 // a backlog may skip the check for replaced rows.
 bool AdoptedStore::discover(bool waits) {
-  if (waits || complete_) compare_again_ = {};
-  const bool compares = steady_clock::now() >= compare_again_;
+  if (waits || complete_) comparisons_.make_due();
+  const bool compares = comparisons_.is_due();
   chunk_ = kMost;
   const bool more = lock_registration(waits) && (look_at_all({}) || !compares);
   // Claims report dead events, but a connection that serves subscriptions or `retry` makes none.
@@ -68,7 +58,7 @@ bool AdoptedStore::lock_registration(bool waits) {
 }
 
 bool AdoptedStore::look_at_all(const ClaimRequest& request) {
-  const auto begun = steady_clock::now();
+  searches_.begin();
   const std::size_t usual_chunk = std::max(kFewest, 4 * request.limit);
   if (chunk_ == 0) chunk_ = usual_chunk;
   if (copies_) copies_->catch_up();
@@ -76,10 +66,10 @@ bool AdoptedStore::look_at_all(const ClaimRequest& request) {
   // Read before the search, so that rows committed during the search count as new afterwards.
   const std::int64_t newest = table_.key_is_id() ? newest_key() : 0;
   const KeyRange range{.last = complete_ ? std::nullopt : end_of_next_part()};
-  const bool compares = begun >= compare_again_;
+  const bool compares = comparisons_.is_due();
   if (compares) forget_replaced(range);
   complete_ = register_rows(request.lease, chunk_, range) < chunk_ && !range.last;
-  rest_until_ = end_of_rest(begun, kShortestRest);
+  searches_.end();
   if (!complete_) {
     chunk_ = std::min(kMost, 2 * chunk_);
     return true;
@@ -126,11 +116,11 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRan
 // This search reads every unfinished row, so it has its own pause, which ordered claims do not shorten. An event in
 // progress is kept until it is settled, because its holder's token could match the event that replaces it.
 void AdoptedStore::forget_replaced(const KeyRange& range) {
-  const auto begun = steady_clock::now();
+  comparisons_.begin();
   const std::vector<std::int64_t> ids =
       forget_found([&] { return integers(add_last_key(named("adopted_replaced"), range).add(kMost)); });
   note_changed(*this, ids);
-  compare_again_ = ids.size() == kMost ? begun : end_of_rest(begun, {});
+  if (ids.size() != kMost) comparisons_.end();
 }
 
 std::vector<Event> AdoptedStore::give_up_flawed() {

@@ -14,6 +14,8 @@
 namespace waybill::backends {
 namespace {
 
+constexpr Pacing kSearchPacing{10, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
+constexpr Pacing kComparisonPacing{10, Duration{0}, std::chrono::seconds{5}};
 constexpr std::size_t kRowsJudgedAtStart = 1000;
 constexpr std::size_t kPageOfAggregate = 1000;
 constexpr std::size_t kMostUnmarked = 10000;
@@ -53,6 +55,8 @@ AdoptedStore::AdoptedStore(const Driver& driver, ServedTable served, Setting set
       filter_findings_(std::move(served.findings)),
       copies_(std::move(served.copies)),
       log_(std::move(setting.log)),
+      searches_(kSearchPacing, stopwatch_of(setting.clock)),
+      comparisons_(kComparisonPacing, stopwatch_of(setting.clock)),
       rows_(driver, table_.delivery_texts()),
       upkeep_(driver, table_.upkeep_texts(served.scope)) {
   if (!setting.writable) return;
@@ -270,10 +274,10 @@ std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
 }
 
 ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
-  using std::chrono::steady_clock;
   constexpr std::chrono::milliseconds kAfterLockOut{20};
   const bool is_full_scan = std::exchange(full_scan_, request.full_scan) != request.full_scan;
-  if (is_full_scan) rest_until_ = compare_again_ = {};
+  if (is_full_scan)
+    for (Pacer* pacer : {&searches_, &comparisons_}) pacer->make_due();
   const bool more = bring_in(request, is_full_scan);
   ClaimResult result = finished(scan(), more);
   has_enough_ = result.events.size() == request.limit;
@@ -283,7 +287,7 @@ ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
   if (was_locked_out_)
     rescan_in(kAfterLockOut);
   else if (may_have_missed_)
-    rescan_in(std::max(Duration{0}, std::chrono::ceil<Duration>(rest_until_ - steady_clock::now())));
+    rescan_in(searches_.left());
   return result;
 }
 

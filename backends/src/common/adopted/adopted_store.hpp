@@ -8,6 +8,7 @@
 #include "common/adopted/adopted_table.hpp"
 #include "common/table.hpp"
 #include "common/times/ages.hpp"
+#include "waybill/detail/pacer.hpp"
 
 namespace waybill::backends {
 
@@ -36,6 +37,7 @@ class AdoptedStore : public Table {
     bool writable{false};
     bool has_bounds{false};  ///< The store has bounds, which only the job queue can keep.
     LogSink log{};
+    const IClock* clock{nullptr};
   };
 
   /// Throws StorageError `denied` when it is to be writable and the user may not write to the table.
@@ -151,6 +153,8 @@ class AdoptedStore : public Table {
   std::vector<Finding> filter_findings_;
   std::unique_ptr<RowCopies> copies_;
   LogSink log_;
+  Pacer searches_;                                 ///< Paces look_at_all().
+  Pacer comparisons_;                              ///< Paces forget_replaced().
   std::map<std::string_view, std::string> texts_;  ///< by name; their addresses are the statements' keys
   std::string append_text_;                        ///< made when first needed
   Statements rows_;
@@ -164,8 +168,6 @@ class AdoptedStore : public Table {
   bool was_locked_out_{false};   ///< another connection was registering rows when this one wanted to
   std::size_t chunk_{0};
   std::uint64_t full_scan_{0};  ///< of the last claim
-  std::chrono::steady_clock::time_point rest_until_{};
-  std::chrono::steady_clock::time_point compare_again_{};  ///< registered rows with what the table has now
   // A refusal that rolls back the transaction has to be remembered for the next try.
   bool shows_singly_{false};
   std::map<std::pair<std::int64_t, std::int64_t>, std::string> refusals_;  ///< by event and state

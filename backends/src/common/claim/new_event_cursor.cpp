@@ -4,11 +4,14 @@
 #include <limits>
 #include <utility>
 
+#include "waybill/detail/pacer.hpp"
+
 namespace waybill::backends {
 namespace {
 
-constexpr Duration kRestPerRow{30};  // ten times what walking a row takes
-constexpr Duration kLongestSweepRest = std::chrono::seconds{60};
+/// A sweep is paced by the rows that it walks and by the store's time, so that a simulation can repeat it.
+constexpr Duration kTimePerRow{3};
+constexpr Pacing kCursorPacing{10, Duration{0}, std::chrono::seconds{60}};
 constexpr int kHalvingsAfterFind = 4;  // each sweep in vain takes one back
 constexpr std::size_t kMostHints = 10000;
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
@@ -25,7 +28,7 @@ void NewEventCursor::start_over() noexcept {
 
 std::optional<Duration> NewEventCursor::sweep_due_in(Timestamp now) const noexcept {
   if (!changed_ || !engaged()) return std::nullopt;
-  return std::clamp(sweep_rest_until_ - now, Duration{0}, kLongestSweepRest);
+  return std::clamp(sweep_rest_until_ - now, Duration{0}, kCursorPacing.longest);
 }
 
 void NewEventCursor::hint(std::int64_t event_id) {
@@ -59,8 +62,10 @@ void NewEventCursor::take_tail(Rows& rows, Timestamp now, std::size_t most) {
   const Walk walk = rows.walk(tail_, kNoEnd, most);
   tail_fills_claims_ = walk.taken == most;
   if (walk.walked < kQuantum) return;
-  tail_ = walk.last_id;
-  sweep_rest_until_ = std::max(sweep_rest_until_, now + kRestPerRow * static_cast<int>(walk.walked));
+  if (std::exchange(tail_, walk.last_id) == 0) swept_at_ = now;
+  // While the tail passes over rows, a sweep yields to it, but not beyond its longest pause.
+  const Timestamp yields_until = now + kCursorPacing.pause_after(kTimePerRow * static_cast<int>(walk.walked));
+  sweep_rest_until_ = std::max(sweep_rest_until_, std::min(yields_until, swept_at_ + kCursorPacing.longest));
   more_ = true;
 }
 
@@ -73,6 +78,7 @@ std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
   }
   if (!midway) changed_ = false;
   const Walk walk = rows.walk(sweep_, tail_, most);
+  swept_at_ = now;
   sweep_found_ = sweep_found_ || walk.taken != 0;
   sweep_ = walk.last_id;
   sweep_walked_ += walk.walked;
@@ -100,7 +106,7 @@ void NewEventCursor::end_sweep(Timestamp now) {
 void NewEventCursor::rest(Timestamp now) {
   const auto rows = static_cast<int>(std::min<std::size_t>(std::exchange(sweep_unrested_, 0), 1U << 24));
   const int halvings = tail_fills_claims_ ? 0 : rest_halvings_;  // sweeps must not take the time of a busy tail
-  sweep_rest_until_ = now + std::min(kLongestSweepRest, kRestPerRow * rows) / (1 << halvings);
+  sweep_rest_until_ = now + kCursorPacing.pause_after(kTimePerRow * rows) / (1 << halvings);
 }
 
 // The run of events in front of the cursor that became free by what we settled.

@@ -76,6 +76,7 @@ class NewEventCursor {
   std::size_t sweep_walked_{0};
   std::size_t sweep_unrested_{0};  ///< rows walked that it has not rested for
   Timestamp sweep_rest_until_{};
+  Timestamp swept_at_{};  ///< The time of the last part of a sweep, or at which the cursor was set.
   Timestamp last_time_{};
   bool tail_fills_claims_{false};    ///< as of the last take()
   std::vector<std::int64_t> hints_;  ///< ids of settled events whose aggregates may move

@@ -6,13 +6,13 @@
 
 #include "common/counters.hpp"
 #include "common/event_row.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill::backends {
 namespace {
 
-constexpr std::string_view kRefusedNote = "refused row";
 /// More refused rows than this are a fault of the table, and the error is passed on.
 constexpr std::size_t kMostPassed = 10'000;
 constexpr std::chrono::seconds kReleaseEvery{1};
@@ -245,13 +245,13 @@ void RefusedRows::tell(std::int64_t id, const std::string& why) {
   if (logs) log_(LogLevel::error, refusal_text(*row, why) + "; other events go on -> " + kCure);
   if (noted_ && noted_ != id) return;
   const std::string note = state_of(*row) + clip_reason(why);
-  if (read_note(store_, kRefusedNote) != note) write_note(store_, kRefusedNote, note);
+  if (read_note(store_, notes::kRefusedRow) != note) write_note(store_, notes::kRefusedRow, note);
   noted_ = id;
 }
 
 std::vector<Finding> RefusedRows::findings() {
   try {
-    const std::optional<std::string> note = read_note(store_, kRefusedNote);
+    const std::optional<std::string> note = read_note(store_, notes::kRefusedRow);
     if (!note) return {};
     const std::optional<Event> row = row_of(store_, std::strtoll(note->c_str(), nullptr, 10));
     if (!row || !note->starts_with(state_of(*row))) return {};

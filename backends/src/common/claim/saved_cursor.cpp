@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "common/counters.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -20,7 +21,7 @@ void SavedCursor::before_claim(const ClaimRequest& request) {
   std::string terms = terms_in_words(request);
   if (terms == terms_) return;
   if (!terms.empty()) {
-    note_ = "cursor " + std::to_string(Partitions::hash_of(terms));
+    note_ = notes::named(notes::kCursor, std::to_string(Partitions::hash_of(terms)));
     const std::string text = read_note(store_, note_).value_or("");
     saved_ = 0;
     (void)std::from_chars(text.data(), text.data() + text.size(), saved_);

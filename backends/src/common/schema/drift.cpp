@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
+#include "waybill/detail/notes.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {
 namespace {
 
-constexpr std::string_view kMakerNote = "maker of biz_message_event";
 /// Ids that are so far ahead of the table's are the writers' own, such as Snowflake ids, and it never reaches them.
 constexpr std::int64_t kOwnIdsAhead = std::int64_t{1} << 40U;
 
@@ -173,12 +173,12 @@ bool is_made_by_init(Statements& statements, const ShapeRules& rules, const Tabl
   if (has_our_times(rules, jobs)) return true;
   const ColumnShape* id = jobs.column("id");
   return id != nullptr && id->auto_increment &&
-         if_visible([&] { return first_text(statements.named("note").add(kMakerNote)).has_value(); });
+         if_visible([&] { return first_text(statements.named("note").add(notes::kMaker)).has_value(); });
 }
 
 void note_maker(Statements& statements, const ShapeRules& rules) {
   if (has_our_times(rules, if_visible([&] { return rules.read(statements, kJobsName); })))
-    statements.named("add_note").add(kMakerNote, "waybill").run();
+    statements.named("add_note").add(notes::kMaker, "waybill").run();
 }
 
 std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules, const std::string& table) {

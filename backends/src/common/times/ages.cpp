@@ -10,7 +10,6 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::string_view kWrongTimesNote = "wrong times";
 constexpr Duration kNotedAhead = std::chrono::hours{24};
 constexpr std::size_t kMostWrongTimes = 64;
 
@@ -51,7 +50,7 @@ std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilt
 void WrongTimesLog::learn(std::optional<Timestamp> time) { known_ = std::max(known_, time.value_or(known_)); }
 
 void WrongTimesLog::edit(const std::function<void(std::vector<WrongTimes>&)>& change) {
-  edit_note(store_, kWrongTimesNote, [&](std::string& text) {
+  edit_note(store_, notes::kWrongTimes, [&](std::string& text) {
     std::vector<WrongTimes> all = wrong_times_in(text);
     change(all);
     text = wrong_times_note(all);
@@ -86,7 +85,7 @@ void WrongTimesLog::note(Timestamp now) {
 }
 
 std::vector<WrongTimes> WrongTimesLog::past(Timestamp now) {
-  std::vector<WrongTimes> all = wrong_times_in(store_.note(kWrongTimesNote).value_or(""));
+  std::vector<WrongTimes> all = wrong_times_in(store_.note(notes::kWrongTimes).value_or(""));
   std::erase_if(all, [&](const WrongTimes& one) { return one.known > start_at(now); });
   std::sort(all.begin(), all.end(), [](const WrongTimes& a, const WrongTimes& b) { return a.from < b.from; });
   std::vector<WrongTimes> apart;

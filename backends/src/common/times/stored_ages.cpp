@@ -6,6 +6,7 @@
 
 #include "common/rollup.hpp"
 #include "common/subscription_tables.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -23,7 +24,7 @@ std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
 }
 
 std::optional<Timestamp> latest_change_of(Table& table) {
-  const std::string gone = first_text(table.rows().named("note").add("gone")).value_or("");
+  const std::string gone = first_text(table.rows().named("note").add(notes::kGone)).value_or("");
   return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(),
                    std::optional(parse_position(gone).value_or(Position{}).time)});
 }

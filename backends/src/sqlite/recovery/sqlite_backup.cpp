@@ -9,11 +9,10 @@
 #include "common/backups.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/sqlite_errors.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::sqlite {
 namespace {
-
-constexpr std::string_view kBackupNote = "backup";
 
 using BareHandle = std::unique_ptr<sqlite3, decltype(&sqlite3_close)>;
 
@@ -57,7 +56,7 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
       "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE; PRAGMA ignore_check_constraints = 1", doing);
   if (const auto found = first_text(statements.get("PRAGMA quick_check(1)")); found != "ok")
     throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + found.value_or(""));
-  statements.named("add_note").add(kBackupNote, taken).run();
+  statements.named("add_note").add(notes::kBackup, taken).run();
   return {backup_time(statements).value_or(""), count_stored_events(statements, from.table), {}};
 }
 
@@ -102,7 +101,7 @@ std::string keep_replaced(const std::string& path) {
 }  // namespace
 
 std::optional<std::string> backup_time(Statements& statements) {
-  return first_text(statements.named("note").add(kBackupNote));
+  return first_text(statements.named("note").add(notes::kBackup));
 }
 
 void take_backup_into_use(Store& store) {
@@ -111,7 +110,7 @@ void take_backup_into_use(Store& store) {
     Statements& statements = store.connection().statements();
     const std::optional<std::string> taken = backup_time(statements);
     if (!taken) return {};  // Another connection was first.
-    statements.named("forget_note").add(kBackupNote, *taken).run();
+    statements.named("forget_note").add(notes::kBackup, *taken).run();
     backends::renumber_lost_keys(statements, store.now());
     const std::int64_t last = last_event_id(statements);
     const std::int64_t known = store.session().mark.value();

@@ -15,6 +15,7 @@
 #include "sqlite/sqlite_schema.hpp"
 #include "sqlite/sqlite_shape.hpp"
 #include "sqlite/sqlite_types.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -173,7 +174,7 @@ std::vector<Finding> findings_of(Store& store) {
       size_finding(rows, store.connection().wal_bytes())};
   for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
   add_restore_finding(rows, now, findings);
-  const std::optional<std::string> quarantined = read_note(store, "quarantined");
+  const std::optional<std::string> quarantined = read_note(store, notes::kQuarantined);
   if (quarantined && is_beside(path, *quarantined))
     findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,
                         "save what is left of it, then remove it"});

@@ -5,6 +5,7 @@
 #include "common/counters.hpp"
 #include "sqlite/recovery/sqlite_backup.hpp"
 #include "sqlite/sqlite_shape.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -13,9 +14,6 @@ namespace {
 namespace texts = sql::sqlite;
 
 constexpr std::string_view kOutbox = "biz_outbox_event";
-constexpr const char* kBootNote =
-    "boot";  ///< the run of the machine in which commits were last left to be synced later
-constexpr const char* kLossNote = "losses";  ///< when the last losses were found, and which
 constexpr Duration kShown = std::chrono::hours{24 * 30};
 
 std::string missing_ids(std::int64_t first, std::int64_t last) {
@@ -29,23 +27,23 @@ std::string losses(Store& store) {
   if (known > last && !backup_time(store.rows()) && counts_its_ids(store.rows()))
     return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
   if (!store.session().cut_off ||
-      read_note(store, kBootNote).value_or(store.options().boot_id) == store.options().boot_id)
+      read_note(store, notes::kBoot).value_or(store.options().boot_id) == store.options().boot_id)
     return {};
   return "the machine stopped while the file was in use with synchronous=normal: what was committed last may be "
          "missing";
 }
 
 void remember_boot(Store& store) {
-  const std::optional<std::string> noted = read_note(store, kBootNote);
+  const std::optional<std::string> noted = read_note(store, notes::kBoot);
   if (noted == store.options().boot_id) return;
   if (store.options().durability == Durability::normal) {
     // This one must not be lost with those it is about.
     store.connection().set_durability(Durability::full);
-    write_note(store, kBootNote, store.options().boot_id);
+    write_note(store, notes::kBoot, store.options().boot_id);
     store.connection().set_durability(store.options().durability);
   } else if (noted) {
     // Unless somebody has written a newer one meanwhile.
-    write_note(store, kBootNote, *noted, backends::NoteChange::forget);
+    write_note(store, notes::kBoot, *noted, backends::NoteChange::forget);
   }
 }
 
@@ -70,7 +68,7 @@ void report_losses(Store& store, std::int64_t replaced) {
     store.options().log(LogLevel::error, "'" + store.options().path + "': " + found);
   try {
     if (!found.empty()) {
-      write_note(store, kLossNote, format_time(store.now()) + ": " + found);
+      write_note(store, notes::kLosses, format_time(store.now()) + ": " + found);
       store.session().mark.set(last_event_id(store.rows()));
     }
     take_backup_into_use(store);
@@ -84,7 +82,7 @@ Finding loss_finding(Store& store) {
     return {Finding::Level::ok, "losses", "this file is the backup of " + *taken + ", and lacks what came later", {}};
   std::string found = losses(store);
   if (found.empty()) {
-    const std::string noted = read_note(store, kLossNote).value_or("");
+    const std::string noted = read_note(store, notes::kLosses).value_or("");
     const std::optional<Timestamp> time = parse_time(noted.substr(0, noted.find(": ")));
     if (time && *time > store.now() - kShown) found = noted;
   }

@@ -1,16 +1,99 @@
 #pragma once
 // The notes that Waybill keeps in a store, and the way to change one that several processes write.
+//
+// Names and formats are stored, so they stay as they are. A name that ends with a blank is a prefix. On a table other
+// than biz_outbox_event, IEventQueries::note() adds " of TABLE". Times are microseconds since 1970 unless one is TIME,
+// which is RFC 3339. Each entry gives the format, the writer, and what happens if the note is lost.
 
 #include <functional>
 #include <string>
 #include <string_view>
 
 #include "waybill/event_repository.hpp"
+#include "waybill/origin.hpp"
+#include "waybill/subscription_tables.hpp"
 
 namespace waybill {
 namespace notes {
 
+// Losing one of these can repeat, reorder or misread events, or undo what an operator has asked for.
+
+/// + GROUP. A line `SINCE UNTIL BITS OWNER[\tBITS of each route]` for each relay with partitions. Lost: two relays may
+/// deliver the same events until they renew.
 inline constexpr std::string_view kPartitions = "partitions ";
+/// + `SENT.ID COUNT`. Ids and fingerprints (write_once/delivery_record.cpp), by a write-once relay. Lost: those events
+/// are delivered again.
+inline constexpr std::string_view kDelivered = "delivered ";
+/// The head of the subscriptions (subscriptions/records.cpp), whose row is also their lock. Lost: the store seems to
+/// have none.
+inline constexpr std::string_view kSubscriptions = kSubscriptionsNote;
+/// JSON, by `pause` and `resume`. Lost: paused routes deliver.
+inline constexpr std::string_view kCommands = "orders";
+/// JSON, by relays with `pause_after`. Lost: outages count from anew, and an announcement that was owed is not made.
+inline constexpr std::string_view kOutages = "outages";
+/// The store's name, by `init` or the first relay that needs it. Lost: a receiver takes repetitions for new events.
+inline constexpr std::string_view kOrigin = kOriginNote;
+/// + SOURCE. JSON with a place in a broker's log, by its reader. Lost: a gap in that log may go unnoticed.
+inline constexpr std::string_view kSourcePlace = "waybill.source ";
+/// A zone's name, by `init` on MySQL. Lost: all times are read as UTC.
+inline constexpr std::string_view kTimeZone = "time zone";
+/// `FROM UNTIL KNOWN` for each span in which the clock was wrong, by whoever notices. Lost: retention may remove the
+/// events of that span early.
+inline constexpr std::string_view kWrongTimes = "wrong times";
+/// `SENT.ID` in 20 digits each, the last position that archive or purge removed; sql/ spells this name too. Lost: a
+/// replay does not learn what it has missed.
+inline constexpr std::string_view kGone = "gone";
+/// "yes", by the first replay. Lost: until the next replay, positions go back with the clock.
+inline constexpr std::string_view kReplayed = "replayed";
+/// + a hash of the endpoint. The epochs of `zmq+pub`, by its publisher. Lost: subscribers of earlier epochs can't be
+/// told their place.
+inline constexpr std::string_view kZmqEpochs = "zmq epochs ";
+/// + DELIVERY_TABLE. The name of the table that it serves, by `init`; with " now", that table's name after a rename.
+/// sql/ spells this name too. Lost: relays refuse to start until `init` has run.
+inline constexpr std::string_view kServedTable = "table of ";
+/// + TABLE. Its filters with their delivery tables, by `init`. Lost: filters fall back to one shared state.
+inline constexpr std::string_view kFilters = "filters of ";
+/// + a hash of the delivery table. The highest registered row (KeyReuse), by relays; sql/ spells this name too. Lost: a
+/// key that is used again may repeat an event number.
+inline constexpr std::string_view kKeys = "keys ";
+/// + the same hash. The ranges of keys that were used again (KeyReuse). Lost: their events get plain numbers.
+inline constexpr std::string_view kGenerations = "generations ";
+/// "waybill", by the `init` that made the job queue. Lost: after a tool has altered it, it counts as the user's table.
+inline constexpr std::string_view kMaker = "maker of biz_message_event";
+
+// These only inform, or save work. Losing one is harmless.
+
+/// JSON with the running relays, which each renew their entry. Write-once relays find their rivals there.
+inline constexpr std::string_view kRelays = "relays";
+/// JSON with the state of each route, by relays.
+inline constexpr std::string_view kRoutes = "routes";
+/// + a number. JSON with ten minutes or ten hours of the routes' history, by relays.
+inline constexpr std::string_view kMinutes = "minutes ";
+inline constexpr std::string_view kHours = "hours ";
+/// JSON with the last counts, by `serve`.
+inline constexpr std::string_view kFigures = "figures";
+/// JSON with what brokers have discarded unread, by readers.
+inline constexpr std::string_view kSourceLosses = "waybill.source_losses";
+/// + the ages of archive and purge. `TIME OWNER`, the end of one process's turn at retention.
+inline constexpr std::string_view kUpkeep = "upkeep ";
+/// + a hash of a claim's terms. The id at which ordered claims go on after a restart, by relays.
+inline constexpr std::string_view kCursor = "cursor ";
+/// The id and state of a row that the database refuses to change, and its reason, by relays.
+inline constexpr std::string_view kRefusedRow = "refused row";
+/// `TIME: TEXT`, by `restore`.
+inline constexpr std::string_view kRestored = "restored";
+/// TIME, in a SQLite backup, by `backup`.
+inline constexpr std::string_view kBackup = "backup";
+/// The id of the machine's run in which SQLite last left commits to be synced later, by such a writer.
+inline constexpr std::string_view kBoot = "boot";
+/// `TIME: TEXT`, the events that a SQLite store was last found to have lost.
+inline constexpr std::string_view kLosses = "losses";
+/// The path to which a damaged SQLite file was moved, by the store that replaced it.
+inline constexpr std::string_view kQuarantined = "quarantined";
+
+[[nodiscard]] inline std::string named(std::string_view prefix, std::string_view rest) {
+  return std::string(prefix).append(rest);
+}
 
 }  // namespace notes
 

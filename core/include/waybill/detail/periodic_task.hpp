@@ -10,14 +10,9 @@
 #include <thread>
 #include <utility>
 
-#include "waybill/time.hpp"
+#include "waybill/detail/pacer.hpp"
 
 namespace waybill {
-
-/// Returns the time since some moment, by a clock that nobody sets.
-[[nodiscard]] inline Duration steady_time() {
-  return std::chrono::floor<Duration>(std::chrono::steady_clock::now().time_since_epoch());
-}
 
 /// Returns the shorter of two waits, where nullopt means for ever.
 [[nodiscard]] inline std::optional<Duration> sooner(std::optional<Duration> a, std::optional<Duration> b) {
@@ -82,22 +77,19 @@ class PeriodicTask {
 /// first. Thread-compatible.
 class ThrottledTask {
  public:
-  /// The task rests for `least`, or for `factor` times as long as it took, so that it takes a small share of a store's
-  /// time.
-  explicit ThrottledTask(Duration least, int factor = 0) : least_(least), factor_(factor) {}
+  explicit ThrottledTask(Pacing pacing) : pacer_(pacing, steady_time) {}
+  explicit ThrottledTask(Duration pause) : ThrottledTask(Pacing{0, pause, pause}) {}
 
   void want() noexcept { wanted_ = true; }
   void want_in(Duration time);
   /// Returns the time until it is due, or nullopt when it is not wanted.
-  [[nodiscard]] std::optional<Duration> wait() const;
+  [[nodiscard]] std::optional<Duration> wait() const { return wanted_ ? std::optional(pacer_.left()) : std::nullopt; }
   /// Work that throws stays wanted.
   void run_if_due(const std::function<void()>& work);
 
  private:
-  Duration least_;
-  int factor_;
+  Pacer pacer_;
   bool wanted_{true};
-  std::chrono::steady_clock::time_point rested_{};
 };
 
 }  // namespace waybill

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_state.hpp"
 
 namespace waybill {
@@ -36,9 +37,10 @@ struct HistoryScale {
   std::string_view name;
   Duration step;
   std::size_t steps;  ///< So many are kept.
+  std::string_view note;
 };
-inline constexpr HistoryScale kByMinute{"minute", std::chrono::minutes{1}, 360};
-inline constexpr HistoryScale kByHour{"hour", std::chrono::hours{1}, 48};
+inline constexpr HistoryScale kByMinute{"minute", std::chrono::minutes{1}, 360, notes::kMinutes};
+inline constexpr HistoryScale kByHour{"hour", std::chrono::hours{1}, 48, notes::kHours};
 
 void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& samples);
 /// Returns the last `count` steps, ending with that of `now`. A backlog holds until it is counted again.

@@ -1,0 +1,62 @@
+#pragma once
+// The one rule by which repeated work leaves a store's time to others.
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "waybill/time.hpp"
+
+namespace waybill {
+
+/// Work pauses for `factor` times as long as it took. `longest` bounds how late the work finds what it looks for.
+struct Pacing {
+  int factor;
+  Duration shortest;
+  Duration longest;
+
+  [[nodiscard]] constexpr Duration pause_after(Duration took) const noexcept {
+    return std::min(std::max(factor * took, shortest), longest);
+  }
+};
+
+/// Reads the time since some moment, which never goes back.
+using Stopwatch = std::function<Duration()>;
+
+/// Without a clock, the result reads the machine's. A clock must outlive the result.
+[[nodiscard]] inline Stopwatch stopwatch_of(const IClock* clock) {
+  return [clock] { return clock != nullptr ? clock->steady_time() : steady_time(); };
+}
+
+/// Says when work that follows a Pacing is due again. Work is due at first. Thread-compatible.
+class Pacer {
+ public:
+  Pacer(Pacing pacing, Stopwatch stopwatch) : pacing_(pacing), stopwatch_(std::move(stopwatch)) {}
+
+  [[nodiscard]] Duration left() const {
+    const Duration time = stopwatch_();
+    return time < due_ ? due_ - time : Duration{0};
+  }
+  [[nodiscard]] bool is_due() const { return left() == Duration{0}; }
+  /// Returns whether the longest pause has passed, after which work that yields to other work should wait no more.
+  [[nodiscard]] bool is_overdue() const { return stopwatch_() - begun_ >= pacing_.longest && is_due(); }
+
+  void begin() { begun_ = stopwatch_(); }
+  /// Starts the pause for the work since begin().
+  void end() { end(pacing_); }
+  void end(const Pacing& pacing) {
+    const Duration ended = stopwatch_();
+    due_ = ended + pacing.pause_after(ended - begun_);
+  }
+  void pause_for(Duration length) { due_ = stopwatch_() + length; }
+  void make_due() noexcept { due_ = Duration::min(); }
+  [[nodiscard]] const Pacing& pacing() const noexcept { return pacing_; }
+
+ private:
+  Pacing pacing_;
+  Stopwatch stopwatch_;
+  Duration begun_{stopwatch_()};
+  Duration due_{Duration::min()};
+};
+
+}  // namespace waybill
