@@ -1,0 +1,124 @@
+#include "remote/remote_candidates.hpp"
+
+#include <algorithm>
+#include <bit>
+
+namespace waybill::remote {
+namespace {
+
+constexpr std::string_view kLean =
+    "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
+constexpr std::string_view kId = "id";
+constexpr std::string_view kIdAndAggregate = "id, aggregate_id";
+constexpr std::string_view kSoOften = "= ?";
+constexpr std::string_view kSoOftenOrMore = ">= ?";
+constexpr std::size_t kMostRuns = 32;   ///< The last run of released events has all beyond, and must be sorted.
+constexpr std::size_t kSpareRows = 25;  ///< Partitions are not filled evenly.
+
+}  // namespace
+
+void CandidateReader::begin_claim(IndexFront front, Partitions partitions) {
+  front_ = std::move(front);
+  partitions_ = partitions;
+}
+
+// At the beginning no time bounds the look: the zero date is before all that can be said.
+Candidates CandidateReader::timed(IndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
+                                  std::size_t most) {
+  if (front_.lacks(kind)) return {};
+  const std::string_view order = in_order ? "next_retry_time, id" : "next_retry_time";
+  const bool midway = in_order && time > kFirstTime;
+  const std::string_view since = midway ? "next_retry_time >= ? AND " : "";
+  Statement& look =
+      statements_.get(statements_.text(kind == IndexFront::Kind::retry ? "look_retries" : "look_scheduled"),
+                      midway ? since.data() : order.data(), {{"lean", kLean}, {"order", order}, {"since", since}});
+  if (midway) look.add(time);
+  return read(look.add(std::max(time, kFirstTime)).add_id(id).add(most));
+}
+
+Candidates CandidateReader::fresh(std::int64_t after, std::int64_t until, std::size_t most) {
+  if (front_.lacks(IndexFront::Kind::fresh)) return {};
+  return with_released(read(add_range(look_new(kLean, "AND deleted = 0"), after, until).add(most)), after, until, most);
+}
+
+Candidates CandidateReader::fresh_ids(std::int64_t after, std::size_t most) {
+  constexpr IndexFront::Kind kFresh = IndexFront::Kind::fresh;
+  const bool has_all = partitions_.all();
+  Candidates candidates;
+  if (front_.has_all(kFresh) && (has_all || front_.lacks(kFresh))) {
+    for (const IndexFront::Entry& one : front_.entries)
+      if (one.kind == kFresh && one.tries == 0) candidates.push_back({.id = one.id});
+    return first_by_id(std::move(candidates), most);
+  }
+  const auto own = static_cast<std::size_t>(std::max(std::popcount(partitions_.bits), 1));
+  const std::size_t rows_read = has_all ? most : (most + most / 4 + kSpareRows) * Partitions::kCount / own;
+  const Query rows(add_range(look_new(has_all ? kId : kIdAndAggregate, ""), after, kNoEnd).add(rows_read));
+  while (candidates.size() < most && rows->next())
+    if (has_all || partitions_.has(rows->text(1))) candidates.push_back({.id = rows->integer(0)});
+  return candidates;
+}
+
+Candidates CandidateReader::aggregate_of(std::int64_t event_id, std::int64_t until, std::size_t most) {
+  Statement& look = statements_.get(statements_.text("aggregate_run"), kLean.data(), {{"lean", kLean}});
+  return read(look.add_id(event_id).add_id(until).add(most));
+}
+
+bool CandidateReader::find_released() {
+  constexpr IndexFront::Kind kFresh = IndexFront::Kind::fresh;
+  released_.clear();
+  const auto is_released = [](const IndexFront::Entry& one) { return one.kind == kFresh && one.tries != 0; };
+  if (front_.has_all(kFresh) && std::none_of(front_.entries.begin(), front_.entries.end(), is_released)) return false;
+  while (seed_index_ && released_.size() < kMostRuns) {
+    const auto tries =
+        first_integer(statements_.named("next_released").add(released_.empty() ? -kNoEnd : released_.back()));
+    if (!tries) break;
+    released_.push_back(*tries);
+  }
+  return !released_.empty();
+}
+
+Candidates CandidateReader::with_released(Candidates fresh, std::int64_t after, std::int64_t until, std::size_t most) {
+  if (released_.empty()) return fresh;
+  for (std::size_t run = 0; run < released_.size(); ++run) {
+    const std::string_view tries = run + 1 == kMostRuns ? kSoOftenOrMore : kSoOften;
+    Statement& look =
+        statements_.get(statements_.text("look_released"), tries.data(), {{"lean", kLean}, {"tries", tries}});
+    for (Candidate& one : read(add_range(look.add(released_[run]), after, until).add(most)))
+      fresh.push_back(std::move(one));
+  }
+  return first_by_id(std::move(fresh), most);
+}
+
+Candidates CandidateReader::read(Statement& scan) const {
+  return rows_of(scan, [this](const Statement& row) {
+    return Candidate{row.integer(0),
+                     row.optional_time(1),
+                     {std::string(row.text(2)), std::string(row.text(3))},
+                     std::string(row.text(4)),
+                     row.optional_text(5),
+                     std::string(row.text(6)),
+                     row.optional_text(7).value_or(""),
+                     partitions_.all() || partitions_.has(row.text(3))};
+  });
+}
+
+Candidates CandidateReader::first_by_id(Candidates candidates, std::size_t most) const {
+  std::sort(candidates.begin(), candidates.end(),
+            [this](const Candidate& a, const Candidate& b) { return statements_.driver().id_before(a.id, b.id); });
+  if (candidates.size() > most) candidates.resize(most);
+  return candidates;
+}
+
+Statement& CandidateReader::look_new(std::string_view columns, std::string_view kept) {
+  return statements_.get(statements_.text("look_new"), columns.data(),
+                         {{"lean", columns}, {"fresh", seed_index_ ? "AND retry_count = 0" : ""}, {"kept", kept}});
+}
+
+/// Binds `id >= ? AND id <= ?`.
+Statement& CandidateReader::add_range(Statement& look, std::int64_t after, std::int64_t until) const {
+  const std::uint64_t lowest = statements_.driver().id_before(-1, 0) ? std::uint64_t{1} << 63U : 0;
+  look.add_id(static_cast<std::int64_t>(after == 0 ? lowest : static_cast<std::uint64_t>(after) + 1));
+  return look.add_id(until == kNoEnd ? static_cast<std::int64_t>(lowest - 1) : until);
+}
+
+}  // namespace waybill::remote
