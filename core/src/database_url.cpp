@@ -86,8 +86,6 @@ constexpr std::array<std::string_view, 10> kTlsModes{"disable",     "allow", "pr
 
 bool is_among(std::string_view text, std::string_view choices) { return !find_choice(text, choices).empty(); }
 
-bool is_number(std::string_view text) { return !text.empty() && std::all_of(text.begin(), text.end(), is_digit); }
-
 /// An unknown mode ranks highest, so that it stays and is refused.
 auto strictness(std::string_view mode) { return std::find(kTlsModes.begin(), kTlsModes.end(), in_lower_case(mode)); }
 
@@ -123,7 +121,7 @@ void translate_for_postgres(Url& url, std::string_view name, std::string_view va
 void translate_for_mysql(Url& url, std::string_view name, std::string_view value) {
   if (name == "user")
     url.user = value;
-  else if (name == "connect_timeout" && is_number(value))
+  else if (name == "connect_timeout" && is_digits(value))
     set_option(url, name, std::string{value} + "s");
   else
     translate(url, kMysql, name, value);

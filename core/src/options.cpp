@@ -9,7 +9,6 @@
 #include <optional>
 
 #include "secret.hpp"
-#include "utf8.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/error.hpp"
 
@@ -96,15 +95,9 @@ std::string wanted(const OptionSpec& spec) {
   return {};
 }
 
-/// A piece of the URL, as far as its redacted form has it: what that leaves out may be a piece of a password, as KEY
-/// and VALUE in `db://u:1?KEY=VALUE@host`.
-std::string shown(std::string_view piece, std::string_view redacted_url) {
-  return redacted_url.find(piece) == std::string_view::npos ? "" : " '" + utf8::for_message(piece) + "'";
-}
-
 std::string unknown_option(const Url& url, const std::string& key, std::span<const OptionSpec> specs) {
   const std::string shown_url = redacted_with_unknown(url, specs);
-  std::string message = "unknown option" + shown(key, shown_url) + " in '" + shown_url + "'";
+  std::string message = "unknown option" + shown_piece(key, shown_url) + " in '" + shown_url + "'";
   std::vector<std::string> names;
   for (const OptionSpec& spec : specs) names.emplace_back(spec.name);
   if (names.empty()) return message + "; " + url.scheme + ": takes none";
@@ -121,7 +114,7 @@ std::string unknown_option(const Url& url, const std::string& key, std::span<con
 std::string bad_value(const Url& url, const OptionSpec& spec, const std::string& value,
                       std::span<const OptionSpec> specs) {
   const std::string shown_url = redacted_with_unknown(url, specs);
-  const std::string shown_value = is_secret_key(spec.name) ? "" : shown(value, shown_url);
+  const std::string shown_value = is_secret_key(spec.name) ? "" : shown_piece(value, shown_url);
   return "option " + std::string{spec.name} + " in '" + shown_url + "' can't be" +
          (shown_value.empty() ? " that" : shown_value) + "; write " + wanted(spec);
 }

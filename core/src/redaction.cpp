@@ -66,7 +66,7 @@ struct UrlPieces {
   [[nodiscard]] bool is_web() const { return is_web_scheme(scheme); }
   [[nodiscard]] bool has_bad_port() const {
     const std::string_view first = takes_host_list(scheme) ? up_to(port, ",") : port;
-    return has_port && (first.empty() || first.size() > 5 || !std::all_of(first.begin(), first.end(), is_digit));
+    return has_port && (first.size() > 5 || !is_digits(first));
   }
 
   /// True when an @ behind the host may be the end of a password that was not escaped: `db:u:p@host`,

@@ -8,13 +8,6 @@
 namespace waybill {
 namespace {
 
-/// The start of the next UTF-8 character.
-std::size_t next_character(std::string_view text, std::size_t at) noexcept {
-  ++at;
-  while (at < text.size() && (static_cast<unsigned char>(text[at]) & 0xC0) == 0x80) ++at;
-  return at;
-}
-
 bool matches_everything(std::string_view pattern) noexcept {
   return !pattern.empty() && pattern.find_first_not_of('*') == std::string_view::npos;
 }
@@ -32,13 +25,13 @@ bool glob_match(std::string_view pattern, std::string_view text) noexcept {
       star_text = t;
     } else if (p < pattern.size() && pattern[p] == '?') {
       ++p;
-      t = next_character(text, t);
+      t = utf8::next_character(text, t);
     } else if (p < pattern.size() && pattern[p] == text[t]) {
       ++p;
       ++t;
     } else if (after_star != std::string_view::npos) {
       p = after_star;
-      star_text = next_character(text, star_text);
+      star_text = utf8::next_character(text, star_text);
       t = star_text;
     } else {
       return false;

@@ -111,9 +111,8 @@ void require_known(const std::string& where, const std::string& name) {
                     (near.empty() ? std::string{} : "; did you mean '" + near + "'?"));
 }
 
-bool is_number(const std::string& text) {
-  const std::size_t sign = text.starts_with('-') ? 1 : 0;
-  return text.size() > sign && text.size() < 12 && text.find_first_not_of("0123456789", sign) == std::string::npos;
+bool is_number(std::string_view text) {
+  return text.size() < 12 && is_digits(text.substr(text.starts_with('-') ? 1 : 0));
 }
 
 /// Texts of a model are written into statements, so they may have no character that could end them.
@@ -153,8 +152,7 @@ std::string unmet_by_constant(const std::string& where, const TableModel& model,
   const std::string& value = model.constants.at(name);
   const auto unless = [](bool holds, const char* rule) { return std::string(holds ? "" : rule); };
   if (is_count(name))
-    return unless(!value.empty() && value.size() <= 9 && value.find_first_not_of("0123456789") == std::string::npos,
-                  "must be a whole number from 0 to 999999999");
+    return unless(value.size() <= 9 && is_digits(value), "must be a whole number from 0 to 999999999");
   if (name == "event_payload") return unless(!json_fault(value), "must be JSON in a string, such as '{}'");
   if (name == "event_headers") return unless(is_json_object(value), "must be a JSON object in a string");
   if (name == detail::kContentTypeField)

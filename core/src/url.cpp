@@ -9,25 +9,14 @@
 #include "ascii.hpp"
 #include "database_url.hpp"
 #include "secret.hpp"
-#include "utf8.hpp"
 #include "waybill/error.hpp"
+#include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill {
 namespace {
 
 constexpr std::size_t kMaxBytes = 4096;
-
-bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }
-
-bool is_utf8(std::string_view text) {
-  for (std::size_t at = 0; at < text.size();) {
-    const std::size_t length = utf8::character_at(text, at);
-    if (length == 0) return false;
-    at += length;
-  }
-  return true;
-}
 
 /// Escapes only what parse() would read otherwise, so that text never grows over the limit by being printed.
 std::string encode(std::string_view text, std::string_view special) {
@@ -74,7 +63,7 @@ class Parser {
   void check_bytes() const {
     if (text_.size() > kMaxBytes)
       fail("it is " + std::to_string(text_.size()) + " bytes long, the limit is " + std::to_string(kMaxBytes));
-    if (!is_utf8(text_)) fail("it is not valid UTF-8");
+    if (!utf8_length(text_)) fail("it is not valid UTF-8");
     if (std::any_of(text_.begin(), text_.end(), is_control)) fail("it holds a control character");
     if (text_.find('#') != std::string_view::npos) fail("a fragment (#...) has no meaning here; write # as %23");
   }
@@ -88,7 +77,7 @@ class Parser {
 
   [[nodiscard]] std::string decoded(const std::string& part, std::string_view text) const {
     std::string plain = decoded_bytes(part, text);
-    if (!is_utf8(plain)) fail("the escapes in the " + part + " are not valid UTF-8");
+    if (!utf8_length(plain)) fail("the escapes in the " + part + " are not valid UTF-8");
     return plain;
   }
 
@@ -161,7 +150,7 @@ class Parser {
           url_.scheme.starts_with("postgres") && percent_decode(url_.host).value_or("").starts_with('/');
       const auto allowed = [&](char c) {
         if (c == '%') return is_socket;
-        return is_lower(c) || (c >= 'A' && c <= 'Z') || is_digit(c) || c == '.' || c == '-' || c == '_' || c == '*';
+        return is_alnum(c) || c == '.' || c == '-' || c == '_' || c == '*';
       };
       if (!std::all_of(url_.host.begin(), url_.host.end(), allowed))
         fail("bad character in the host; write the password's @ : / ? as %40 %3A %2F %3F, and IPv6 in [ ]");
@@ -194,13 +183,8 @@ class Parser {
       else if (key == kHeaderOption && is_web_scheme(url_.scheme))
         earlier->second += '\n' + decoded("query", value);
       else
-        fail("option" + shown_key(key) + " is given twice");
+        fail("option" + shown_piece(key, redact_url(text_)) + " is given twice");
     }
-  }
-
-  /// The key for a message, unless it may be a piece of a password: `db://u:1?KEY@host`.
-  [[nodiscard]] std::string shown_key(const std::string& key) const {
-    return redact_url(text_).find(key) == std::string::npos ? "" : " '" + utf8::for_message(key) + "'";
   }
 
   std::string_view text_;

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "ascii.hpp"
+
 namespace waybill::utf8 {
 
 /// Bytes of the valid character that starts at `at` (1..4), or 0 when none does.
@@ -25,6 +27,13 @@ namespace waybill::utf8 {
   return length;
 }
 
+/// Returns the index behind the character that starts at `at`. The text need not be valid.
+[[nodiscard]] constexpr std::size_t next_character(std::string_view text, std::size_t at) noexcept {
+  ++at;
+  while (at < text.size() && (static_cast<unsigned char>(text[at]) & 0xC0) == 0x80) ++at;
+  return at;
+}
+
 /// Valid UTF-8 of at most `max_characters`: wrong bytes, and those for which `drop` is true, become U+FFFD.
 template <class Drop>
 [[nodiscard]] std::string clip(std::string_view text, std::size_t max_characters, Drop drop) {
@@ -41,11 +50,14 @@ template <class Drop>
   return kept;
 }
 
+[[nodiscard]] inline std::string clip(std::string_view text, std::size_t max_characters) {
+  return clip(text, max_characters, [](char) { return false; });
+}
+
 /// A foreign text for a message: one line, no control characters, at most `max_characters` and "..." when cut.
 [[nodiscard]] inline std::string for_message(std::string_view text, std::size_t max_characters = 64) {
-  const auto control = [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; };
-  std::string all = clip(text, max_characters + 1, control);
-  std::string kept = clip(all, max_characters, control);
+  std::string all = clip(text, max_characters + 1, is_control);
+  std::string kept = clip(all, max_characters, is_control);
   if (kept.size() < all.size()) kept += "...";
   return kept;
 }

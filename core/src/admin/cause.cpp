@@ -20,8 +20,6 @@ constexpr auto kCalendar =
                                      "January", "February",  "March",     "April",    "May",      "June",     "July",
                                      "August",  "September", "October",   "November", "December", "AM",       "PM"});
 
-bool is_upper(char c) { return c >= 'A' && c <= 'Z'; }
-
 /// Measures the first word. `cus_9s6X`, `10.0.0.7`, `ann@example.com` and a UUID are one word each.
 std::size_t word_length(std::string_view text) {
   std::size_t length = 0;
@@ -38,7 +36,7 @@ std::size_t word_length(std::string_view text) {
 /// Returns whether `before` ends in `status `, `"errorCode": "` or the like.
 bool announces_code(std::string_view before) {
   before = before.substr(0, before.find_last_not_of(" :=\"'([") + 1);
-  const auto same = [](char lower, char c) { return lower == (is_upper(c) ? c - 'A' + 'a' : c); };
+  const auto same = [](char lower, char c) { return lower == to_lower(c); };
   return std::any_of(kBeforeCodes.begin(), kBeforeCodes.end(), [&](std::string_view name) {
     return before.size() >= name.size() && std::equal(name.rbegin(), name.rend(), before.rbegin(), same);
   });

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "ascii.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/text.hpp"
@@ -36,7 +37,7 @@ class Patterns {
 
   bool operator()(std::string_view text) {
     lower_.assign(text);
-    for (char& c : lower_) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    for (char& c : lower_) c = to_lower(c);
     return std::any_of(globs_.begin(), globs_.end(), [&](const std::string& glob) { return glob_match(glob, lower_); });
   }
 

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <vector>
 
+#include "ascii.hpp"
 #include "codec/json_object.hpp"
 #include "utf8.hpp"
 #include "waybill/columns.hpp"
@@ -56,9 +57,7 @@ void check_null(const JsonMember& member) {
 
 /// The store gives id and update_time; the keys are known so that a listed event can be put again.
 void check_id(const JsonMember& member) {
-  const std::string digits = id_of(member);
-  if (digits.empty() || digits.find_first_not_of("0123456789") != std::string::npos)
-    refuse(member.key, "must be a whole number, or left out: the store gives it");
+  if (!is_digits(id_of(member))) refuse(member.key, "must be a whole number, or left out: the store gives it");
 }
 
 using Holds = EventColumn::Kind;

@@ -29,10 +29,6 @@ std::size_t colon_free_prefix(std::string_view text) {
   return is_scheme ? 0 : end;
 }
 
-std::string valid_head(std::string_view text, std::size_t characters) {
-  return utf8::clip(text, characters, [](char) { return false; });
-}
-
 bool is_own_content_type(std::string_view type) {
   return type != kJsonType && is_json_type(type) && is_content_type(type);
 }
@@ -65,7 +61,7 @@ bool may_be_extension(const JsonMember& header, const std::string& source) {
 bool give_type(JsonMember& header) {
   if (header.kind == JsonKind::string) {
     if (utf8_length(header.text)) return true;
-    header.text = valid_head(header.text, header.text.size());
+    header.text = utf8::clip(header.text, header.text.size());
     return false;
   }
   header.text = on_one_line(header.raw);
@@ -113,7 +109,7 @@ bool has_column(std::string_view attribute) {
 
 std::string with_digest(std::string_view text, const std::string& whole) {
   constexpr std::size_t kDigits = 16;
-  return valid_head(text, kColumnWidth - kDigits - 1) + '~' + detail::hex_digits(detail::fnv1a(whole));
+  return utf8::clip(text, kColumnWidth - kDigits - 1) + '~' + detail::hex_digits(detail::fnv1a(whole));
 }
 
 std::string fitted(std::string text) {

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "ascii.hpp"
 #include "codec/json_object.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/limits.hpp"
@@ -22,9 +23,8 @@ std::optional<JsonStep> take_step(std::string_view& text) {
   if (is_enclosed && end == std::string_view::npos) return std::nullopt;
   const std::string_view name = text.substr(0, end);
   text.remove_prefix(name.size() + (is_enclosed ? 1 : 0));
-  const bool is_valid =
-      is_index ? name.size() <= kMostIndexDigits && name.find_first_not_of("0123456789") == std::string_view::npos
-               : name.find_first_of(is_quoted ? "*" : "* ]") == std::string_view::npos;
+  const bool is_valid = is_index ? name.size() <= kMostIndexDigits && is_digits(name)
+                                 : name.find_first_of(is_quoted ? "*" : "* ]") == std::string_view::npos;
   return is_valid && !name.empty() ? std::optional(JsonStep{std::string(name), is_index}) : std::nullopt;
 }
 

@@ -15,6 +15,7 @@
 
 #include "control/json_note.hpp"
 #include "control/relay_registration.hpp"
+#include "utf8.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/routing.hpp"
@@ -135,9 +136,7 @@ void count_lease(const Event& event, Timestamp now, LeaseHolder& holder) {
 
 /// Returns the UTF-8 character that begins at `at`, or nothing at the end.
 std::string_view character_at(std::string_view text, std::size_t at) {
-  std::size_t end = at + 1;
-  while (end < text.size() && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) ++end;
-  return text.substr(at, end - at);
+  return text.substr(at, utf8::next_character(text, at) - at);
 }
 
 /// Returns whether some text matches both globs.

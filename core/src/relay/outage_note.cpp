@@ -81,8 +81,7 @@ NewEvent outage_event(const NotedOutage& outage, bool is_end) {
   }
   const std::string type(is_end ? kResumedEventType : kPausedEventType);
   // Two long keys with one start share an aggregate, which only orders their events together.
-  const OrderingKey about{"waybill.destination",
-                          utf8::clip(outage.key, kLongestAggregateId, [](char) { return false; })};
+  const OrderingKey about{"waybill.destination", utf8::clip(outage.key, kLongestAggregateId)};
   NewEvent event =
       new_event(outage_number(outage) + (is_end ? "-resumed" : "-paused"), about, type, std::move(payload).finish());
   event.topic = type;

@@ -36,7 +36,7 @@ std::string start_of_answer(std::string_view answer) {
   std::string start(answer.substr(0, kAnswerBytes + 4));
   std::replace_if(
       start.begin(), start.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
-  start = utf8::clip(start, kAnswerBytes, [](char) { return false; });
+  start = utf8::clip(start, kAnswerBytes);
   std::size_t end = std::min(start.size(), kAnswerBytes);
   while (end < start.size() && utf8::character_at(start, end) == 0) --end;
   start.resize(end);

@@ -6,6 +6,7 @@
 #include "../ascii.hpp"
 #include "../utf8.hpp"
 #include "codec/json_object.hpp"
+#include "secret.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
@@ -96,8 +97,7 @@ bool Interest::wants(const EventContent& event) const {
 }
 
 bool Subscription::is_webhook() const noexcept {
-  const std::string scheme = in_lower_case(std::string_view(to).substr(0, to.find(':')));
-  return scheme == "http" || scheme == "https";
+  return is_web_scheme(in_lower_case(std::string_view(to).substr(0, to.find(':'))));
 }
 
 std::vector<std::string> Subscription::secrets(Timestamp now) const {
