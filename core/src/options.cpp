@@ -1,15 +1,14 @@
 #include "waybill/options.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <cstdlib>
-#include <limits>
 #include <numeric>
 #include <optional>
 
 #include "secret.hpp"
 #include "waybill/detail/choice.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {
@@ -22,12 +21,14 @@ namespace {
   std::abort();
 }
 
-std::optional<std::int64_t> parse_integer(std::string_view text) {
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
+/// The constructor of Options has checked the values that were given, so only a default can fail to parse.
+template <class Value>
+Value or_broken_table(std::optional<Value> value, std::string_view what, std::string_view name) {
+  if (!value.has_value()) broken_table(what, name);
+  return *value;
 }
+
+std::optional<std::int64_t> parse_integer(std::string_view text) { return detail::parse_number<std::int64_t>(text); }
 
 std::optional<bool> parse_boolean(std::string_view text) {
   if (!detail::find_choice(text, "yes|true|on|1").empty()) return true;
@@ -164,27 +165,19 @@ bool Options::given(std::string_view name) const { return given_[index_of(name)]
 const std::string& Options::text(std::string_view name) const { return values_[index_of(name)]; }
 
 std::int64_t Options::integer(std::string_view name) const {
-  const std::optional<std::int64_t> value = parse_integer(text(name));
-  if (!value.has_value()) broken_table("no whole number as default of", name);
-  return *value;
+  return or_broken_table(parse_integer(text(name)), "no whole number as default of", name);
 }
 
 std::uint64_t Options::bytes(std::string_view name) const {
-  const std::optional<std::uint64_t> value = parse_bytes(text(name));
-  if (!value.has_value()) broken_table("no size as default of", name);
-  return *value;
+  return or_broken_table(parse_bytes(text(name)), "no size as default of", name);
 }
 
 Duration Options::duration(std::string_view name) const {
-  const std::optional<Duration> value = parse_duration(text(name));
-  if (!value.has_value()) broken_table("no duration as default of", name);
-  return *value;
+  return or_broken_table(parse_duration(text(name)), "no duration as default of", name);
 }
 
 bool Options::boolean(std::string_view name) const {
-  const std::optional<bool> value = parse_boolean(text(name));
-  if (!value.has_value()) broken_table("no yes or no as default of", name);
-  return *value;
+  return or_broken_table(parse_boolean(text(name)), "no yes or no as default of", name);
 }
 
 std::string nearest_name(std::string_view name, std::span<const std::string> candidates) {

@@ -1,20 +1,10 @@
 #include "waybill/published.hpp"
 
 #include <algorithm>
-#include <charconv>
+
+#include "waybill/detail/text.hpp"
 
 namespace waybill {
-namespace {
-
-template <class Number>
-std::optional<Number> parse_natural(std::string_view text) {
-  Number value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size() || text.starts_with('-')) return std::nullopt;
-  return value;
-}
-
-}  // namespace
 
 std::string to_string(const Position& position) {
   return std::to_string(position.time.time_since_epoch().count()) + "." +
@@ -23,9 +13,9 @@ std::string to_string(const Position& position) {
 
 std::optional<Position> parse_position(std::string_view text) {
   const std::size_t dot = text.find('.');
-  if (dot == std::string_view::npos) return std::nullopt;
-  const auto micros = parse_natural<std::int64_t>(text.substr(0, dot));
-  const auto id = parse_natural<std::uint64_t>(text.substr(dot + 1));
+  if (dot == std::string_view::npos || text.starts_with('-')) return std::nullopt;
+  const auto micros = detail::parse_number<std::int64_t>(text.substr(0, dot));
+  const auto id = detail::parse_number<std::uint64_t>(text.substr(dot + 1));
   if (!micros || !id) return std::nullopt;
   return Position{Timestamp{Duration{*micros}}, static_cast<std::int64_t>(*id)};
 }

@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "utf8.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {
@@ -40,16 +41,6 @@ std::string format_number(double value) {
   char text[32];
   const auto [end, error] = std::to_chars(std::begin(text), std::end(text), value);
   return error == std::errc{} ? std::string{text, end} : std::to_string(value);
-}
-
-std::vector<std::string_view> split(std::string_view text, char mark) {
-  std::vector<std::string_view> pieces;
-  for (std::size_t end = text.find(mark); end != std::string_view::npos; end = text.find(mark)) {
-    pieces.push_back(text.substr(0, end));
-    text.remove_prefix(end + 1);
-  }
-  pieces.push_back(text);
-  return pieces;
 }
 
 [[noreturn]] void fail(std::string_view text, const std::string& what) {
@@ -97,20 +88,20 @@ RetryPolicy RetryPolicy::parse(std::string_view text) {
   double jitter = kDefaultJitter;
   if (const std::size_t mark = text.find(';'); mark != std::string_view::npos) {
     const std::string_view option = text.substr(mark + 1);
-    const bool known = option.substr(0, kJitter.size()) == kJitter;
+    const bool known = option.starts_with(kJitter);
     const std::optional<double> value = known ? parse_number(option.substr(kJitter.size())) : std::nullopt;
     if (!value.has_value()) fail(text, "only jitter=NUMBER may follow the ;");
     jitter = *value;
     delays = text.substr(0, mark);
   }
-  if (delays.substr(0, kExponential.size()) == kExponential) {
-    const std::vector<std::string_view> pieces = split(delays.substr(kExponential.size()), ',');
+  if (delays.starts_with(kExponential)) {
+    const std::vector<std::string_view> pieces = detail::split_at(',', delays.substr(kExponential.size()));
     const std::optional<double> factor = pieces.size() == 3 ? parse_number(pieces[1]) : std::nullopt;
     if (!factor.has_value()) fail(text, "exponential takes base, factor and cap");
     return exponential(read_delay(text, pieces[0]), *factor, read_delay(text, pieces[2]), jitter);
   }
   std::vector<Duration> list;
-  for (const std::string_view piece : split(delays, ',')) list.push_back(read_delay(text, piece));
+  for (const std::string_view piece : detail::split_at(',', delays)) list.push_back(read_delay(text, piece));
   return fixed(std::move(list), jitter);
 }
 

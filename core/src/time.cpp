@@ -14,7 +14,6 @@ namespace {
 using std::chrono::days;
 using std::chrono::hours;
 using std::chrono::microseconds;
-using std::chrono::milliseconds;
 using std::chrono::minutes;
 using std::chrono::seconds;
 
@@ -79,20 +78,6 @@ std::optional<minutes> read_offset(Reader& reader) {
   return west ? -offset : offset;
 }
 
-/// A whole number in front, the unit behind it.
-std::optional<std::uint64_t> read_number(std::string_view text, std::string_view& unit) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{}) return std::nullopt;
-  unit = text.substr(static_cast<std::size_t>(end - text.data()));
-  return value;
-}
-
-std::optional<std::uint64_t> multiply(std::uint64_t a, std::uint64_t b, std::uint64_t limit) {
-  if (b != 0 && a > limit / b) return std::nullopt;
-  return a * b;
-}
-
 struct Unit {
   std::string_view name;
   std::uint64_t size;
@@ -103,14 +88,16 @@ constexpr std::array<Unit, 6> kDurationUnits{
 
 constexpr std::array<Unit, 4> kByteUnits{{{"", 1}, {"KiB", 1U << 10}, {"MiB", 1U << 20}, {"GiB", 1U << 30}}};
 
+/// Reads a whole number with one of the units behind it.
 template <std::size_t N>
 std::optional<std::uint64_t> read_quantity(std::string_view text, const std::array<Unit, N>& units,
                                            std::uint64_t limit) {
-  std::string_view name;
-  const std::optional<std::uint64_t> value = read_number(text, name);
-  if (!value.has_value()) return std::nullopt;
+  std::uint64_t value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  const std::string_view name = text.substr(static_cast<std::size_t>(end - text.data()));
   const auto unit = std::find_if(units.begin(), units.end(), [&](const Unit& one) { return one.name == name; });
-  return unit == units.end() ? std::nullopt : multiply(*value, unit->size, limit);
+  if (error != std::errc{} || unit == units.end() || value > limit / unit->size) return std::nullopt;
+  return value * unit->size;
 }
 
 }  // namespace

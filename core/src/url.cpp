@@ -3,12 +3,12 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <charconv>
 #include <tuple>
 
 #include "ascii.hpp"
 #include "database_url.hpp"
 #include "secret.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
@@ -159,11 +159,9 @@ class Parser {
   }
 
   void read_port(std::string_view text) {
-    unsigned value = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (text.empty() || text.size() > 5 || error != std::errc{} || end != text.data() + text.size() || value > 65535)
+    url_.port = detail::parse_number<std::uint16_t>(text);
+    if (!url_.port || text.size() > 5)
       fail("bad port; write 1 to 65535, or 0 for any (and / ? in a password as %2F %3F)");
-    url_.port = static_cast<std::uint16_t>(value);
   }
 
   void read_query(std::string_view text) {

@@ -13,6 +13,9 @@
 namespace waybill::write_once {
 namespace {
 
+using detail::cut_word;
+using detail::parse_number;
+
 constexpr std::string_view kRecordFormat = "1";
 constexpr int kRecordBase = 36;
 
@@ -21,25 +24,19 @@ void append_short(std::string& text, std::int64_t number) {
   text.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number, kRecordBase).ptr);
 }
 
-template <class Number>
-bool read_whole(std::string_view text, Number& number, int base) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  return error == std::errc{} && end == text.data() + text.size();
-}
-
 Record parse_record(const RecordName& name, std::string_view text) {
-  std::int64_t delivered = 0;
-  if (detail::cut_word(text, ' ') != kRecordFormat || !read_whole(detail::cut_word(text, ' '), delivered, 10))
-    return {};
+  if (cut_word(text) != kRecordFormat) return {};
+  const auto delivered = parse_number<std::int64_t>(cut_word(text));
+  if (!delivered) return {};
   Record record;
   for (std::int64_t id = 0; !text.empty();) {
-    std::string_view word = detail::cut_word(text, ' ');
-    std::int64_t distance = 1;
-    std::uint32_t fingerprint = 0;
-    if (word.find(':') != std::string_view::npos && !read_whole(detail::cut_word(word, ':'), distance, kRecordBase))
-      return {};
-    if (distance < 1 || distance > INT64_MAX - id || !read_whole(word, fingerprint, kRecordBase)) return {};
-    record.push_back({id += distance, fingerprint, name.first.time, Timestamp{Duration{delivered}}});
+    std::string_view word = cut_word(text);
+    const bool is_next = word.find(':') == std::string_view::npos;
+    const std::int64_t distance =
+        is_next ? 1 : parse_number<std::int64_t>(cut_word(word, ':'), kRecordBase).value_or(0);
+    const auto fingerprint = parse_number<std::uint32_t>(word, kRecordBase);
+    if (distance < 1 || distance > INT64_MAX - id || !fingerprint) return {};
+    record.push_back({id += distance, *fingerprint, name.first.time, Timestamp{Duration{*delivered}}});
   }
   return !record.empty() && name_of(record) == name.text ? record : Record{};
 }
@@ -79,13 +76,10 @@ std::vector<RecordName> record_names(IEventRepository& store) {
   std::vector<RecordName> names;
   for (const std::string& note : notes) {
     std::string_view rest = std::string_view(note).substr(notes::kDelivered.size());
-    RecordName name{note, {}};
-    std::int64_t sent = 0;
-    if (!read_whole(detail::cut_word(rest, '.'), sent, 10) ||
-        !read_whole(detail::cut_word(rest, ' '), name.first.id, 10) || !read_whole(rest, name.events, 10))
-      continue;
-    name.first.time = Timestamp{Duration{sent}};
-    names.push_back(std::move(name));
+    const auto sent = parse_number<std::int64_t>(cut_word(rest, '.'));
+    const auto first_id = parse_number<std::int64_t>(cut_word(rest));
+    const auto events = parse_number<std::uint64_t>(rest);
+    if (sent && first_id && events) names.push_back({note, {Timestamp{Duration{*sent}}, *first_id}, *events});
   }
   std::sort(names.begin(), names.end(), [](const RecordName& a, const RecordName& b) { return a.first < b.first; });
   return names;
