@@ -6,6 +6,7 @@
 
 #include "ascii.hpp"
 #include "waybill/binary_body.hpp"
+#include "waybill/columns.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
@@ -258,10 +259,9 @@ const std::vector<std::string>& detail::model_fields() {
 }
 
 const TableModel* known_table(std::string_view name) noexcept {
-  const auto& tables = known_tables();
-  const auto found =
-      std::find_if(tables.begin(), tables.end(), [&](const TableModel& one) { return one.table == name; });
-  return found == tables.end() ? nullptr : &*found;
+  for (const TableModel& one : known_tables())
+    if (one.table == name) return &one;
+  return nullptr;
 }
 
 TableModel with_layout(const TableModel& model, TableModel layout) {
@@ -313,33 +313,11 @@ std::optional<TableModel> chosen_table(std::string_view name, const std::optiona
 }
 
 const std::vector<std::string>& model_columns() {
-  static const auto& names = *new std::vector<std::string>{"id",
-                                                           "event_no",
-                                                           "aggregate_type",
-                                                           "aggregate_id",
-                                                           "event_type",
-                                                           "event_version",
-                                                           "event_source",
-                                                           "publish_channel",
-                                                           "topic",
-                                                           "routing_key",
-                                                           "event_payload",
-                                                           "event_headers",
-                                                           "publish_status",
-                                                           "retry_count",
-                                                           "max_retry_count",
-                                                           "next_retry_time",
-                                                           "locked_by",
-                                                           "lock_until",
-                                                           "last_publish_time",
-                                                           "published_time",
-                                                           "fail_reason",
-                                                           "trace_id",
-                                                           "remark",
-                                                           "version",
-                                                           "deleted",
-                                                           "create_time",
-                                                           "update_time"};
+  static const auto& names = *new auto([] {
+    std::vector<std::string> all;
+    for (const EventColumn& column : event_columns()) all.emplace_back(column.name);
+    return all;
+  }());
   return names;
 }
 

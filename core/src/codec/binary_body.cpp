@@ -39,7 +39,7 @@ std::optional<std::pair<std::string_view, std::string_view>> type_and_base64(std
   if (fields.size() != 2) return std::nullopt;
   if (fields[0].first == kBytesMember) std::swap(fields[0], fields[1]);
   if (fields[0].first != kTypeMember || fields[1].first != kBytesMember) return std::nullopt;
-  return std::pair{without_blanks(fields[0].second), without_blanks(fields[1].second)};
+  return std::pair{fields[0].second, fields[1].second};
 }
 
 }  // namespace

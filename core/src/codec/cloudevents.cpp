@@ -1,8 +1,6 @@
 // CloudEvents 1.0, JSON format, structured mode (https://github.com/cloudevents/spec, v1.0.2).
 
 #include <algorithm>
-#include <array>
-#include <cstdio>
 #include <map>
 #include <type_traits>
 #include <vector>
@@ -12,6 +10,7 @@
 #include "codec/json_object.hpp"
 #include "utf8.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/hash.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 
@@ -122,9 +121,7 @@ void check_attribute_count(std::size_t count) {
 /// The attributes of one CloudEvent by name. Refers to the line.
 class Attributes {
  public:
-  explicit Attributes(std::string_view line) {
-    if (const auto error = read_members(line, kMostAttributes + 1, members_))
-      throw InvalidEvent(error->key, error->message);
+  explicit Attributes(std::string_view line) : members_(read_members(line, kMostAttributes + 1)) {
     check_attribute_count(members_.size());
     for (const JsonMember& member : members_)
       if (member.key != "data_base64") check_name(member.key);
@@ -212,14 +209,6 @@ void read_receipt(const Attributes& attributes, NewEvent& event) {
   if (!origin.empty() || !first_no.empty()) event.remark = remark_of({origin, first_no});
 }
 
-std::int32_t read_version(const Attributes& attributes) {
-  const JsonMember* member = attributes.find("eventversion");
-  if (member == nullptr) return NewEvent{}.event_version;
-  const std::optional<std::int32_t> value = parse_int(member->raw);
-  if (!value) refuse("eventversion", "must be a whole number of 32 bits");
-  return *value;
-}
-
 bool has_binary_type(const Attributes& attributes) {
   const std::optional<std::string> type = attributes.text("datacontenttype");
   return type && !is_json_type(*type);
@@ -292,7 +281,7 @@ NewEvent read_event(const Attributes& attributes) {
   read_aggregate(attributes, event, headers);
   read_time(attributes, event, headers);
   read_receipt(attributes, event);
-  event.event_version = read_version(attributes);
+  if (const JsonMember* version = attributes.find("eventversion")) event.event_version = int_of(*version);
   event.topic = attributes.text("topic");
   event.routing_key = attributes.text("routingkey");
   event.trace_id = attributes.text("traceid");
@@ -331,9 +320,7 @@ std::string traceparent_of(const Event& event) {
   const std::string id = event.trace_id.value_or("");
   if (has_shape(id, "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx")) return id;
   if (!has_shape(id, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx")) return {};
-  std::array<char, 17> span{};
-  std::snprintf(span.data(), span.size(), "%016llx", static_cast<unsigned long long>(event.id));
-  return "00-" + id + "-" + span.data() + "-01";
+  return "00-" + id + "-" + detail::hex_digits(static_cast<std::uint64_t>(event.id)) + "-01";
 }
 
 std::string to_cloudevent(const Event& event) {

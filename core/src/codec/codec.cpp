@@ -2,7 +2,6 @@
 
 #include <array>
 #include <bitset>
-#include <charconv>
 #include <vector>
 
 #include "ascii.hpp"
@@ -23,15 +22,6 @@ std::string id_of(const JsonMember& member) {
   if (member.kind == JsonKind::integer) return std::string{member.raw};
   require_kind(member, JsonKind::string, "a string or a whole number");
   return text_of(member);
-}
-
-std::int32_t int_of(const JsonMember& member) {
-  std::int32_t value = 0;
-  const char* end = member.raw.data() + member.raw.size();
-  const auto [stop, error] = std::from_chars(member.raw.data(), end, value);
-  if (member.kind != JsonKind::integer || error != std::errc{} || stop != end)
-    refuse(member.key, "must be a whole number of 32 bits");
-  return value;
 }
 
 Timestamp time_of(const JsonMember& member) {
@@ -133,10 +123,8 @@ std::span<const EventColumn> event_columns() {
 }
 
 NewEvent parse_event(std::string_view line) {
-  std::vector<JsonMember> members;
   // Of one key more than there are columns, one is unknown or repeated.
-  if (const auto error = read_members(line, kColumns.size() + 1, members))
-    throw InvalidEvent(error->key, error->message);
+  const std::vector<JsonMember> members = read_members(line, kColumns.size() + 1);
   NewEvent event;
   std::bitset<kColumns.size()> given;
   for (const JsonMember& member : members) {

@@ -5,11 +5,6 @@
 #include "waybill/limits.hpp"
 
 namespace waybill {
-namespace {
-
-constexpr std::string_view kBlanks = " \t\n\r";
-
-}  // namespace
 
 bool is_valid_json(std::string_view text) {
   // The parsers skip a byte-order mark, and one takes a NUL for the end of the text.
@@ -17,10 +12,7 @@ bool is_valid_json(std::string_view text) {
   return parse_quickly(text) || (!json_fault(text, kMaxJsonDepth) && nlohmann::json::accept(text));
 }
 
-bool is_json_object(std::string_view text) {
-  const std::size_t first = text.find_first_not_of(kBlanks);
-  return first != std::string_view::npos && text[first] == '{' && is_valid_json(text);
-}
+bool is_json_object(std::string_view text) { return without_blanks(text).starts_with('{') && is_valid_json(text); }
 
 bool json_equal(std::string_view a, std::string_view b) {
   // Checked first, so that no foreign text can nest deeper than the comparison may recurse.
@@ -37,13 +29,12 @@ std::vector<std::string_view> split_array(std::string_view text, std::size_t mos
     end = end_of_element(text, begin, ']');
     if (end == text.size()) throw InvalidEvent("", "the JSON array has no end");
     const std::string_view element = text.substr(begin, end - begin);
-    const bool is_empty = text[end] == ']' && element.find_first_not_of(kBlanks) == std::string_view::npos;
+    const bool is_empty = text[end] == ']' && without_blanks(element).empty();
     if (is_empty && elements.empty()) break;
     if (elements.size() == most) throw InvalidEvent("", "more than " + std::to_string(most) + " elements");
     elements.push_back(element);
   }
-  if (text.find_first_not_of(kBlanks, end + 1) != std::string_view::npos)
-    throw InvalidEvent("", "there is more text after the JSON array");
+  if (!without_blanks(text.substr(end + 1)).empty()) throw InvalidEvent("", "there is more text after the JSON array");
   return elements;
 }
 

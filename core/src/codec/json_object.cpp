@@ -4,6 +4,7 @@
 #include <set>
 
 #include "utf8.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -108,15 +109,15 @@ std::string_view without_blanks(std::string_view text) {
   return text;
 }
 
-std::optional<JsonError> read_members(std::string_view text, std::size_t most, std::vector<JsonMember>& members) {
-  auto fault = json_fault(text, kMaxJsonDepth + 1);
+std::vector<JsonMember> read_members(std::string_view text, std::size_t most) {
+  const auto fault = json_fault(text, kMaxJsonDepth + 1);
   const std::string_view value = without_blanks(text);
-  if (fault && !value.starts_with('[')) return JsonError{"", std::move(*fault)};
-  if (!value.starts_with('{')) return JsonError{"", "not a JSON object"};
-  members = split_object(value, most);
-  const auto repeated = drop_repeated(members);
-  if (!repeated) return std::nullopt;
-  return JsonError{utf8::for_message(*repeated), "key '" + utf8::for_message(*repeated) + "' is given twice"};
+  if (fault && !value.starts_with('[')) throw InvalidEvent("", *fault);
+  if (!value.starts_with('{')) throw InvalidEvent("", "not a JSON object");
+  std::vector<JsonMember> members = split_object(value, most);
+  if (const auto repeated = drop_repeated(members))
+    throw InvalidEvent(utf8::for_message(*repeated), "key '" + utf8::for_message(*repeated) + "' is given twice");
+  return members;
 }
 
 std::optional<std::vector<JsonMember>> stored_members(std::string_view text) {
@@ -145,6 +146,12 @@ const std::string& text_of(const JsonMember& member) {
   if (has_escapes && !utf8_length(member.text))
     refuse(member.key, "holds half of a surrogate pair, as when a text is cut inside an emoji");
   return member.text;
+}
+
+std::int32_t int_of(const JsonMember& member) {
+  const auto value = detail::parse_number<std::int32_t>(member.raw);
+  if (!value) refuse(member.key, "must be a whole number of 32 bits");
+  return *value;
 }
 
 bool same_json(std::string_view a, std::string_view b) {

@@ -24,12 +24,6 @@ struct JsonMember {
   std::string text;      ///< kind string: the decoded characters
 };
 
-/// What is wrong with a text that should have been an object.
-struct JsonError {
-  std::string key;      ///< of the duplicate member; empty otherwise
-  std::string message;  ///< no byte of the text but the key
-};
-
 /// Throws InvalidEvent with the member's name as its field.
 [[noreturn]] inline void refuse(const std::string& member, const std::string& what) {
   throw InvalidEvent(member, member + ": " + what);
@@ -37,8 +31,8 @@ struct JsonError {
 
 /// The first `most` members of the object that `text` is; keys are unique, each value has kMaxJsonDepth levels at most.
 /// Keeping the text of a value is what makes 1.0, 1e2 and integers of any length come out as they went in.
-[[nodiscard]] std::optional<JsonError> read_members(std::string_view text, std::size_t most,
-                                                    std::vector<JsonMember>& members);
+/// Throws InvalidEvent, whose message has no byte of the text but a repeated key.
+[[nodiscard]] std::vector<JsonMember> read_members(std::string_view text, std::size_t most);
 
 /// The same of what a table holds, at any depth; of a key that is given twice the last counts. nullopt: no object.
 [[nodiscard]] std::optional<std::vector<JsonMember>> stored_members(std::string_view text);
@@ -46,6 +40,8 @@ struct JsonError {
 [[nodiscard]] std::string object_of(const std::vector<JsonMember>& members);
 /// The characters of a member. Throws as refuse() when it is no string, or none that UTF-8 can say.
 [[nodiscard]] const std::string& text_of(const JsonMember& member);
+/// Throws as refuse() unless the member is a whole number of 32 bits.
+[[nodiscard]] std::int32_t int_of(const JsonMember& member);
 /// As json_equal(), for all that json_fault() takes; numbers beyond a double, and what is no JSON, by their bytes.
 [[nodiscard]] bool same_json(std::string_view a, std::string_view b);
 
