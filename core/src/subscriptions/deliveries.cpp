@@ -176,9 +176,7 @@ Found find_some(Transaction& txn, const Definition& definition, const EventFilte
       std::copy_if(coming->begin(), coming->end(), std::back_inserter(ids),
                    [&](Id id) { return !page.after_id || in_order(*page.after_id, id); });
     }
-    std::sort(ids.begin(), ids.end(), in_order);
-    ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
-    ids.resize(std::min(ids.size(), kRowsAtOnce));
+    keep_first(ids, kRowsAtOnce, in_order);
     if (ids.size() == kRowsAtOnce) found.next = ids.back();
     found.events = events_among(tables, content_of(filter), ids, false);
     if (page.newest_first) std::reverse(found.events.begin(), found.events.end());

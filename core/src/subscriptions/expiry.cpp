@@ -1,10 +1,8 @@
-
 #include <algorithm>
 
 #include "deliveries.hpp"
 #include "queue.hpp"
 #include "waybill/subscriptions.hpp"
-#include "waybill/wait.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -67,7 +65,7 @@ namespace waybill {
 std::size_t Subscriptions::expire() {
   using namespace subscribed;
   Catalog catalog;
-  read_txn(store_, catalog, [](Transaction&) {});
+  read_catalog(store_, catalog);
   std::size_t count = 0;
   for (const Definition& one : std::vector(catalog.all())) {
     if (!one.subscription.max_age) continue;

@@ -87,9 +87,7 @@ class FanOut {
 
   void add(const Ids& ids) {
     ids_.insert(ids_.end(), ids.begin(), ids.end());
-    std::sort(ids_.begin(), ids_.end(), txn_.by_id());
-    ids_.erase(std::unique(ids_.begin(), ids_.end()), ids_.end());
-    ids_.resize(std::min(ids_.size(), kMostFound));
+    keep_first(ids_, kMostFound, txn_.by_id());
   }
 
   void read_changed() {

@@ -60,18 +60,14 @@ std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_byte
 }
 
 void forget_replaced(Tables& tables, std::vector<const Event*>& events) {
-  std::vector<std::size_t> places;
   Ids ids;
-  for (std::size_t at = 0; at < events.size(); ++at) {
-    if (events[at] == nullptr) continue;
-    places.push_back(at);
-    ids.push_back(events[at]->id);
-  }
+  for (const Event* event : events)
+    if (event != nullptr) ids.push_back(event->id);
   const Marks marks = marks_among(tables, ids);
-  for (const std::size_t at : places)
-    if (const auto mark = marks.find(events[at]->id);
-        mark == marks.end() || !is_offered(mark->second, *events[at], tables.has_fixed_create_time()))
-      events[at] = nullptr;
+  for (const Event*& event : events) {
+    const auto mark = event != nullptr ? marks.find(event->id) : marks.end();
+    if (mark == marks.end() || !is_offered(mark->second, *event, tables.has_fixed_create_time())) event = nullptr;
+  }
 }
 
 DeadHead Queue::dead_head() {

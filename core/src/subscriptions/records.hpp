@@ -1,6 +1,7 @@
 #pragma once
 // These records are stored as the texts of ISubscriptionTables. Readers ignore members that they do not know.
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <string>
@@ -109,6 +110,13 @@ inline constexpr std::string_view kUnknownDestination = "unknown:";
 [[nodiscard]] Id aggregate_of(const EventContent& event) noexcept;
 
 [[nodiscard]] Ids ids_in(const std::vector<Event>& events);
+/// Sorts the ids, and keeps the first `most` different ones.
+template <class Order>
+void keep_first(Ids& ids, std::size_t most, Order order) {
+  std::sort(ids.begin(), ids.end(), order);
+  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+  ids.resize(std::min(ids.size(), most));
+}
 template <class Row>
 [[nodiscard]] Ids events_of(const std::vector<Row>& rows) {
   Ids ids(rows.size());

@@ -97,7 +97,7 @@ bool TableScan::step(Transaction& txn, Ids& found) {
 }
 
 void fan_out_all(IEventRepository& store, Catalog& catalog) {
-  if (!read_txn(store, catalog, [](Transaction&) {})) return;
+  if (!read_catalog(store, catalog)) return;
   upgrade(store, catalog);
   scan_all<PendingScan>(store, catalog);
   bool more = false;
@@ -139,9 +139,7 @@ Ids coming_events(Transaction& txn) {
   ids.insert(ids.end(), behind_tail.begin(), behind_tail.end());
   PendingScan scan;
   for (std::size_t steps = 1; scan.step(txn, ids) && steps < kMostSteps; ++steps) continue;
-  std::sort(ids.begin(), ids.end(), txn.by_id());
-  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
-  ids.resize(std::min(ids.size(), kMostComing));
+  keep_first(ids, kMostComing, txn.by_id());
   return ids;
 }
 

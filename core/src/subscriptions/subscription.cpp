@@ -41,15 +41,6 @@ void require_text(std::string_view field, std::string_view text, std::size_t lon
   require_field(utf8_length(text).has_value(), field, "not UTF-8");
 }
 
-template <class Parse>
-void require_parsed(std::string_view field, const std::string& text, Parse parse) {
-  try {
-    if (!text.empty()) (void)parse(text);
-  } catch (const ConfigError& error) {
-    require_field(false, field, error.what());
-  }
-}
-
 }  // namespace
 
 MemberMatch MemberMatch::parse(std::string_view text) {
@@ -129,7 +120,11 @@ void require_valid(const Subscription& subscription) {
     require_field(globs->size() <= kMostConditions, field, "more than " + std::to_string(kMostConditions));
     for (const std::string& glob : *globs) require_text(field, glob, kLongestCondition);
   }
-  for (const std::string& member : members) require_parsed("where", member, MemberMatch::parse);
+  try {
+    for (const std::string& member : members) (void)MemberMatch::parse(member);
+  } catch (const ConfigError& error) {
+    throw ConfigError(std::string("where: ") + error.what());
+  }
   require_valid(policy_of(subscription));
   require_field(subscription.max_age.value_or(Duration{1}) > Duration{0}, "max_age", "must be longer than 0");
   require_field(subscription.attempts.value_or(1) > 0, "attempts", "must be at least 1");

@@ -14,9 +14,12 @@
 namespace waybill::subscribed {
 namespace {
 
-const Definition& existing(IEventRepository& store, Catalog& catalog, std::string_view name) {
-  read_txn(store, catalog, [](Transaction&) {});
-  return catalog.get(name);
+/// Returns the store's catalog. Throws as Catalog::get() unless that has the subscription.
+Catalog catalog_with(IEventRepository& store, std::string_view name) {
+  Catalog catalog;
+  read_catalog(store, catalog);
+  (void)catalog.get(name);
+  return catalog;
 }
 
 /// Queues the rest of the existing events that a new subscription starts with.
@@ -33,8 +36,7 @@ void catch_up_all(IEventRepository& store, Catalog& catalog, std::string_view na
 /// it has changed. Returns the sum.
 std::size_t change_deliveries(IEventRepository& store, std::string_view name, EventFilter filter, StatusSet from,
                               const std::function<std::size_t(Transaction&, Id, const Ids&)>& change) {
-  Catalog catalog;
-  (void)existing(store, catalog, name);
+  Catalog catalog = catalog_with(store, name);
   fan_out_all(store, catalog);  // so that deliveries which no relay has queued yet are among them
   catch_up_all(store, catalog, name);
   std::optional<Ids> coming = Ids{};
@@ -83,7 +85,7 @@ bool Subscriptions::any() { return !store_.note(kSubscriptionsNote).value_or("")
 
 std::vector<Subscription> Subscriptions::all() {
   subscribed::Catalog catalog;
-  subscribed::read_txn(store_, catalog, [](auto&) {});
+  subscribed::read_catalog(store_, catalog);
   std::vector<Subscription> subscriptions;
   for (const subscribed::Definition& one : catalog.all()) subscriptions.push_back(one.subscription);
   return subscriptions;
@@ -91,7 +93,7 @@ std::vector<Subscription> Subscriptions::all() {
 
 std::optional<Subscription> Subscriptions::find(std::string_view name) {
   subscribed::Catalog catalog;
-  subscribed::read_txn(store_, catalog, [](auto&) {});
+  subscribed::read_catalog(store_, catalog);
   const subscribed::Definition* found = catalog.find(name);
   return found != nullptr ? std::optional(found->subscription) : std::nullopt;
 }
@@ -136,7 +138,7 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
   tables_of(store_).create();
   Catalog catalog;
   // Existing events are marked here, once. Whatever has no mark afterwards is new, whatever its id and its times.
-  if (!read_txn(store_, catalog, [](Transaction&) {}))
+  if (!read_catalog(store_, catalog))
     mark_existing(store_);
   else if (catalog.find(subscription.name) == nullptr)
     fan_out_all(store_, catalog);
@@ -205,8 +207,7 @@ bool Subscriptions::remove(std::string_view name) {
 
 bool Subscriptions::resume(std::string_view name, std::string_view by) {
   bool was_paused = false;
-  subscribed::Catalog catalog;
-  (void)subscribed::existing(store_, catalog, name);
+  (void)subscribed::catalog_with(store_, name);
   const bool was_down = resume_destination(store_, Outage::key_of_subscription(std::string(name)), by);
   (void)change(name, [&](Subscription& one) { was_paused = std::exchange(one.paused, std::nullopt).has_value(); });
   return was_paused || was_down;
@@ -233,8 +234,7 @@ std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
 
 std::vector<Event> Subscriptions::query(std::string_view name, const EventFilter& filter, const Page& page) {
   using namespace subscribed;
-  Catalog catalog;
-  (void)existing(store_, catalog, name);
+  Catalog catalog = catalog_with(store_, name);
   std::vector<Event> events;
   ByteBudget budget(page.max_bytes);
   const auto has_room = [&] { return events.size() < page.limit && !budget.spent(); };
@@ -262,8 +262,7 @@ std::vector<Event> Subscriptions::query(std::string_view name, const EventFilter
 std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filter) {
   using namespace subscribed;
   constexpr std::size_t kBytesAtOnce = 4U << 20;
-  Catalog catalog;
-  (void)existing(store_, catalog, name);
+  Catalog catalog = catalog_with(store_, name);
   // What is new goes to all subscriptions first, and in order.
   std::optional<Id> last;
   read_txn(store_, catalog, [&](Transaction& txn) {

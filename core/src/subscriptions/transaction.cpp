@@ -6,8 +6,8 @@
 
 namespace waybill::subscribed {
 
-bool Catalog::refresh(Tables& tables, const Head& head) {
-  if (revision_ == head.revision) return false;
+void Catalog::refresh(Tables& tables, const Head& head) {
+  if (revision_ == head.revision) return;
   std::vector<Definition> definitions;
   for (const Tables::Row& row : tables.rows()) definitions.push_back(Definition::parse_or_pause(row));
   std::sort(definitions.begin(), definitions.end(),
@@ -19,7 +19,6 @@ bool Catalog::refresh(Tables& tables, const Head& head) {
                                    [](const Definition& one) { return !one.subscription.wants.members.empty(); });
   has_ordered_ = std::any_of(all_.begin(), all_.end(),
                              [](const Definition& one) { return one.subscription.order == Ordering::aggregate; });
-  return true;
 }
 
 const Definition* Catalog::find(std::string_view name) const {

@@ -13,8 +13,8 @@ namespace waybill::subscribed {
 /// Caches the definitions of one revision. It may be kept from one transaction to the next.
 class Catalog {
  public:
-  /// Reads the definitions if the revision has changed, and returns whether it has.
-  bool refresh(Tables& tables, const Head& head);
+  /// Reads the definitions if the revision has changed.
+  void refresh(Tables& tables, const Head& head);
   [[nodiscard]] const std::vector<Definition>& all() const noexcept { return all_; }
   [[nodiscard]] const Definition* find(std::string_view name) const;
   /// Throws StorageError `invalid` for an unknown name.
@@ -69,5 +69,9 @@ using Work = std::function<void(Transaction&)>;
 /// running it, unless `first` is set.
 bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
 bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
+/// Brings the catalog up to date. Returns false if the store has no subscription.
+inline bool read_catalog(IEventRepository& store, Catalog& catalog) {
+  return read_txn(store, catalog, [](Transaction&) {});
+}
 
 }  // namespace waybill::subscribed
