@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "queries.hpp"
 #include "waybill/backlog_age.hpp"
 
 namespace waybill {
@@ -16,16 +17,7 @@ ExchangeResult IDeliveryStore::exchange(std::span<const Settlement> settlements,
 }
 
 void IEventQueries::scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) {
-  constexpr std::size_t kAtOnce = 500;
-  page.payloads = false;
-  for (std::size_t left = page.limit; left > 0; left -= page.limit) {
-    page.limit = std::min(left, kAtOnce);
-    const std::vector<Event> events = query(filter, page);
-    for (const Event& event : events)
-      if (!visit(glance_at(event))) return;
-    if (events.size() < page.limit) return;
-    page.after_id = events.back().id;
-  }
+  scan_by_pages(page, visit, [&](const Page& part) { return query(filter, part); });
 }
 
 bool IEventQueries::replace_note(std::string_view name, std::string_view expected, std::string_view value) {
@@ -38,10 +30,7 @@ Backlog aged_backlog(IEventQueries& store) {
   constexpr std::size_t kLookedAt = 1000;
   Backlog backlog = store.backlog();
   if (backlog.depth() < 2) return backlog;
-  EventFilter unfinished;
-  unfinished.statuses = {Status::pending, Status::in_progress, Status::failed};
-  unfinished.dead = false;
-  const std::vector<Event> events = store.query(unfinished, {kLookedAt, false, std::nullopt, false});
+  const std::vector<Event> events = store.query(unfinished_events(), {kLookedAt, false, std::nullopt, false});
   // A store that finds its writers west of the zone in which it reads them has moved the first event's time by that.
   Duration moved{};
   if (!events.empty() && backlog.oldest > events.front().create_time && events.front().create_time > Timestamp{})

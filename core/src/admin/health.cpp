@@ -5,6 +5,7 @@
 #include <functional>
 #include <numeric>
 
+#include "queries.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/detail/route_commands.hpp"
@@ -71,10 +72,7 @@ class UnlistedRelays {
 
  private:
   std::vector<Event> first_waiting(std::size_t most) {
-    EventFilter filter;
-    filter.statuses = {Status::pending, Status::in_progress, Status::failed};
-    filter.dead = false;
-    return store_.query(filter, {most, false, {}, false});
+    return store_.query(unfinished_events(), {most, false, {}, false});
   }
 
   /// A worker's name is its relay's with a suffix, or else one that unique_owner() has made in the same process.
@@ -194,12 +192,9 @@ void add_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>&
 std::optional<Timestamp> oldest_after(IEventRepository& store, const std::vector<write_once::RecordName>& records) {
   const auto [first, last] = std::minmax_element(records.begin(), records.end(),
                                                  [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
-  EventFilter unfinished;
-  unfinished.statuses = {Status::pending, Status::in_progress, Status::failed};
-  unfinished.dead = false;
-  if (!store.query(unfinished, {1, true, first->first.id, false}).empty()) return std::nullopt;
+  if (!store.query(unfinished_events(), {1, true, first->first.id, false}).empty()) return std::nullopt;
   const auto count = static_cast<std::size_t>(last->events);
-  const std::vector<Event> events = store.query(unfinished, {count, false, last->first.id, false});
+  const std::vector<Event> events = store.query(unfinished_events(), {count, false, last->first.id, false});
   if (events.empty() || events.size() < count) return std::nullopt;
   return events.back().create_time;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "ascii.hpp"
+#include "queries.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/text.hpp"
@@ -261,16 +262,7 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
 
 void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {
   if (search.subscription.empty()) return store.scan(search.filter, page, visit);
-  constexpr std::size_t kDeliveriesAtOnce = 500;
-  page.payloads = false;
-  for (std::size_t left = page.limit; left > 0; left -= page.limit) {
-    page.limit = std::min(left, kDeliveriesAtOnce);
-    const std::vector<Event> events = admin::query_search(store, search, page);
-    for (const Event& event : events)
-      if (!visit(glance_at(event))) return;
-    if (events.size() < page.limit) return;
-    page.after_id = events.back().id;
-  }
+  scan_by_pages(page, visit, [&](const Page& part) { return admin::query_search(store, search, part); });
 }
 
 FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page) {

@@ -4,6 +4,7 @@
 
 #include "control/json_note.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"
 
 namespace waybill {
@@ -63,8 +64,7 @@ std::vector<SourceLosses> read_losses(IEventQueries& store) {
 
 std::string loss_in_words(std::uint64_t messages, std::uint64_t uncounted) {
   if (messages == 0) return "messages may be lost";
-  return (uncounted > 0 ? "at least " : "") + std::to_string(messages) +
-         (messages == 1 ? " message lost" : " messages lost");
+  return (uncounted > 0 ? "at least " : "") + counted(messages, "message") + " lost";
 }
 
 }  // namespace waybill

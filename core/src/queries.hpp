@@ -1,0 +1,33 @@
+#pragma once
+// Ways to ask for events that the defaults of the ports and the operator's functions share.
+
+#include <algorithm>
+
+#include "waybill/event_repository.hpp"
+
+namespace waybill {
+
+/// Returns the filter for the backlog: the events that are neither finished nor dead.
+[[nodiscard]] inline EventFilter unfinished_events() {
+  EventFilter filter;
+  filter.statuses = {Status::pending, Status::in_progress, Status::failed};
+  filter.dead = false;
+  return filter;
+}
+
+/// Works like IEventQueries::scan(), with `query(page)` for the events of each page.
+template <class Query>
+void scan_by_pages(Page page, const GlanceVisitor& visit, Query query) {
+  constexpr std::size_t kAtOnce = 500;
+  page.payloads = false;
+  for (std::size_t left = page.limit; left > 0; left -= page.limit) {
+    page.limit = std::min(left, kAtOnce);
+    const std::vector<Event> events = query(page);
+    for (const Event& event : events)
+      if (!visit(glance_at(event))) return;
+    if (events.size() < page.limit) return;
+    page.after_id = events.back().id;
+  }
+}
+
+}  // namespace waybill
