@@ -130,7 +130,7 @@ class GrammarWalk {
 
 std::optional<std::string> json_fault(std::string_view text, std::size_t deepest) {
   if (text.starts_with("\xEF\xBB\xBF")) return "not valid JSON: it starts with a byte-order mark; remove it";
-  const bool is_plainly_valid = text.find('\0') == std::string_view::npos && parse_quickly(text);
+  const bool is_plainly_valid = text.find('\0') == std::string_view::npos && parses_quickly(text);
   return is_plainly_valid ? std::nullopt : GrammarWalk(text, deepest).fault();
 }
 

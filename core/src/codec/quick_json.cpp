@@ -1,5 +1,7 @@
 #include "codec/quick_json.hpp"
 
+#include <simdjson.h>
+
 #include "waybill/detail/per_thread.hpp"
 
 namespace waybill {
@@ -12,14 +14,12 @@ struct QuickParser : simdjson::dom::parser {};
 
 }  // namespace
 
-std::optional<simdjson::dom::element> parse_quickly(std::string_view text) {
-  if (text.empty() || text.size() > kLargest) return std::nullopt;  // it copies from where there may be nothing
+bool parses_quickly(std::string_view text) {
+  if (text.empty() || text.size() > kLargest) return false;  // it copies from where there may be nothing
   auto* parser = detail::per_thread<QuickParser>();
-  if (parser == nullptr) return std::nullopt;
-  if (parser->max_depth() != kDepth && parser->allocate(4096, kDepth) != simdjson::SUCCESS) return std::nullopt;
-  simdjson::dom::element document;
-  if (parser->parse(text.data(), text.size(), true).get(document) != simdjson::SUCCESS) return std::nullopt;
-  return document;
+  if (parser == nullptr) return false;
+  if (parser->max_depth() != kDepth && parser->allocate(4096, kDepth) != simdjson::SUCCESS) return false;
+  return parser->parse(text.data(), text.size(), true).error() == simdjson::SUCCESS;
 }
 
 }  // namespace waybill
