@@ -29,8 +29,8 @@ class MemoryWaits final : public backends::WaitRows {
     return page;
   }
 
-  std::size_t restart(std::span<const Restart> restarts) override {
-    for (const Restart& one : restarts) db_.table.restart(one.place.id, one.wait);
+  std::size_t restart(std::span<const backends::StoredWait> restarts) override {
+    for (const backends::StoredWait& one : restarts) db_.table.restart(one.place.id, one.wait);
     db_.announce();
     return restarts.size();
   }

@@ -15,19 +15,19 @@ std::optional<Duration> believed_length(WaitRows& rows, StoredWait row, Timestam
   return length_if_ahead(row.wait, now);
 }
 
-WaitRows::Restart restart_of(StoredWait row, Timestamp now, Duration length) {
+StoredWait restart_of(StoredWait row, Timestamp now, Duration length) {
   row.wait.end = now + length;
   row.wait.changed = now;
   // An event in progress keeps its claim time, which is its position in the order of publication.
   if (row.wait.status != Status::in_progress && row.wait.claimed > now) row.wait.claimed = now;
-  return {row.place, row.wait};
+  return row;
 }
 
 std::size_t restart_those_ahead(WaitRows& rows, std::span<const StoredWait> page, Timestamp earlier) {
   const auto seems_ahead = [&](const StoredWait& row) { return length_if_ahead(row.wait, earlier).has_value(); };
   if (std::none_of(page.begin(), page.end(), seems_ahead)) return 0;
   const Timestamp now = rows.now();  // Others may have written since the check began.
-  std::vector<WaitRows::Restart> restarts;
+  std::vector<StoredWait> restarts;
   for (const StoredWait& row : page)
     if (const auto length = believed_length(rows, row, now)) restarts.push_back(restart_of(row, now, *length));
   return restarts.empty() ? 0 : rows.restart(restarts);
@@ -80,7 +80,7 @@ bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
   WaitPlace place;
   (void)each_page_of_waits(rows, Status::in_progress, clock.unstepped, place, [&](std::span<const StoredWait> page) {
     any = true;  // The step counts even if another worker has extended the leases already.
-    std::vector<WaitRows::Restart> restarts;
+    std::vector<StoredWait> restarts;
     for (const StoredWait& row : page) {
       const std::optional<Lease> lease = Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
       if (lease && lease->until > row.wait.end && lease->until < WaitPlace{}.end)

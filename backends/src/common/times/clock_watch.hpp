@@ -29,11 +29,6 @@ struct StoredWait {
 /// A store's leases and retry times, as ClockWatch reads and changes them.
 class WaitRows {
  public:
-  struct Restart {
-    WaitPlace place;
-    Wait wait;  ///< The new times.
-  };
-
   virtual ~WaitRows() = default;
   /// Must not be cached: compared with a time from before a step forward, every new lease would lie in the future.
   virtual Timestamp now() = 0;
@@ -43,8 +38,8 @@ class WaitRows {
   [[nodiscard]] virtual bool is_indexed(Status /*status*/) const { return true; }
   /// Returns false if another program may have written `changed` in its local time.
   virtual bool believes(const StoredWait& /*row*/, Timestamp /*now*/) { return true; }
-  /// Updates the rows whose status and end time are still as they were read, and returns their number.
-  virtual std::size_t restart(std::span<const Restart> restarts) = 0;
+  /// Writes the times of each `wait` if the row still has its status and its `place`. Returns the number of such rows.
+  virtual std::size_t restart(std::span<const StoredWait> restarts) = 0;
   /// Returns the expired leases, as IDeliveryStore::expired() does.
   virtual std::vector<ExpiredLease> run_out(std::size_t limit) = 0;
 };

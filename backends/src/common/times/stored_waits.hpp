@@ -20,10 +20,10 @@ class StoredWaits : public WaitRows {
     });
   }
 
-  std::size_t restart(std::span<const Restart> restarts) override {
+  std::size_t restart(std::span<const StoredWait> restarts) override {
     return open_.write("restart waits", [&] {
       std::vector<std::int64_t> ids;
-      for (const Restart& one : restarts) ids.push_back(one.place.id);
+      for (const StoredWait& one : restarts) ids.push_back(one.place.id);
       const std::set<std::int64_t> locked = open_.table().try_lock_rows(ids);  // A later look meets these again.
       ids.clear();
       for (const auto& [place, wait] : restarts) {

@@ -12,7 +12,7 @@ class Waits final : public backends::StoredWaits {
 
   Timestamp now() override { return store_.now(); }
 
-  std::size_t restart(std::span<const Restart> restarts) override {
+  std::size_t restart(std::span<const backends::StoredWait> restarts) override {
     std::size_t count = 0;
     const auto step = [&](std::size_t most) { count += StoredWaits::restart(restarts.first(most)); };
     while (!restarts.empty()) restarts = restarts.subspan(store_.fitting(restarts.size(), nullptr, step));
