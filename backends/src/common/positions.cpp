@@ -36,7 +36,7 @@ void RisingPositions::lift(std::vector<Event>& claimed) {
   last_ = lifted_ ? reached + Duration{1} : position_of(*last).time;
   if (!lifted_) return;
   for (Event& event : claimed) event.last_publish_time = last_;
-  set_time(ids_of(claimed), last_);
+  statements_.run_for(statements_.text("set_claim_time"), ids_of(claimed), last_);
 }
 
 void RisingPositions::lower(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
@@ -45,13 +45,7 @@ void RisingPositions::lower(std::span<const Settlement> settlements, std::span<c
   for (std::size_t at = 0; at < settlements.size(); ++at)
     if (settlements[at].command != Command::succeed && statuses[at] == SettleStatus::applied)
       ids.push_back(settlements[at].token.id);
-  set_time(ids, std::nullopt);
-}
-
-void RisingPositions::set_time(const std::vector<std::int64_t>& ids, std::optional<Timestamp> time) {
-  in_parts(ids, [&](auto part) {
-    statements_.get_list(statements_.text("set_claim_time"), part.size()).add(time).add_list(part).run();
-  });
+  statements_.run_for(statements_.text("set_claim_time"), ids, nullptr);
 }
 
 }  // namespace waybill::backends

@@ -22,8 +22,6 @@ class RisingPositions {
   void lower(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
 
  private:
-  void set_time(const std::vector<std::int64_t>& ids, std::optional<Timestamp> time);
-
   Statements& statements_;
   std::optional<Timestamp> last_{};
   bool lifted_{false};  ///< The last claim was lifted.

@@ -52,21 +52,6 @@ std::optional<RawValue> parse_raw(std::string_view text) {
   return std::nullopt;
 }
 
-std::string json_string(std::string_view text) {
-  constexpr std::string_view kSpecial = "\"\\\b\f\n\r\t";
-  std::string json = "\"";
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (const std::size_t at = kSpecial.find(c); at != std::string_view::npos)
-      json += {'\\', "\"\\bfnrt"[at]};
-    else if (byte < ' ')
-      json.append(byte < 16 ? "\\u000" : "\\u001").push_back("0123456789abcdef"[byte % 16U]);
-    else
-      json += c;
-  }
-  return json + '"';
-}
-
 /// A binary value with a control character is no text, since much Protobuf and Avro is valid UTF-8 by chance.
 bool is_raw_text(const RawValue& raw, std::string_view value) {
   const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' ' && !is_json_blank(c); };
@@ -89,6 +74,21 @@ std::string with_members(const std::optional<std::string>& object, const NamedTe
 }
 
 }  // namespace
+
+std::string json_string(std::string_view text) {
+  constexpr std::string_view kSpecial = "\"\\\b\f\n\r\t";
+  std::string json = "\"";
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte >= ' ' && c != '"' && c != '\\')
+      json += c;
+    else if (const std::size_t at = kSpecial.find(c); at != std::string_view::npos)
+      json += {'\\', "\"\\bfnrt"[at]};
+    else
+      json.append(byte < 16 ? "\\u000" : "\\u001").push_back("0123456789abcdef"[byte % 16U]);
+  }
+  return json + '"';
+}
 
 std::optional<std::string> bytes_of_hex(std::string_view digits) {
   if (digits.size() % 2 != 0) return std::nullopt;

@@ -29,6 +29,8 @@ template <class Letter>
 [[nodiscard]] std::string payload_of_selected(std::string_view selected);
 [[nodiscard]] std::optional<std::string> headers_of_selected(std::optional<std::string> selected);
 
+/// Returns the text as a JSON string, with its quotes.
+[[nodiscard]] std::string json_string(std::string_view text);
 /// Decodes hexadecimal digits in either letter case. Returns nullopt for any other text.
 [[nodiscard]] std::optional<std::string> bytes_of_hex(std::string_view digits);
 

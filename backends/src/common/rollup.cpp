@@ -112,8 +112,7 @@ std::vector<DailyCount> daily_counts_of(Statement& statement) { return rows_of(s
 void note_gone(Statements& statements, std::span<const std::int64_t> ids) {
   erase_marks(statements, ids);
   if (!statements.texts().is_outbox()) return;  // the only one that is replayed
-  in_parts(ids,
-           [&](auto part) { statements.get_list(statements.text("note_gone"), part.size()).add_list(part).run(); });
+  statements.run_for(statements.text("note_gone"), ids);
 }
 
 void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, std::span<const std::int64_t> ids) {

@@ -72,6 +72,10 @@ class Statements {
   /// The cache key ignores `replacements`, so `variant` (a constant) and `form` must tell different ones apart.
   [[nodiscard]] Statement& get(std::string_view text, const char* variant = nullptr, Replacements replacements = {},
                                std::size_t form = 0);
+  /// Returns the statement with {table} replaced. `table` must be a constant.
+  [[nodiscard]] Statement& get_on(std::string_view text, const char* table) {
+    return get(text, table, {{"table", table}});
+  }
   /// Returns a statement for Statement::add_list() of `count` items, one at least. `table` must be a constant.
   [[nodiscard]] Statement& get_list(std::string_view text, std::size_t count, const char* table = nullptr);
   /// Returns the same with `BETWEEN ? AND ?` in place of `IN ({list})`, which costs a server far less for each id.
@@ -85,6 +89,11 @@ class Statements {
 
   /// Returns the first column of the first row, or 0 if there is none.
   [[nodiscard]] std::int64_t integer(std::string_view text) { return first_integer(get(text)).value_or(0); }
+  /// Runs the statement for all ids, a part at a time. `first` are its parameters before the {list}.
+  template <class... Values>
+  void run_for(std::string_view text, std::span<const std::int64_t> ids, const Values&... first) {
+    in_parts(ids, [&](auto part) { get_list(text, part.size()).add(first...).add_list(part).run(); });
+  }
   /// Runs a DELETE by keys. Its text takes a {list} and the count, or one key if `list_places` is false.
   template <class Keys>
   void remove(std::string_view text, const Keys& keys) {

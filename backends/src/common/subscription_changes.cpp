@@ -3,6 +3,7 @@
 #include <unordered_map>
 
 #include "common/counters.hpp"
+#include "waybill/detail/hash.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill::backends {
@@ -28,10 +29,7 @@ bool has_subscriptions(Statements& statements, const std::string& event_table) {
 
 // The number is stored, so this must never change.
 std::int64_t changed_queue(const std::string& event_table) {
-  constexpr std::uint64_t kPrime = 0x100000001b3;
-  std::uint64_t hash = 0;
-  for (const char c : event_table) hash = (hash ^ static_cast<unsigned char>(c)) * kPrime;
-  return -static_cast<std::int64_t>(hash >> 1U);
+  return -static_cast<std::int64_t>(detail::fnv1a(event_table, 0) >> 1U);
 }
 
 void put_queued(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids, Timestamp since) {
@@ -68,11 +66,7 @@ void note_changed(Table& table, std::span<const std::int64_t> ids) {
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
   const std::string& name = statements.texts().scope;
-  if_subscribed(statements, name, [&] {
-    in_parts(ids, [&](auto part) {
-      statements.get_list(statements.text("marks_erase"), part.size()).add(name).add_list(part).run();
-    });
-  });
+  if_subscribed(statements, name, [&] { statements.run_for(statements.text("marks_erase"), ids, name); });
 }
 
 }  // namespace waybill::backends

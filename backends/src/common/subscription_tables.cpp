@@ -1,8 +1,8 @@
 #include "common/subscription_tables.hpp"
 
 #include <algorithm>
-#include <limits>
 
+#include "common/adopted/adopted_columns.hpp"
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "waybill/subscriptions.hpp"
@@ -49,12 +49,6 @@ auto read_among(Statements& statements, std::string_view name, const Key& key, S
   return found;
 }
 
-template <class Key>
-void erase_among(Statements& statements, std::string_view name, const Key& key, SubscriptionRows::IdList ids) {
-  in_parts(ids,
-           [&](auto part) { statements.get_list(statements.text(name), part.size()).add(key).add_list(part).run(); });
-}
-
 std::int64_t read_id(const Statement& row) { return row.integer(0); }
 
 /// History pages are stored as the marks of a table with this name. So they need no table or privilege of their own,
@@ -66,15 +60,12 @@ constexpr std::string_view kOwnId = "biz_outbox_event.id";
 // render_sql() can't be used, as `event_id` may hold an adopted table's placeholders. `table` has no quote.
 std::string unowed_in(Statements& statements, const std::string& table, std::string_view event_id) {
   if (!has_subscriptions(statements, table)) return {};
-  std::string condition(statements.text("unowed"));
-  const std::string name = "'" + table + "'";
-  const std::string changed = std::to_string(changed_queue(table));
   // The statements about a user's table leave out the rows that are marked as deleted.
-  const std::string_view deleted = event_id == kOwnId ? "biz_outbox_event.deleted" : "0";
-  for (const auto& [from, to] : {Substitution{"{event_id}", event_id}, Substitution{"{event_table}", name},
-                                 Substitution{"{changed_queue}", changed}, Substitution{"{event_deleted}", deleted}})
-    condition = replaced_everywhere(std::move(condition), from, to);
-  return condition;
+  const char* deleted = event_id == kOwnId ? "biz_outbox_event.deleted" : "0";
+  return replaced(statements.text("unowed"), {{"event_id", std::string(event_id)},
+                                              {"event_table", "'" + table + "'"},
+                                              {"changed_queue", std::to_string(changed_queue(table))},
+                                              {"event_deleted", deleted}});
 }
 
 }  // namespace
@@ -107,8 +98,7 @@ std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> i
   lock_subscriptions(table);
   std::vector<std::int64_t> free;
   in_parts(ids, [&](std::span<const std::int64_t> part) {
-    std::string places = "?";
-    for (std::size_t at = 1; at < part.size(); ++at) places += ", ?";
+    const std::string places = list_of(std::vector<std::string>(part.size(), "?"));
     const auto look = table.upkeep().prepare(table.upkeep().text("still_unowed"),
                                              {{"list", places}, {"unowed", " AND " + condition}});
     for (const std::int64_t id : part) table.add_key(*look, id);
@@ -234,7 +224,7 @@ void SqlSubscriptionTables::put_marks(std::span<const Mark> marks) {
 }
 
 void SqlSubscriptionTables::erase_marks(IdList events) {
-  erase_among(open_.rows(), "marks_erase", event_table(), events);
+  open_.rows().run_for(open_.rows().text("marks_erase"), events, event_table());
 }
 
 std::vector<SubscriptionRows::Queued> SqlSubscriptionTables::queued(Id subscription, const Walk& walk) {
@@ -256,7 +246,7 @@ void SqlSubscriptionTables::enqueue(Id subscription, IdList events, Timestamp no
 }
 
 void SqlSubscriptionTables::dequeue(Id subscription, IdList events) {
-  erase_among(open_.rows(), "queue_erase", queue_of(subscription), events);
+  open_.rows().run_for(open_.rows().text("queue_erase"), events, queue_of(subscription));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held(Id subscription, const Walk& walk) {
@@ -302,7 +292,7 @@ void SqlSubscriptionTables::put_held(Id subscription, std::span<const Held> rows
 }
 
 void SqlSubscriptionTables::erase_held(Id subscription, IdList events) {
-  erase_among(open_.rows(), "held_erase", subscription, events);
+  open_.rows().run_for(open_.rows().text("held_erase"), events, subscription);
 }
 
 void SqlSubscriptionTables::free_held(Id subscription, Timestamp now) {
@@ -325,7 +315,7 @@ void SqlSubscriptionTables::put_history_pages(Id subscription, std::span<const H
 }
 
 void SqlSubscriptionTables::erase_history_pages(Id subscription, IdList numbers) {
-  erase_among(open_.rows(), "marks_erase", history_table(subscription), numbers);
+  open_.rows().run_for(open_.rows().text("marks_erase"), numbers, history_table(subscription));
 }
 
 }  // namespace waybill::backends

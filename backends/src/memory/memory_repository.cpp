@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <limits>
 
 #include "common/requests.hpp"
 #include "memory_database.hpp"
@@ -82,7 +81,7 @@ class MemoryRepository final : public IEventRepository {
   std::vector<AppendResult> add(std::span<const NewEvent> events, bool may_drop);
   void insert(std::vector<Event> rows, bool may_drop);
   bool settle_one(const Settlement& settlement, Timestamp now);
-  std::size_t run_on(const EventFilter& filter, const CommandInput& input, std::size_t limit);
+  std::size_t run_on(const EventFilter& filter, CommandInput command, std::size_t limit);
   void start_ages() { wrong_times_.start_ages(now(), std::bind_front(&MemoryDatabase::redate, db_.get())); }
   std::shared_ptr<MemoryDatabase> db_;
   backends::WrongTimesLog wrong_times_{*this};
@@ -179,13 +178,9 @@ std::vector<SettleStatus> MemoryRepository::settle(std::span<const Settlement> s
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
   std::vector<SettleStatus> statuses;
-  bool any = false;
-  for (const Settlement& settlement : settlements) {
-    const bool applied = settle_one(settlement, at);
-    any = any || applied;
-    statuses.push_back(applied ? SettleStatus::applied : SettleStatus::fenced);
-  }
-  if (any) db_->announce();
+  for (const Settlement& settlement : settlements)
+    statuses.push_back(settle_one(settlement, at) ? SettleStatus::applied : SettleStatus::fenced);
+  if (std::count(statuses.begin(), statuses.end(), SettleStatus::applied) != 0) db_->announce();
   return statuses;
 }
 
@@ -396,9 +391,8 @@ std::size_t MemoryRepository::cancel(const EventFilter& filter, std::string_view
 }
 
 /// Runs a command of the operator on the first `limit` matching events it is allowed on.
-std::size_t MemoryRepository::run_on(const EventFilter& filter, const CommandInput& input, std::size_t limit) {
+std::size_t MemoryRepository::run_on(const EventFilter& filter, CommandInput command, std::size_t limit) {
   const std::lock_guard lock(db_->mutex);
-  CommandInput command = input;
   command.now = now();
   const MemoryTable::Ids waiting = db_->table.waiting();  // a copy: commands change it
   std::size_t count = 0;

@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <limits>
 #include <list>
-#include <set>
 
 #include "common/event_row.hpp"
 #include "common/glance_row.hpp"
@@ -104,19 +103,21 @@ Statement& bound_list(const ListSource& source, const EventFilter& filter, const
   return list.add(page.limit, source.span.last);
 }
 
-void run_list(const ListSource& source, const EventFilter& filter, const Page& page, Timestamp now,
-              std::vector<Event>& events) {
-  const Query query(bound_list(source, filter, page, now, page.payloads ? Detail::whole : Detail::no_payload));
+void read_page(Statement& list, const Page& page, std::vector<Event>& events) {
+  const Query query(list);
   for (ByteBudget budget(page.max_bytes); !budget.spent() && query->next();)
     budget.take(events.emplace_back(backends::read_event(*query)));
+}
+
+void run_list(const ListSource& source, const EventFilter& filter, const Page& page, Timestamp now,
+              std::vector<Event>& events) {
+  read_page(bound_list(source, filter, page, now, page.payloads ? Detail::whole : Detail::no_payload), page, events);
   if (page.max_bytes != 0) backends::make_page(events, page);
 }
 
 /// Of a filter that names ids.
 std::vector<Event> list_among(Statements& listed, const EventFilter& filter, const Page& page, Timestamp now) {
-  std::string ids = "[";
-  for (const std::int64_t id : *filter.ids) ids.append(ids.size() > 1 ? "," : "").append(std::to_string(id));
-  ids += ']';
+  const std::string ids = json_list(*filter.ids);
   const std::string_view place = page.newest_first ? "id IN (SELECT value FROM json_each(?1)) AND +id <= ?17"
                                                    : "id IN (SELECT value FROM json_each(?1)) AND +id >= ?17";
   const std::string columns = listed.texts().listed_columns(page.payloads);
@@ -127,9 +128,7 @@ std::vector<Event> list_among(Statements& listed, const EventFilter& filter, con
   add_filter(list.add(ids), filter, now);
   std::vector<Event> events;
   events.reserve(std::min(page.limit, filter.ids->size()));
-  const Query query(list.add(page.limit, span_of(page).first));
-  for (ByteBudget budget(page.max_bytes); !budget.spent() && query->next();)
-    budget.take(events.emplace_back(backends::read_event(*query)));
+  read_page(list.add(page.limit, span_of(page).first), page, events);
   return events;
 }
 

@@ -18,10 +18,6 @@ constexpr std::string_view kDayIndex = "idx_create_time";
 constexpr Day kFirstDay{std::chrono::days{-719528}};
 constexpr Day kLastDay{std::chrono::days{2932896}};
 
-Statement& new_days(Statements& statements, const char* table, std::int64_t behind) {
-  return statements.get(texts::new_days, table, {{"table", table}}).add(behind);
-}
-
 /// Where the events of a day are, in a table without the index of days.
 struct IdRange {
   std::int64_t first{0};
@@ -51,8 +47,9 @@ void widen(Statements& statements, DayRanges& ranges, const Statement& row) {
 
 DayRanges widened_ranges(Statements& statements) {
   DayRanges ranges;
-  const Query query(new_days(statements, backends::kMainTable, counter(statements, kRangesCursor)));
-  while (query->next()) widen(statements, ranges, *query);
+  const std::int64_t complete = counter(statements, kRangesCursor);
+  Statement& new_days = statements.get_on(texts::new_days, backends::kMainTable);
+  for (const Query row(new_days.add(complete)); row->next();) widen(statements, ranges, *row);
   return ranges;
 }
 
@@ -80,7 +77,7 @@ std::set<Day> audit(Statements& statements, std::int64_t cursor, std::optional<D
   if (first_integer(statements.get(texts::rows_up_to).add(cursor)) == expected) return {};
   backends::DayTotals present;
   for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
-    for (const Query rows(statements.get(texts::all_days, table, {{"table", table}})); rows->next();) {
+    for (const Query rows(statements.get_on(texts::all_days, table)); rows->next();) {
       present[day_at(*rows)] += rows->integer(3);
       if (ranges && table == backends::kMainTable) widen(statements, *ranges, *rows);
     }
@@ -102,8 +99,7 @@ class Days final : public backends::DaySearch {
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
     std::int64_t highest = cursor;
     for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
-      const Query query(new_days(statements_, table, cursor));
-      while (query->next()) {
+      for (const Query query(statements_.get_on(texts::new_days, table).add(cursor)); query->next();) {
         days.insert(day_at(*query));
         highest = std::max(highest, query->integer(1));
       }

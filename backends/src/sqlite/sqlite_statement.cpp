@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "common/raw_value.hpp"
 #include "sqlite/sqlite_dialect.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -18,26 +19,9 @@ constexpr std::array<backends::Substitution, 4> kDayNames{{
     {"until", "date(?2 * 86400, 'unixepoch')"},
 }};
 
-std::string json_list(std::span<const std::string_view> items) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string list = "[";
-  for (const std::string_view item : items) {
-    list += list.size() > 1 ? ",\"" : "\"";
-    for (const char c : item) {
-      const auto byte = static_cast<unsigned char>(c);
-      if (byte < ' ' || c == '"' || c == '\\')
-        list.append("\\u00").append({kDigits[byte >> 4U], kDigits[byte & 15U]});
-      else
-        list += c;
-    }
-    list += '"';
-  }
-  return list + "]";
-}
-
-std::string json_list(std::span<const std::int64_t> ids) {
+std::string json_text_list(std::span<const std::string_view> items) {
   std::string list;
-  for (const std::int64_t id : ids) list += (list.empty() ? '[' : ',') + std::to_string(id);
+  for (const std::string_view item : items) list.append(list.empty() ? "[" : ",").append(backends::json_string(item));
   return list.empty() ? "[]" : list + ']';
 }
 
@@ -106,7 +90,7 @@ class Prepared final : public Statement {
   }
   void put(Timestamp value) override { put(std::int64_t{value.time_since_epoch().count()}); }
   void put_list(std::span<const std::int64_t> ids) override { put(list_ = json_list(ids)); }
-  void put_list(std::span<const std::string_view> items) override { put(list_ = json_list(items)); }
+  void put_list(std::span<const std::string_view> items) override { put(list_ = json_text_list(items)); }
   void close_rows() noexcept override { sqlite3_reset(handle_); }
 
   sqlite3* db_;
@@ -116,6 +100,12 @@ class Prepared final : public Statement {
 };
 
 }  // namespace
+
+std::string json_list(std::span<const std::int64_t> ids) {
+  std::string list;
+  for (const std::int64_t id : ids) list += (list.empty() ? '[' : ',') + std::to_string(id);
+  return list.empty() ? "[]" : list + ']';
+}
 
 backends::Driver driver_of(sqlite3* db, const IClock* clock) {
   const auto execute = [db](const std::string& script, const std::string& doing) {

@@ -14,6 +14,8 @@ using backends::Query;
 using backends::Statement;
 using backends::Statements;
 
+/// Returns what Statement::add_list() binds. A statement keeps one list, so a second one is added as this text.
+[[nodiscard]] std::string json_list(std::span<const std::int64_t> ids);
 /// `clock` is for Statement::add_now(), and must outlive the statements.
 [[nodiscard]] backends::Driver driver_of(sqlite3* db, const IClock* clock = nullptr);
 

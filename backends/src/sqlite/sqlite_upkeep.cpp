@@ -109,8 +109,7 @@ void add_resting(Store& store, std::string_view text, Timestamp before, std::siz
 
 Ids still_finished(backends::Table& events, EventTable table, Timestamp before, const Ids& ids) {
   const char* name = table == EventTable::main ? backends::kMainTable : backends::kArchiveTable;
-  const Ids finished =
-      integers(events.upkeep().get(texts::still_finished, name, {{"table", name}}).add(before).add_list(ids));
+  const Ids finished = integers(events.upkeep().get_on(texts::still_finished, name).add(before).add_list(ids));
   return table == EventTable::main ? still_unowed(events, finished) : finished;
 }
 

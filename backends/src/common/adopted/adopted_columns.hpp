@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/text_lists.hpp"
+#include "waybill/detail/hash.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/error.hpp"
 #include "waybill/table_model.hpp"
@@ -50,17 +51,18 @@ inline constexpr std::size_t kKeptChars = 255;  ///< of a text in a server's del
 inline constexpr std::array<std::string_view, 6> kNeededTexts{"event_no",   "aggregate_type", "aggregate_id",
                                                               "event_type", "event_source",   "publish_channel"};
 
-[[nodiscard]] inline bool is_needed(std::string_view name) {
-  return std::find(kNeededTexts.begin(), kNeededTexts.end(), name) != kNeededTexts.end();
+template <class Items, class Item>
+[[nodiscard]] bool is_among(const Items& items, const Item& item) {
+  return std::find(items.begin(), items.end(), item) != items.end();
 }
+
+[[nodiscard]] inline bool is_needed(std::string_view name) { return is_among(kNeededTexts, name); }
 
 [[nodiscard]] inline bool contains(std::string_view text, std::string_view part) {
   return text.find(part) != std::string_view::npos;
 }
 
-[[nodiscard]] inline bool is_time(std::string_view name) {
-  return std::find(kTimes.begin(), kTimes.end(), name) != kTimes.end();
-}
+[[nodiscard]] inline bool is_time(std::string_view name) { return is_among(kTimes, name); }
 
 [[nodiscard]] inline bool has_time_in_json(const TableModel& model) {
   return std::any_of(model.paths.begin(), model.paths.end(), [](const auto& one) { return is_time(one.first); });
@@ -73,7 +75,7 @@ inline constexpr std::array<std::string_view, 6> kNeededTexts{"event_no",   "agg
 [[nodiscard]] inline bool is_number(std::string_view name) {
   constexpr std::array<std::string_view, 5> numbers{"event_version", "retry_count", "max_retry_count", "version",
                                                     "deleted"};
-  return std::find(numbers.begin(), numbers.end(), name) != numbers.end();
+  return is_among(numbers, name);
 }
 
 using Names = std::map<std::string, std::string, std::less<>>;
@@ -116,11 +118,9 @@ using Names = std::map<std::string, std::string, std::less<>>;
   return digits;
 }
 
-/// FNV-1a. Its values are stored, so it must never change.
+/// The FNV-1a of 32 bits. Its values are stored, so it must never change.
 [[nodiscard]] inline std::uint32_t hash_of_text(std::string_view text) noexcept {
-  std::uint32_t hash = 0x811c9dc5;
-  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x01000193;
-  return hash;
+  return static_cast<std::uint32_t>(detail::fnv1a(text, 0x811c9dc5, 0x01000193));
 }
 
 /// Eight letters for a name that stands for the text.

@@ -29,7 +29,7 @@ RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts origin
       key_(key_of(original_, model_)),
       copied_(key_) {
   for (const auto& [ours, theirs] : model_.columns)
-    if (std::count(copied_.begin(), copied_.end(), theirs) == 0) copied_.push_back(theirs);
+    if (!is_among(copied_, theirs)) copied_.push_back(theirs);
   describe();
   triggers_text_ = render("copy_triggers");
 }
@@ -96,8 +96,7 @@ void RowCopies::describe_trigger() {
   if (!dialect_.traits().triggers_follow_renames) {
     std::vector<std::string> needed = copied_;
     for (const Column& column : original_.columns)
-      if (std::count(copied_.begin(), copied_.end(), column.name) == 0 && mentions(model_.filter, column.name))
-        needed.push_back(column.name);
+      if (!is_among(copied_, column.name) && mentions(model_.filter, column.name)) needed.push_back(column.name);
     names["original"] = "(SELECT " + each_of(needed, "NEW.{name} AS {name}") + ")";
     names["is_new"] = "1 = 1";
   }
@@ -234,7 +233,7 @@ void RowCopies::catch_up() {
 
 void RowCopies::remove_originals(std::span<const std::int64_t> ids) {
   if (remove_text_.empty()) remove_text_ = render("copy_remove_originals");
-  in_parts(ids, [&](auto part) { statements_.get_list(remove_text_, part.size()).add_list(part).run(); });
+  statements_.run_for(remove_text_, ids);
 }
 
 }  // namespace waybill::backends

@@ -43,9 +43,7 @@ Columns key_of(const TableFacts& facts, const TableModel& model) {
   if (!key.empty() &&
       (key == primary || (index_of_key(facts, key) && std::none_of(key.begin(), key.end(), is_nullable))))
     return key;
-  const auto is_primary = [&](const std::string& name) {
-    return std::count(primary.begin(), primary.end(), name) != 0;
-  };
+  const auto is_primary = [&](const std::string& name) { return is_among(primary, name); };
   if (!primary.empty() && std::all_of(key.begin(), key.end(), is_primary)) return primary;
   if (key.empty()) refuse_table(model, "it has no primary key; name a unique column with id = \"…\"");
   refuse_table(
@@ -151,7 +149,7 @@ std::string AdoptedTable::is_same_row() const {
 }
 
 void AdoptedTable::name_key() {
-  Columns in_table, beside, links, lookups, places, texts;
+  Columns names, in_table, beside, links, lookups, places, texts;
   for (const std::string& name : key_) {
     const std::string ours =
         key_is_id_ ? "id" : "source_key" + (beside.empty() ? "" : "_" + std::to_string(beside.size() + 1));
@@ -160,7 +158,8 @@ void AdoptedTable::name_key() {
     beside.push_back(ours);
     links.push_back("d." + ours + " = " + theirs);
     lookups.push_back(theirs + " = " + dialect_->quoted(model_.delivery_table) + "." + ours);
-    places.push_back(dialect_->quoted(name) + " = ?");
+    names.push_back(dialect_->quoted(name));
+    places.push_back(names.back() + " = ?");
     texts.push_back(dialect_->as_parameter(*column(name)));
     if (!key_is_id_)
       parts_["key_definition"] += ours + " " + column(name)->definition + column(name)->collation + " NOT NULL" +
@@ -173,8 +172,6 @@ void AdoptedTable::name_key() {
   parts_["key_column"] = list_of(beside);
   parts_["key_is"] = list_of(places, " AND ");
   parts_["key_text"] = list_of(texts);
-  Columns names;
-  for (const std::string& name : key_) names.push_back(dialect_->quoted(name));
   parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
   // Where ids are unsigned, a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
   const bool recast = dialect_->traits().unsigned_ids && has_signed_ids();

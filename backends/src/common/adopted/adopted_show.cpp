@@ -42,7 +42,7 @@ std::vector<std::int64_t> AdoptedStore::show_or_give_up(std::span<const std::int
         refused.push_back(id);
       }
   // The user may remove the cause of a refusal before the event is retried, so it is not remembered beyond this call.
-  std::erase_if(refusals_, [&](const auto& one) { return std::count(ids.begin(), ids.end(), one.first.first) != 0; });
+  std::erase_if(refusals_, [&](const auto& one) { return is_among(ids, one.first.first); });
   if (!are_settled) return refused;
   // A conflict clause or a trigger may silently ignore the change. Such a row would be delivered again and again.
   const auto unshown = [&](std::span<const std::int64_t> part) {

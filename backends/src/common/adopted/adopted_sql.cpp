@@ -1,8 +1,6 @@
 // An adopted table's texts.
 
-#include <algorithm>
 #include <array>
-#include <map>
 #include <set>
 
 #include "common/adopted/adopted_columns.hpp"
@@ -26,17 +24,6 @@ constexpr std::string_view kRefreshed =
     "routing_key, trace_id, remark";
 
 std::string index_stem(const TableModel& model) { return "idx_" + model.delivery_table; }
-
-std::string render_delivery(std::string_view text, const TableModel& model, const std::string& key_definition,
-                            const std::string& key_constraint) {
-  const std::string stem = index_stem(model);
-  // {exact} and others are the dialect's.
-  return replaced(text, {{"delivery", model.delivery_table},
-                         {"index", stem},
-                         {"done_index", stem + "_done"},
-                         {"key_definition", key_definition},
-                         {"key_constraint", key_constraint}});
-}
 
 }  // namespace
 
@@ -82,16 +69,14 @@ std::string AdoptedTable::status_literal(const std::string& value) const {
 
 std::string AdoptedTable::status_list(std::initializer_list<const Values*> lists) const {
   if (time_is_status_) {
-    const bool pending = std::count(lists.begin(), lists.end(), &model_.status.pending) != 0;
-    const bool succeeded = std::count(lists.begin(), lists.end(), &model_.status.succeeded) != 0;
+    const bool pending = is_among(lists, &model_.status.pending);
+    const bool succeeded = is_among(lists, &model_.status.succeeded);
     return pending && succeeded ? "1 = 1" : own("published_time") + (pending ? " IS NULL" : " IS NOT NULL");
   }
   Values literals;
   for (const Values* values : lists)
-    for (const std::string& value : *values) {
-      std::string one = status_literal(value);
-      if (std::find(literals.begin(), literals.end(), one) == literals.end()) literals.push_back(std::move(one));
-    }
+    for (const std::string& value : *values)
+      if (std::string one = status_literal(value); !is_among(literals, one)) literals.push_back(std::move(one));
   return own("publish_status") + " IN (" + list_of(literals) + ")";
 }
 
@@ -171,7 +156,7 @@ std::string AdoptedTable::state(std::string_view name) const {
   if (name == "update_time" && !has(name)) value = has("create_time") ? content("create_time") : "d.create_time";
   if (name == "create_time")
     return origin(name) != nullptr ? "COALESCE(" + value + ", d.create_time)" : "d.create_time";
-  if (std::find(kDelivered.begin(), kDelivered.end(), name) == kDelivered.end()) return value;
+  if (!is_among(kDelivered, name)) return value;
   return "CASE WHEN d.id IS NULL THEN " + value + " ELSE d." + std::string(name) + " END";
 }
 
@@ -245,7 +230,7 @@ std::string AdoptedTable::assignments() const {
     all.push_back(alias + dialect_->quoted(mapped("publish_status").name) + " = " + status_shown());
   for (const std::string_view name : kWritten) {
     if (!has(name)) continue;
-    const TableFacts::Column& theirs = *column(model_.columns.at(std::string(name)));
+    const TableFacts::Column& theirs = mapped(name);
     std::string value = "d." + std::string(name);
     if (is_time(name)) value = times_->written(name, value);
     if (theirs.max_chars != 0) value = dialect_->fitting(theirs, value);
@@ -334,12 +319,19 @@ void AdoptedTable::name_registration() {
 
 std::string AdoptedTable::render(std::string_view text) const { return replaced(text, parts_); }
 
-std::string AdoptedTable::render_delivery(std::string_view text, const TableModel& model) {
-  return backends::render_delivery(text, model, {}, {});
+std::string AdoptedTable::render_delivery(std::string_view text, const TableModel& model,
+                                          const std::string& key_definition, const std::string& key_constraint) {
+  const std::string stem = index_stem(model);
+  // {exact} and others are the dialect's.
+  return replaced(text, {{"delivery", model.delivery_table},
+                         {"index", stem},
+                         {"done_index", stem + "_done"},
+                         {"key_definition", key_definition},
+                         {"key_constraint", key_constraint}});
 }
 
 std::string AdoptedTable::render_delivery(std::string_view text) const {
-  return backends::render_delivery(text, model_, parts_.at("key_definition"), parts_.at("key_constraint"));
+  return render_delivery(text, model_, parts_.at("key_definition"), parts_.at("key_constraint"));
 }
 
 TableTexts AdoptedTable::delivery_texts() const {

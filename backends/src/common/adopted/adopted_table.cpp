@@ -56,26 +56,24 @@ AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<c
   name_parts();
 }
 
-void AdoptedTable::refuse(const std::string& what) const { refuse_table(model_, what); }
-
 void AdoptedTable::check_status() const {
   if (time_is_status_ && !mapped("published_time").nullable)
-    refuse("its column '" + mapped("published_time").name +
-           "' can't be NULL, so it does not say which rows are pending; map a publish_status");
+    refuse_table(model_, "its column '" + mapped("published_time").name +
+                             "' can't be NULL, so it does not say which rows are pending; map a publish_status");
   if (!has("publish_status")) return;
   const TableFacts::Column& status = mapped("publish_status");
   const bool is_enum = status.type.starts_with("enum");
   const bool number = !is_enum && (contains(status.type, "int") || contains(status.type, "bit"));
   // A boolean may be written as 0 and 1, or as 't' and 'f'.
   if (number == model_.status.text && !contains(status.type, "bool"))
-    refuse("its column '" + status.name + "' is of type " + status.type + ", and the status values are " +
-           (model_.status.text ? "texts" : "numbers") + "; write them as the table has them");
+    refuse_table(model_, "its column '" + status.name + "' is of type " + status.type + ", and the status values are " +
+                             (model_.status.text ? "texts" : "numbers") + "; write them as the table has them");
   if (!is_enum) return;
   for (const Values* values : {&model_.status.pending, &model_.status.in_progress, &model_.status.retrying,
                                &model_.status.succeeded, &model_.status.failed, &model_.status.cancelled})
     for (const std::string& value : *values)
       if (!contains(status.type, "'" + value + "'"))
-        refuse("its column '" + status.name + "' can't be '" + value + "': it is " + status.type);
+        refuse_table(model_, "its column '" + status.name + "' can't be '" + value + "': it is " + status.type);
 }
 
 // An index that begins with the status finds new rows beside any number of delivered ones; when the order follows, or
@@ -140,8 +138,7 @@ std::vector<AdoptedTable::Value> AdoptedTable::appended(const NewEvent& event, T
   std::vector<Value> values;
   for (auto& [column, value] : fields_of(event, now)) {
     if (has(column)) values.push_back(value);
-    const bool may_be_left_out = std::find(kLeftOut.begin(), kLeftOut.end(), column) != kLeftOut.end();
-    if (!has(column) && may_be_left_out && !std::holds_alternative<std::nullptr_t>(value))
+    if (!has(column) && is_among(kLeftOut, column) && !std::holds_alternative<std::nullptr_t>(value))
       throw InvalidEvent(std::string(column), event.event_no + ": " + name() + " has no column for " +
                                                   std::string(column) + "; leave it out");
   }
@@ -171,8 +168,8 @@ NewEvent AdoptedTable::as_kept(const Event& stored, NewEvent event) const {
 }
 
 void AdoptedTable::refuse_status(std::string_view value) const {
-  refuse("there are rows with status '" + std::string(value) +
-         "', which means nothing to waybill; say in [table.status] what it means");
+  refuse_table(model_, "there are rows with status '" + std::string(value) +
+                           "', which means nothing to waybill; say in [table.status] what it means");
 }
 
 void AdoptedTable::require_finished_time() const {

@@ -84,8 +84,10 @@ class AdoptedTable {
 
   /// CREATE TABLE of the delivery table.
   [[nodiscard]] std::string render_delivery(std::string_view text) const;
-  /// The same for a table that is known to have a whole-number key `id`.
-  [[nodiscard]] static std::string render_delivery(std::string_view text, const TableModel& model);
+  /// The same from the model alone. The defaults are for a table that is known to have a whole-number key `id`.
+  [[nodiscard]] static std::string render_delivery(std::string_view text, const TableModel& model,
+                                                   const std::string& key_definition = {},
+                                                   const std::string& key_constraint = {});
   /// A row has a status that the model says nothing of.
   [[noreturn]] void refuse_status(std::string_view value) const;
   /// Throws StorageError `invalid` when no column tells when a row was finished.
@@ -105,7 +107,6 @@ class AdoptedTable {
   void name_parts();
   void name_statuses();
   void name_registration();
-  [[noreturn]] void refuse(const std::string& what) const;
 
   [[nodiscard]] const TableFacts::Column* column(std::string_view name) const { return facts_.column(name); }
   [[nodiscard]] std::string own(std::string_view name) const;  ///< `t`.`column`, or empty

@@ -1,6 +1,7 @@
 #include "common/claim/write_once_rows.hpp"
 
 #include <algorithm>
+#include <numeric>
 
 #include "common/claim/repetitions.hpp"
 #include "common/counters.hpp"
@@ -56,7 +57,7 @@ void visit_rows(Statements& statements, std::string_view name, std::span<const s
 std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Completion> events,
                                              std::vector<SettleStatus>& statuses) {
   std::vector<std::size_t> by_id(events.size());
-  for (std::size_t at = 0; at < by_id.size(); ++at) by_id[at] = at;
+  std::iota(by_id.begin(), by_id.end(), std::size_t{0});
   std::stable_sort(by_id.begin(), by_id.end(),
                    [&](std::size_t a, std::size_t b) { return events[a].id < events[b].id; });
   std::vector<std::int64_t> ids;

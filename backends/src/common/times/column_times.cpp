@@ -94,10 +94,9 @@ ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& m
   for (const auto& [ours, one] : columns_) {
     if (is_of_type(one, types_.zoneless) || is_of_type(one, types_.absolute)) continue;
     if (is_ours_ || !(is_of_type(one, "bigint") || is_of_type(one, "int") || is_of_type(one, "integer")))
-      throw StorageError(ErrorCode::schema, "table '" + table_ + "': its column '" + one.name + "' is of type " +
-                                                one.type + "; a " + ours + " must be " + types_.zoneless + " or " +
-                                                types_.absolute +
-                                                (is_ours_ ? "" : ", or an INT or BIGINT that counts from 1970"));
+      refuse_table(model, "its column '" + one.name + "' is of type " + one.type + "; a " + ours + " must be " +
+                              types_.zoneless + " or " + types_.absolute +
+                              (is_ours_ ? "" : ", or an INT or BIGINT that counts from 1970"));
     const auto sample = statements.prepare(statements.text("time_sample"),
                                            {{"column", dialect_.quoted(one.name)}, {"source", source_}});
     samples_[one.name] = first_integer(*sample).value_or(0);

@@ -15,10 +15,6 @@ constexpr std::size_t kRedatedAtOnce = 100;
 constexpr std::chrono::milliseconds kBetweenRedatings{2};  // Other writers get their turn meanwhile.
 constexpr std::size_t kAllFinished = std::numeric_limits<std::ptrdiff_t>::max();
 
-Statement& about_table(Statements& statements, std::string_view name, const char* table) {
-  return statements.get(statements.text(name), table, {{"table", table}});
-}
-
 std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
   return first_time(table.rows().named("latest_change").add_id(id));
 }
@@ -32,7 +28,7 @@ std::optional<Timestamp> latest_change_of(Table& table) {
 void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {
   for (std::int64_t behind = 0;; std::this_thread::sleep_for(kBetweenRedatings)) {
     const std::vector<std::int64_t> ids = store.read("start ages", [&] {
-      Statement& look = about_table(store.table().upkeep(), "finished_between", table);
+      Statement& look = store.table().upkeep().get_on(store.rows().text("finished_between"), table);
       return integers(look.add_id(behind).add(wrong.from, wrong.until, kRedatedAtOnce));
     });
     if (ids.empty()) return;
