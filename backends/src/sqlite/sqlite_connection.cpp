@@ -46,11 +46,6 @@ constexpr int kWalIndexBlock = 32768;
 constexpr std::size_t kCommitsAt = 2;  // the word iChange
 constexpr std::size_t kFramesAt = 4;   // the word mxFrame
 
-bool file_exists(const std::string& path) {
-  struct stat info {};
-  return ::stat(path.c_str(), &info) == 0;
-}
-
 std::string immutable_uri(const std::string& path) {
   std::string uri = "file:";
   percent_encode(path, PlainCharacters::all_but("?#"), uri);
@@ -63,7 +58,7 @@ std::unique_ptr<SQLite::Database> open_read_only(const std::string& path) {
   const int flags = SQLite::OPEN_READONLY | SQLite::OPEN_NOMUTEX;
   auto database = std::make_unique<SQLite::Database>(path, flags);
   const int code = database->tryExec("SELECT count(*) FROM sqlite_schema");
-  if ((code != SQLITE_CANTOPEN && code != SQLITE_READONLY) || file_exists(real_path_of(path) + "-wal")) return database;
+  if ((code != SQLITE_CANTOPEN && code != SQLITE_READONLY) || is_on_disk(real_path_of(path) + "-wal")) return database;
   return std::make_unique<SQLite::Database>(immutable_uri(path), flags | SQLite::OPEN_URI);
 }
 
@@ -73,7 +68,7 @@ std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options) {
     const int create = options.mode == OpenMode::create ? SQLite::OPEN_CREATE : 0;
     return std::make_unique<SQLite::Database>(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX | create);
   } catch (const SQLite::Exception& error) {
-    if (options.mode != OpenMode::create && !file_exists(options.path))
+    if (options.mode != OpenMode::create && !is_on_disk(options.path))
       throw StorageError(ErrorCode::schema, "'" + options.path + "' does not exist; create it with `waybill init`");
     throw_error(error.getExtendedErrorCode(), "open '" + options.path + "'", error.what());
   }
@@ -95,6 +90,16 @@ std::string real_path_of(const std::string& path) {
   std::vector<char> real(static_cast<std::size_t>(system->mxPathname) + 1);
   const int code = system->xFullPathname(system, path.c_str(), static_cast<int>(real.size()), real.data());
   return code == SQLITE_OK || code == SQLITE_OK_SYMLINK ? real.data() : path;  // else to open it will say why
+}
+
+bool is_on_disk(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0;
+}
+
+std::int64_t length_of(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? info.st_size : 0;
 }
 
 // A commit writes whole pages, one at least of each table and index that it touches: about a dozen in the life of a
@@ -208,8 +213,6 @@ Connection::Connection(const SqliteOptions& options)
   add_time_functions(handle());
 }
 
-Connection::~Connection() = default;
-
 void Connection::run(const std::string& pragma) {
   statements_.driver().execute(pragma, "open '" + options_.path + "'");
 }
@@ -297,13 +300,16 @@ std::int64_t Connection::wal_end() const {
   return index == nullptr ? 0 : kWalHead + std::int64_t{index[kFramesAt]} * (kFrameHead + page_size_);
 }
 
+sqlite3_file* Connection::open_file(int which) const {
+  sqlite3_file* file = nullptr;
+  sqlite3_file_control(handle(), "main", which, &file);
+  return file != nullptr && file->pMethods != nullptr ? file : nullptr;
+}
+
 void Connection::trim_wal() {
   const std::int64_t end = wal_end();
-  sqlite3_file* wal = nullptr;
-  if (end == 0 || sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
-      wal->pMethods == nullptr)
-    return;
-  wal->pMethods->xTruncate(wal, end);
+  sqlite3_file* wal = open_file(SQLITE_FCNTL_JOURNAL_POINTER);
+  if (end != 0 && wal != nullptr) wal->pMethods->xTruncate(wal, end);
 }
 
 std::uint32_t Connection::commits() const {
@@ -312,10 +318,9 @@ std::uint32_t Connection::commits() const {
 }
 
 const volatile std::uint32_t* Connection::wal_index() const {
-  sqlite3_file* file = nullptr;
+  sqlite3_file* file = open_file(SQLITE_FCNTL_FILE_POINTER);
   volatile void* index = nullptr;
-  if (sqlite3_file_control(handle(), "main", SQLITE_FCNTL_FILE_POINTER, &file) != SQLITE_OK ||
-      file->pMethods == nullptr || file->pMethods->iVersion < 2 || file->pMethods->xShmMap == nullptr ||
+  if (file == nullptr || file->pMethods->iVersion < 2 || file->pMethods->xShmMap == nullptr ||
       file->pMethods->xShmMap(file, 0, kWalIndexBlock, 0, &index) != SQLITE_OK || index == nullptr)
     return nullptr;
   const auto* words = static_cast<const volatile std::uint32_t*>(index);
@@ -380,11 +385,9 @@ bool Connection::move_wal(const std::function<void()>& before_opening) {
 }
 
 void Connection::write_wal_again() {
-  sqlite3_file* wal = nullptr;
+  sqlite3_file* wal = open_file(SQLITE_FCNTL_JOURNAL_POINTER);
   sqlite3_int64 size = 0;
-  if (sqlite3_file_control(handle(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
-      wal->pMethods == nullptr || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
-    return;
+  if (wal == nullptr || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK) return;
   if (const std::int64_t end = wal_end(); end != 0) size = std::min<sqlite3_int64>(size, end);
   std::array<char, 65536> bytes{};
   for (sqlite3_int64 at = 0; at < size; at += bytes.size()) {
@@ -392,11 +395,6 @@ void Connection::write_wal_again() {
     if (wal->pMethods->xRead(wal, bytes.data(), length, at) != SQLITE_OK) return;
     wal->pMethods->xWrite(wal, bytes.data(), length, at);
   }
-}
-
-std::uint64_t Connection::wal_bytes() const {
-  struct stat info {};
-  return ::stat(wal_path().c_str(), &info) == 0 ? static_cast<std::uint64_t>(info.st_size) : 0;
 }
 
 }  // namespace waybill::sqlite

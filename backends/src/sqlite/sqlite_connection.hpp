@@ -20,6 +20,10 @@ namespace waybill::sqlite {
 /// else that belongs to a store lie beside that one.
 [[nodiscard]] std::string real_path_of(const std::string& path);
 
+[[nodiscard]] bool is_on_disk(const std::string& path);
+/// Returns the file's size in bytes, or 0 if it is not there.
+[[nodiscard]] std::int64_t length_of(const std::string& path);
+
 /// What a file is given before its first table; later only VACUUM changes it.
 [[nodiscard]] std::string new_file_pragmas(const SqliteOptions& options);
 
@@ -131,7 +135,6 @@ class Connection {
  public:
   /// Opens the file with our pragmas; does not look at the tables. Throws StorageError.
   explicit Connection(const SqliteOptions& options);
-  ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
@@ -172,8 +175,10 @@ class Connection {
   /// After a commit: that stands, whatever becomes of the checkpoint. The next write will meet the disk's trouble.
   bool try_checkpoint(Duration wait_for_lock) noexcept;
   /// Size of the WAL file on disk.
-  [[nodiscard]] std::uint64_t wal_bytes() const;
+  [[nodiscard]] std::uint64_t wal_bytes() const { return static_cast<std::uint64_t>(length_of(wal_path())); }
   [[nodiscard]] std::string wal_path() const { return real_path() + "-wal"; }
+  /// Returns SQLite's own file for SQLITE_FCNTL_FILE_POINTER or SQLITE_FCNTL_JOURNAL_POINTER, or nullptr if not open.
+  [[nodiscard]] sqlite3_file* open_file(int which) const;
 
  private:
   void set_pragmas();

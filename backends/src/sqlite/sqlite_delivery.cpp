@@ -79,7 +79,7 @@ void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
 }
 
 /// Returns whether claims may stay unsynced: a power cut that loses one also ends its owner. They may not where the
-/// claim's time is a replay position, which subscribers record_attempt.
+/// claim's time is a replay position, which subscribers remember.
 bool may_lose_claims(Store& store) {
   return store.options().profile == SqliteProfile::device &&
          store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
@@ -206,7 +206,7 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
     store.session().deferred.probe = DeferredWrites::Probe{token_of(result.events.front()), result.events.front()};
     store.scanner().hint(result.events.front().id);
   }
-  if (store.table().traits().other_writers) set_twins_aside(store, result);
+  if (is_written_directly(store)) set_twins_aside(store, result);
   backends::note_claimed(store.table(), result.events);
   result.at_rest = is_at_rest(store, result);
   store.session().seen_version = version;

@@ -43,24 +43,14 @@ constexpr std::array<Row, 23> kRows{{
      "the tables are not what waybill expects; run `waybill init`, then `waybill doctor`"},
 }};
 
-const Row* find_row(int extended_code) noexcept {
-  for (const Row& row : kRows)
-    if (row.code == extended_code || row.code == (extended_code & 0xff)) return &row;
-  return nullptr;
-}
-
 }  // namespace
 
-ErrorCode error_code_of(int extended_code) noexcept {
-  const Row* row = find_row(extended_code);
-  return row == nullptr ? ErrorCode::unavailable : row->meaning;
-}
-
 void throw_error(int extended_code, const std::string& doing, const std::string& message) {
-  const Row* row = find_row(extended_code);
-  std::string text = doing + ": " + message;
-  if (row != nullptr) text += std::string(" (") + row->advice + ")";
-  throw StorageError(error_code_of(extended_code), text);
+  const std::string text = doing + ": " + message;
+  for (const Row& row : kRows)
+    if (row.code == extended_code || row.code == (extended_code & 0xff))
+      throw StorageError(row.meaning, text + " (" + row.advice + ")");
+  throw StorageError(ErrorCode::unavailable, text);
 }
 
 void throw_last_error(sqlite3* db, const std::string& doing) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <ctime>
-#include <filesystem>
 #include <thread>
 #include <utility>
 
@@ -31,12 +30,6 @@ SqliteOptions completed(SqliteOptions options) {
 std::int64_t birth_of(Statements& statements, const std::string& path) {
   require_current(statements, "'" + path + "'");
   return statements.integer(sql::sqlite::store_birth);
-}
-
-bool holds_bytes(const std::string& path) {
-  std::error_code error;
-  const std::uintmax_t size = std::filesystem::file_size(path, error);
-  return !error && size != 0;
 }
 
 Pace::Time pace_now() {
@@ -141,7 +134,7 @@ bool Store::open_once(bool damage_seen) {
   broken_ = true;
   session_.reset();
   const std::string path = real_path_of(options_.path);  // The file may have moved and left a link.
-  const bool cut_off = holds_bytes(path + "-wal");       // The last connection to close a file removes its WAL.
+  const bool cut_off = length_of(path + "-wal") != 0;    // The last connection to close a file removes its WAL.
   make_room_to_open(path);
   Recovery recovery;
   const Doubt doubt = damage_seen ? Doubt::damage : cut_off ? Doubt::left_open : Doubt::none;

@@ -27,9 +27,8 @@ constexpr Duration kWithoutInotify = std::chrono::milliseconds{10};
 /// SQLite: closing a descriptor of our own would drop all locks that the process has on the file.
 bool may_be_committing(const Connection& connection) {
   constexpr int kWalWriteLock = 0;  // sqlite.org/walformat.html#wal_locks
-  sqlite3_file* file = nullptr;
-  sqlite3_file_control(connection.handle(), "main", SQLITE_FCNTL_FILE_POINTER, &file);
-  if (file == nullptr || file->pMethods == nullptr || file->pMethods->iVersion < 2) return true;
+  sqlite3_file* file = connection.open_file(SQLITE_FCNTL_FILE_POINTER);
+  if (file == nullptr || file->pMethods->iVersion < 2) return true;
   const auto shm_lock = file->pMethods->xShmLock;
   if (shm_lock(file, kWalWriteLock, 1, SQLITE_SHM_LOCK | SQLITE_SHM_SHARED) != SQLITE_OK) return true;
   shm_lock(file, kWalWriteLock, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_SHARED);

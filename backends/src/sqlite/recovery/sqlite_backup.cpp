@@ -24,8 +24,6 @@ BareHandle open_bare(const std::string& path) {
   return handle;
 }
 
-bool is_on_disk(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
-
 void require_apart(const std::string& store, const std::string& file) {
   std::error_code ignored;
   for (const char* suffix : {"", "-wal", "-shm", "-journal", "-mark", "-reserve"})

@@ -1,7 +1,6 @@
 #include "sqlite/space/sqlite_reserve.hpp"
 
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -40,11 +39,6 @@ DiskSpace disk_of(const std::string& path) {
     return static_cast<std::int64_t>(std::min<std::uint64_t>(blocks * info.f_frsize, DiskSpace{}.size));
   };
   return {bytes(info.f_blocks), bytes(info.f_bavail), bytes(info.f_bfree) - bytes(info.f_bavail)};
-}
-
-std::int64_t length_of(const std::string& path) {
-  struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 ? info.st_size : 0;
 }
 
 /// Reads the page size from the WAL's header. SQLite holds no lock on that file that closing it would drop.
