@@ -1,6 +1,5 @@
 // A MySQL backup is an SQL script with one statement per line, which the server's own client can load as well.
 
-#include <algorithm>
 #include <cstdlib>
 
 #include "common/backups.hpp"
@@ -20,13 +19,6 @@ constexpr std::size_t kDumpLineBytes = 256U << 10;  ///< Only a line with a sing
 constexpr std::string_view kDumpSession =
     "SET NAMES utf8mb4, time_zone = '+00:00', sql_safe_updates = 0, foreign_key_checks = 0, "
     "sql_mode = 'STRICT_TRANS_TABLES,ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO';";
-
-/// Extends the timeout, since one statement may read or write a whole table.
-MysqlOptions patient(MysqlOptions options, OpenMode mode) {
-  options.timeout = std::max<Duration>(options.timeout, std::chrono::hours{1});
-  options.mode = mode;
-  return options;
-}
 
 /// Leaves out generated columns.
 std::string dumped_columns(Statements& statements, const std::string& table) {
@@ -51,14 +43,14 @@ std::string dumped_value(MYSQL* mysql, const MYSQL_FIELD& field, const char* val
 }
 
 /// Streams the rows from the server, so the table need not fit in memory.
-void dump_table(Connection& connection, const std::string& table, const std::function<void(std::string)>& write) {
+void dump_table(Connection& connection, const std::string& table, remote::DumpWriter& dump) {
   const std::string columns = dumped_columns(connection.statements(), table);
   MYSQL* mysql = connection.handle();
   // If no column is visible, `*` makes the server say why.
   connection.execute("SELECT " + (columns.empty() ? "*" : columns) + " FROM " + quoted_name(table));
   const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> rows(mysql_use_result(mysql), &mysql_free_result);
   if (!rows) throw_last_error(mysql, "read " + table);
-  write(std::string(kDumpDelete) + quoted_name(table) + ";");
+  dump.write(std::string(kDumpDelete) + quoted_name(table) + ";");
   const std::string insert = std::string(kDumpInsert) + quoted_name(table) + " (" + columns + ") VALUES ";
   const std::span fields(mysql_fetch_fields(rows.get()), mysql_num_fields(rows.get()));
   std::string line;
@@ -67,11 +59,11 @@ void dump_table(Connection& connection, const std::string& table, const std::fun
     std::string values;
     for (std::size_t at = 0; at < fields.size(); ++at)
       values += (at == 0 ? "(" : ",") + dumped_value(mysql, fields[at], row[at], lengths[at]);
-    if (!line.empty() && line.size() + values.size() > kDumpLineBytes) write(std::exchange(line, {}) + ";");
+    if (!line.empty() && line.size() + values.size() > kDumpLineBytes) dump.write(std::exchange(line, {}) + ";");
     line.append(line.empty() ? insert : ",").append(values).append(")");
   }
   if (mysql_errno(mysql) != 0) throw_last_error(mysql, "read " + table);
-  if (!line.empty()) write(line + ";");
+  if (!line.empty()) dump.write(line + ";");
 }
 
 std::uint64_t next_id_in(const std::string& text) {
@@ -104,21 +96,20 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   backends::DraftFile draft(file);
   // The check uses the URL's timeout.
   require_current(mysql::Connection(store).statements(), "'" + store.database + "'");
-  mysql::Connection connection(mysql::patient(store, OpenMode::read_only));
+  mysql::Connection connection(remote::patient(remote::in_mode(store, OpenMode::read_only), remote::kDumpTimeout));
   connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   connection.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
   BackupFacts facts{format_time(connection.now()), count_stored_events(connection.statements(), store.table), {}};
   remote::DumpWriter dump(draft, mysql::kDumpTitle, facts.taken);
-  const auto write = [&](std::string line) { dump.write(std::move(line)); };
-  write(std::string(mysql::kDumpSession));
-  write("BEGIN;");
+  dump.write(std::string(mysql::kDumpSession));
+  dump.write("BEGIN;");
   const std::vector<std::string> tables = remote::dumped_tables(connection.statements(), store.table);
-  for (const std::string& table : tables) mysql::dump_table(connection, table, write);
-  write("COMMIT;");
+  for (const std::string& table : tables) mysql::dump_table(connection, table, dump);
+  dump.write("COMMIT;");
   for (const std::string& table : tables)
     if (const std::uint64_t next = mysql::next_id_of(connection, mysql::quoted_name(table)); next > 1)
-      write(std::string(mysql::kDumpAlter) + mysql::quoted_name(table) + std::string(mysql::kDumpNextId) +
-            std::to_string(next) + ";");
+      dump.write(std::string(mysql::kDumpAlter) + mysql::quoted_name(table) + std::string(mysql::kDumpNextId) +
+                 std::to_string(next) + ";");
   dump.publish();
   return facts;
 }
@@ -131,12 +122,9 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
     if (line.starts_with(mysql::kDumpDelete)) deletes.push_back(line);
     if (line.starts_with(mysql::kDumpAlter)) alters.push_back(line);
   });
-  if (schema_version(mysql::Connection(store).statements()) == 0) {
-    MysqlOptions fresh = store;
-    fresh.mode = OpenMode::create;
-    (void)open_mysql(fresh);
-  }
-  mysql::Connection connection(mysql::patient(store, OpenMode::read_write));
+  if (schema_version(mysql::Connection(store).statements()) == 0)
+    (void)open_mysql(remote::in_mode(store, OpenMode::create));
+  mysql::Connection connection(remote::patient(remote::in_mode(store, OpenMode::read_write), remote::kDumpTimeout));
   backends::Statements& statements = connection.statements();
   require_current(statements, "'" + store.database + "'");
   connection.execute(std::string(mysql::kDumpSession));

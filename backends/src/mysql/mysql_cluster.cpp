@@ -1,10 +1,11 @@
-#include "mysql/mysql_cluster.hpp"
+// The findings of `doctor` about Galera clusters and replication.
 
-#include <charconv>
 #include <map>
 #include <optional>
 
 #include "common/findings.hpp"
+#include "mysql/mysql_store.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -27,10 +28,7 @@ class ServerFacts {
   }
   [[nodiscard]] bool is_on(const std::string& name) const { return text(name) == "ON"; }
   [[nodiscard]] std::uint64_t count(const std::string& name) const {
-    const std::string digits = text(name);
-    std::uint64_t value = 0;
-    (void)std::from_chars(digits.data(), digits.data() + digits.size(), value);
-    return value;
+    return detail::parse_number<std::uint64_t>(text(name)).value_or(0);
   }
 
  private:

@@ -76,7 +76,7 @@ void Connection::set_session(const MysqlOptions& options) {
     throw_last_error(handle_.get(), "begin a session (the server ends it here if its init_connect fails)");
   execute(kIsolation);
   // Our statements check a row again once it is locked. Older servers don't know the variable.
-  if (is_mariadb()) (void)attempt("SET innodb_snapshot_isolation = OFF");
+  if (is_mariadb(handle())) (void)attempt("SET innodb_snapshot_isolation = OFF");
   in_galera_ = is_galera_node(statements_);
   if (in_galera_) {
     execute("DO 0");  // a node that is not ready says so now; later it would speak of a lock
@@ -109,8 +109,6 @@ bool Connection::attempt(std::string_view sql) noexcept {
 void Connection::execute(const std::string& sql) {
   if (!attempt(sql)) throw_last_error(handle_.get(), "");
 }
-
-bool Connection::is_mariadb() const noexcept { return mysql::is_mariadb(handle_.get()); }
 
 void Connection::follow_clock() {
   if (clock() == nullptr || clock()->now() == followed_) return;

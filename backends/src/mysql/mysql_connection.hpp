@@ -25,10 +25,8 @@ class Connection final : public remote::Connection {
   [[nodiscard]] MYSQL* handle() const noexcept { return handle_.get(); }
   /// A text without parameters that can't be prepared (BEGIN, SET, DDL).
   void execute(const std::string& sql);
-  [[nodiscard]] bool is_mariadb() const noexcept;
   /// Returns true on a node of a Galera cluster.
   [[nodiscard]] bool has_other_primaries() const noexcept override { return in_galera_; }
-  [[nodiscard]] std::string server_version() const { return mysql_get_server_info(handle_.get()); }
   /// With binlog_format=STATEMENT the error that a write gets, else 0. It is tried: the log may leave this database
   /// out.
   [[nodiscard]] unsigned refusal_under_statement_log();

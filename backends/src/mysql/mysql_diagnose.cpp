@@ -5,9 +5,7 @@
 #include "common/backups.hpp"
 #include "common/findings.hpp"
 #include "common/schema/table_facts.hpp"
-#include "mysql/mysql_cluster.hpp"
 #include "mysql/mysql_schema.hpp"
-#include "mysql/mysql_setup.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_store.hpp"
 #include "waybill_sql_mysql.hpp"
@@ -22,12 +20,10 @@ using backends::index_finding;
 
 constexpr std::string_view kNoStatus = "never delivered, because their publish_status is none of 0 to 4: ";
 
-std::string number(std::int64_t value) { return std::to_string(value); }
-
 Finding server_finding(Connection& connection) {
   return {Level::ok,
           "server",
-          connection.server_version() + ", client library " + mysql_get_client_info() +
+          std::string(mysql_get_server_info(connection.handle())) + ", client library " + mysql_get_client_info() +
               (kMariadbConnector ? " (MariaDB Connector/C)" : ""),
           {}};
 }
@@ -81,9 +77,9 @@ Finding transaction_finding(Statements& statements) {
     const Query row(statements.get(texts::old_transactions));
     if (!row->next()) return {Level::ok, "transactions", "none is older than a minute", {}};
     return {Level::warning, "transactions",
-            number(row->integer(0)) + " older than a minute, the oldest " + number(row->integer(1)) +
+            std::to_string(row->integer(0)) + " older than a minute, the oldest " + std::to_string(row->integer(1)) +
                 " s: they hold back purge, and claims become slow",
-            "see information_schema.innodb_trx; end them, or KILL " + number(row->integer(2))};
+            "see information_schema.innodb_trx; end them, or KILL " + std::to_string(row->integer(2))};
   } catch (const ServerError& error) {
     // MySQL lists the statements of all transactions as utf8mb3, and fails while one that runs has an emoji in it.
     if (error.number() == kCannotConvertString)
@@ -107,7 +103,7 @@ Finding row_finding(Statements& statements) {
   const Query row(statements.get(texts::odd_rows));
   (void)row->next();
   if (row->integer(1) != 0)
-    return {Level::warning, "rows", std::string(kNoStatus) + number(row->integer(1)),
+    return {Level::warning, "rows", std::string(kNoStatus) + std::to_string(row->integer(1)),
             "UPDATE biz_outbox_event SET publish_status = 0 WHERE publish_status NOT BETWEEN 0 AND 4"};
   if (row->integer(0) >= 0) return {Level::ok, "rows", "ids are below 2^63, each status is known", {}};
   return {Level::warning, "rows",
@@ -132,7 +128,7 @@ Finding plan_finding(Statements& statements, const std::string& table, bool seed
   // A number from the one server, a text from the other.
   const int rows_column = columns == kColumns ? 9 : 8;
   const std::string rows = row->type(rows_column) == Statement::Type::text ? std::string(row->text(rows_column))
-                                                                           : number(row->integer(rows_column));
+                                                                           : std::to_string(row->integer(rows_column));
   const std::string seen = "key " + key + ", rows " + rows + (extra.empty() ? "" : ", " + extra);
   if (key == "idx_status_retry_time" && extra.find("filesort") == std::string::npos)
     return {Level::ok, "claim-plan", seen, {}};

@@ -92,10 +92,10 @@ constexpr Row kRows[] = {
     {1264, ErrorCode::invalid, "out of the column's range"},
 };
 
-const Row* find_row(unsigned number) noexcept {
-  const auto* row =
-      std::find_if(std::begin(kRows), std::end(kRows), [&](const Row& one) { return one.number == number; });
-  return row == std::end(kRows) ? nullptr : row;
+Row row_of(unsigned number) noexcept {
+  for (const Row& row : kRows)
+    if (row.number == number) return row;
+  return {number, ErrorCode::unavailable, ""};
 }
 
 bool is_of_the_client(unsigned number) noexcept { return number >= 2000 && number < 3000; }
@@ -111,31 +111,24 @@ unsigned number_within(unsigned number, std::string_view message) noexcept {
   return within;
 }
 
-}  // namespace
-
-ErrorCode error_code_of(unsigned number) noexcept {
-  const Row* row = find_row(number);
-  return row == nullptr ? ErrorCode::unavailable : row->meaning;
-}
-
-std::string advice_of(unsigned number) {
-  const Row* row = find_row(number);
-  return row == nullptr ? "" : row->advice;
-}
-
-bool breaks_connection(unsigned number) noexcept {
-  const ErrorCode code = error_code_of(number);
-  if (refuses_row(number)) return false;
-  return is_of_the_client(number) || code == ErrorCode::unavailable || code == ErrorCode::denied;
-}
-
+/// A key, a constraint, a trigger or a column's type has refused a row. Only the statement is undone.
 bool refuses_row(unsigned number) noexcept {
   // A NULL, two kinds of duplicates, a value that does not convert, three kinds of foreign keys, no partition for the
   // value, and a trigger's SIGNAL.
   constexpr unsigned kOthers[] = {1048, kDuplicateEntry, 1586, 1265, 1292, 1451, 1452, 1761, 1526, 1644};
-  return error_code_of(number) == ErrorCode::invalid || std::count(std::begin(kOthers), std::end(kOthers), number) != 0;
+  return row_of(number).meaning == ErrorCode::invalid ||
+         std::count(std::begin(kOthers), std::end(kOthers), number) != 0;
 }
 
+/// Only another connection can do better after every client error, what a server says before it hangs up, and a
+/// denial, since a session keeps the settings and the rights on its database that it began with.
+bool breaks_connection(unsigned number) noexcept {
+  const ErrorCode code = row_of(number).meaning;
+  if (refuses_row(number)) return false;
+  return is_of_the_client(number) || code == ErrorCode::unavailable || code == ErrorCode::denied;
+}
+
+/// A COMMIT may have been carried out if the connection was lost or killed, or the server cut off from its cluster.
 bool leaves_outcome_open(unsigned number) noexcept {
   constexpr unsigned kShutdown = 1053;
   constexpr unsigned kInterrupted = 1317;
@@ -145,21 +138,24 @@ bool leaves_outcome_open(unsigned number) noexcept {
          number == kDuringCommit;
 }
 
+}  // namespace
+
+std::string advice_of(unsigned number) { return row_of(number).advice; }
+
 ServerError::ServerError(unsigned number, const std::string& what)
-    : remote::ServerError(error_code_of(number), what,
+    : remote::ServerError(row_of(number).meaning, what,
                           {.breaks_connection = breaks_connection(number),
                            .leaves_outcome_open = leaves_outcome_open(number),
                            .lock_timeout = number == kLockWaitTimeout,
                            .duplicate = number == kDuplicateEntry,
                            .refuses_row = refuses_row(number),
-                           .lacks_right = error_code_of(number) == ErrorCode::denied && number != kStatementLog}),
+                           .lacks_right = row_of(number).meaning == ErrorCode::denied && number != kStatementLog}),
       number_(number) {}
 
 void throw_error(unsigned number, const std::string& doing, const std::string& message) {
-  const Row* row = find_row(number);
   std::string text = doing.empty() ? "" : doing + ": ";
   text += message + " [" + std::to_string(number) + "]";
-  if (row != nullptr) text += std::string(" (") + row->advice + ")";
+  if (const std::string advice = advice_of(number); !advice.empty()) text += " (" + advice + ")";
   throw ServerError(number, text);
 }
 

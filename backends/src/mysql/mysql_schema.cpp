@@ -1,11 +1,12 @@
 #include "mysql/mysql_schema.hpp"
 
-#include <algorithm>
-
 #include "common/schema/init_run.hpp"
+#include "common/text_lists.hpp"
 #include "mysql/mysql_shape.hpp"
+#include "mysql/mysql_store.hpp"
 #include "mysql/mysql_zone.hpp"
 #include "waybill/backends/schema_tools.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -21,13 +22,10 @@ constexpr const char* kUnlock = "DO RELEASE_LOCK(CONCAT('waybill init ', LEFT(DA
 /// The statements of a script, which end with `;` at the end of a line.
 std::vector<std::string> statements_of(std::string_view script) {
   std::vector<std::string> statements;
-  while (!script.empty()) {
-    const std::size_t end = std::min(script.find(";\n"), script.size());
-    std::string_view one = script.substr(0, end);
-    while (!one.empty() && (one.back() == ';' || one.back() == '\n')) one.remove_suffix(1);
-    one.remove_prefix(std::min(one.find_first_not_of(" \n"), one.size()));
-    if (!one.empty()) statements.emplace_back(one);
-    script.remove_prefix(std::min(end + 2, script.size()));
+  for (std::string& one : backends::split_at(script, ";\n")) {
+    one.erase(one.find_last_not_of(";\n") + 1);
+    one.erase(0, one.find_first_not_of(" \n"));
+    if (!one.empty()) statements.push_back(std::move(one));
   }
   return statements;
 }
@@ -73,33 +71,14 @@ bool is_hidden(Statements& statements, std::string_view table) {
   }
 }
 
-/// The definitions within a CREATE TABLE of ours: columns and keys, one a line.
-std::vector<std::string> definitions_of(std::string_view create) {
-  constexpr std::string_view kIndent = "    ";
-  std::vector<std::string> definitions;
-  while (!create.empty()) {
-    const std::size_t end = std::min(create.find('\n'), create.size());
-    std::string_view line = create.substr(0, end);
-    create.remove_prefix(std::min(end + 1, create.size()));
-    if (!line.starts_with(kIndent)) continue;
-    line.remove_prefix(kIndent.size());
-    if (line.ends_with(',')) line.remove_suffix(1);
-    definitions.emplace_back(line);
-  }
-  return definitions;
-}
-
-bool is_key(const std::string& definition) {
-  return definition.starts_with("KEY") || definition.starts_with("UNIQUE KEY");
-}
-
-/// The keys that a statement gives its table: a CREATE TABLE, or an ALTER TABLE … ADD KEY.
+/// The keys that a statement gives its table: a CREATE TABLE with one on each line, or an ALTER TABLE … ADD KEY.
 std::vector<std::string> keys_of(const std::string& statement) {
   constexpr std::string_view kAdd = " ADD ";
   if (const std::size_t add = statement.find(kAdd); add != std::string::npos)
     return {statement.substr(add + kAdd.size())};
-  std::vector<std::string> keys = definitions_of(statement);
-  std::erase_if(keys, [](const std::string& definition) { return !is_key(definition); });
+  std::vector<std::string> keys;
+  for (const std::string_view line : detail::split_at('\n', statement))
+    if (line.starts_with("    KEY") || line.starts_with("    UNIQUE KEY")) keys.emplace_back(detail::trim(line, " ,"));
   return keys;
 }
 
@@ -185,15 +164,21 @@ std::string printed_schema(const MysqlOptions& options) {
 
 }  // namespace
 
-void migrate(Connection& connection, const MysqlOptions& options) {
+// Runs the migrations that are missing, makes what the database has lost of the others, and mends what tools have
+// altered. DDL commits by itself, so every step may be repeated; two processes take turns.
+void Store::migrate() {
+  Connection connection(remote::patient(options_, std::chrono::hours{24}));  // An index may take long to build.
   const InitLock lock(connection);
   // An ALTER TABLE that waits for a long transaction holds up everybody behind it.
   connection.execute("SET lock_wait_timeout = 30");
-  run_init(connection, options, nullptr);
+  run_init(connection, options_, nullptr);
 }
 
-std::vector<MissingPart> missing_for_subscriptions(Statements& statements) {
-  return missing_of(statements, render(texts::create_subscription_tables, {}));
+// No migration makes these tables.
+void create_subscription_tables(Store& store) {
+  store.guarded("subscriptions", [&] {
+    make_parts(store.rows(), missing_of(store.rows(), render(texts::create_subscription_tables, {})), {});
+  });
 }
 
 std::vector<MissingPart> missing_parts(backends::Table& table) {
@@ -233,15 +218,13 @@ std::string mysql_schema_sql(const MysqlOptions& options, MysqlServerKind kind) 
 }
 
 MysqlServerKind mysql_server_kind(const MysqlOptions& options) {
-  MysqlOptions server = options;
+  MysqlOptions server = remote::in_mode(options, OpenMode::read_only);
   server.database.clear();
-  server.mode = OpenMode::read_only;
-  return mysql::Connection(server).is_mariadb() ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
+  return mysql::is_mariadb(mysql::Connection(server).handle()) ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
 }
 
 std::vector<std::string> mysql_init_plan(const MysqlOptions& options) {
-  MysqlOptions reading = options;
-  reading.mode = OpenMode::read_only;
+  const MysqlOptions reading = remote::in_mode(options, OpenMode::read_only);
   mysql::Connection connection(reading);
   connection.execute("SET SESSION TRANSACTION READ ONLY");
   std::vector<std::string> plan;

@@ -15,15 +15,9 @@ namespace waybill::mysql {
 inline constexpr std::string_view kPublishedIndexSql =
     "ALTER TABLE biz_outbox_event ADD KEY idx_published (publish_status, last_publish_time)";
 
-/// Runs the migrations that are missing, makes what the database has lost of the others, and mends what tools have
-/// altered. DDL commits by itself, so every step may be repeated; two processes take turns.
-void migrate(Connection& connection, const MysqlOptions& options);
 /// What the database lacks of the tables and indexes that the statements about this table rely on.
 [[nodiscard]] std::vector<backends::MissingPart> missing_parts(backends::Table& table);
 /// Name -> columns, joined by commas, of the indexes of a table.
 [[nodiscard]] std::map<std::string, std::string> indexes_of(Statements& statements, std::string_view table);
-
-/// Of their tables, which no migration makes.
-[[nodiscard]] std::vector<backends::MissingPart> missing_for_subscriptions(Statements& statements);
 
 }  // namespace waybill::mysql

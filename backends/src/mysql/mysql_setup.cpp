@@ -1,7 +1,8 @@
-#include "mysql/mysql_setup.hpp"
+// The findings of `doctor` about a server's setup: its settings, the user's privileges and the payload's type.
 
 #include "common/findings.hpp"
 #include "mysql/mysql_digits.hpp"
+#include "mysql/mysql_store.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -57,7 +58,7 @@ std::string lacking_rights(Statements& plain, const NeededRights& needed) {
     try {
       (void)plain.prepare(text, {{"table", needed.table}, {"column", needed.updated_column}});
     } catch (const ServerError& error) {
-      if (leaves_outcome_open(error.number())) throw;
+      if (error.traits().leaves_outcome_open) throw;
       // A missing table and a read-only server have findings of their own.
       if (error.code() == ErrorCode::denied) lacking.append(lacking.empty() ? "" : ", ").append(right);
     }

@@ -10,6 +10,8 @@ namespace {
 
 using backends::ColumnShape;
 using backends::replaced_everywhere;
+using backends::TypeKind;
+using backends::TypeMeasure;
 
 /// The names of one collation in MySQL and in MariaDB.
 struct Collation {
@@ -24,14 +26,6 @@ constexpr Collation kExact{"utf8mb4_0900_bin", "utf8mb4_nopad_bin"};
 constexpr Collation kUsual{"utf8mb4_0900_ai_ci", "utf8mb4_uca1400_ai_ci"};
 constexpr std::string_view kExactName = "exact";
 constexpr std::string_view kFullCharset = "utf8mb4";
-
-enum class TypeKind { whole, text, time, other };
-
-/// `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
-struct TypeMeasure {
-  TypeKind kind;
-  std::uint64_t size;
-};
 
 std::uint64_t figure_behind(std::string_view text, std::string_view mark) {
   std::uint64_t figure = 0;

@@ -72,7 +72,6 @@ constexpr std::array<backends::Substitution, 4> kTimeNames{{{"now", "UTC_TIMESTA
 
 /// Throws StorageError `denied` if the user may not read it: the catalogue hides such a table as if it were missing.
 bool can_select(Statements& statements, std::string_view name) {
-  constexpr unsigned kNoSuchTable = 1146;
   try {
     (void)statements.driver().prepare(backends::render_sql(sql::mysql::may_select, {{"table", name}}));
     return true;

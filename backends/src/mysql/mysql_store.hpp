@@ -33,5 +33,9 @@ class Store final : public remote::Store {
 void create_subscription_tables(Store& store);
 [[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
 [[nodiscard]] std::vector<Finding> findings_of(Store& store);
+/// Returns the part of these findings that is about the server's settings, the user's rights and the payload's type.
+[[nodiscard]] std::vector<Finding> setup_findings(Connection& connection, backends::Table& table);
+/// Returns the part that is about Galera clusters and replication, which is empty for a standalone server.
+[[nodiscard]] std::vector<Finding> cluster_findings(Connection& connection);
 
 }  // namespace waybill::mysql

@@ -1,6 +1,5 @@
 // Converts a store's tables to the configured time zone, and follows when another program has done so.
 
-#include <algorithm>
 #include <map>
 
 #include "common/times/column_times.hpp"
@@ -142,8 +141,8 @@ class ServerTimes final : public backends::StoreTimes {
 
   void move_to(const std::string& noted, const backends::TimeZone& to) {
     constexpr int kMostTries = 3;
-    MysqlOptions patient = store_.options();
-    patient.timeout = std::max<Duration>(patient.timeout, std::chrono::hours{24});  // The conversion reads every row.
+    // The conversion reads every row.
+    const MysqlOptions patient = remote::patient(store_.options(), std::chrono::hours{24});
     for (int tries = 1;; ++tries) {
       try {
         Connection connection(patient);

@@ -70,7 +70,6 @@ void require_utc_defaults(Statements& statements) {
 }  // namespace
 
 std::optional<std::string> noted_zone(Statements& statements) {
-  constexpr unsigned kNoSuchTable = 1146;
   constexpr unsigned kNoDatabaseChosen = 1046;
   try {
     return first_text(statements.named("note").add(notes::kTimeZone)).value_or("");

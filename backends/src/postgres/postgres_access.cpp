@@ -40,7 +40,7 @@ std::vector<std::string> tables_in_use(backends::Table& table) {
     tables.push_back(std::string("waybill_subscription") + part);
   const backends::TableTexts& upkeep = table.upkeep().texts();
   tables.push_back(table.rows().texts().table);
-  tables.push_back(backends::replaced_everywhere(upkeep.table, "\"", ""));
+  tables.push_back(unquoted(upkeep.table));
   if (table.traits().archive)
     for (const char* name : {"biz_outbox_event_archive", "biz_event_stat", "waybill_stat_day"})
       tables.push_back(upkeep.name_of(name));

@@ -1,7 +1,5 @@
 // A PostgreSQL backup is a script of COPY statements with their rows, which psql can load as well.
 
-#include <algorithm>
-
 #include "common/dialect.hpp"
 #include "common/text_lists.hpp"
 #include "postgres/postgres_access.hpp"
@@ -16,10 +14,11 @@ constexpr std::string_view kTitle = "-- waybill backup for PostgreSQL of ";
 constexpr std::string_view kDelete = "DELETE FROM ";
 constexpr std::string_view kEndOfRows = "\\.";
 
-/// A connection for COPY, which is not sent in a pipeline. One statement may read or write a whole table.
+/// A connection for COPY, which is not sent in a pipeline.
 class Copier {
  public:
-  Copier(PostgresOptions options, OpenMode mode) : connection(patient(std::move(options), mode)) {
+  Copier(const PostgresOptions& options, OpenMode mode)
+      : connection(remote::patient(remote::in_mode(options, mode), remote::kDumpTimeout)) {
     require_visible_version(connection.statements());
     require_current(connection.statements(), "the database");
     connection.pipeline().use_savepoints();  // Counting the events goes on after some errors.
@@ -48,11 +47,6 @@ class Copier {
   Connection connection;
 
  private:
-  static PostgresOptions patient(PostgresOptions options, OpenMode mode) {
-    options.timeout = std::max<Duration>(options.timeout, std::chrono::hours{1});
-    options.mode = mode;
-    return options;
-  }
   static void expect(PGresult* answer) {
     const Result result(answer, PQclear);
     if (PQresultStatus(answer) == PGRES_FATAL_ERROR) throw error_of(answer);
@@ -81,7 +75,7 @@ void require_readable_sequences(Statements& statements, const std::vector<std::s
 /// `table` is quoted.
 void require_replaceable(Statements& statements, const std::string& table, bool replace) {
   // The search_path could lead to another store's table of that name.
-  const std::string name = backends::replaced_everywhere(table, "\"", "");
+  const std::string name = unquoted(table);
   if (!has_table(statements, name))
     throw StorageError(ErrorCode::schema, "the backup has rows for " + table +
                                               ", which does not exist here; create it, "
@@ -129,11 +123,8 @@ BackupFacts back_up(const PostgresOptions& store, const BackupFile& file) {
 BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
   // The whole file is verified first, so that no line of a damaged one is run.
   const std::string taken = remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [](const std::string&) {});
-  if (schema_version(postgres::Connection(store).statements()) == 0) {
-    PostgresOptions fresh = store;
-    fresh.mode = OpenMode::create;
-    (void)open_postgres(fresh);
-  }
+  if (schema_version(postgres::Connection(store).statements()) == 0)
+    (void)open_postgres(remote::in_mode(store, OpenMode::create));
   postgres::Copier copier(store, OpenMode::read_write);
   backends::Statements& statements = copier.connection.statements();
   remote::Transaction transaction(copier.connection);

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/adopted/adopted_columns.hpp"
+
 namespace waybill::postgres {
 
 /// Numbers and times come in network byte order, in as many bytes as their type has.
@@ -15,13 +17,9 @@ namespace waybill::postgres {
 }
 
 [[nodiscard]] inline std::string uuid_text(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (std::size_t at = 0; at < bytes.size(); ++at) {
-    if (at == 4 || at == 6 || at == 8 || at == 10) text += '-';
-    const auto byte = static_cast<unsigned char>(bytes[at]);
-    text.append({kDigits[byte >> 4U], kDigits[byte & 0xFU]});
-  }
+  std::string text = backends::hex_digits_of(bytes);
+  for (const std::size_t at : {20U, 16U, 12U, 8U})
+    if (at < text.size()) text.insert(at, 1, '-');
   return text;
 }
 

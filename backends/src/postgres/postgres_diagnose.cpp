@@ -3,7 +3,6 @@
 #include "common/backups.hpp"
 #include "common/findings.hpp"
 #include "postgres/postgres_access.hpp"
-#include "postgres/postgres_sequences.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "postgres/postgres_store.hpp"
 #include "waybill_sql_postgres.hpp"

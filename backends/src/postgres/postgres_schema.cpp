@@ -23,11 +23,6 @@ std::string name_behind(const std::string& statement, std::string_view mark) {
   return statement.substr(begin, end - begin);
 }
 
-std::string without_quotes(std::string name) {
-  std::erase(name, '"');
-  return name;
-}
-
 /// Returns the statement that creates the index, under another name if something else in the schema has its own.
 std::string with_free_name(Statements& statements, std::string create, const std::string& name,
                            const std::string& table) {
@@ -51,7 +46,7 @@ std::vector<MissingPart> missing_of(Statements& statements, const std::string& s
       return first_integer(statements.get(query).add(name, table)) != 1;
     };
     if (text.starts_with("TABLE")) {
-      const std::string table = without_quotes(name_behind(text, "EXISTS "));
+      const std::string table = unquoted(name_behind(text, "EXISTS "));
       if (!has_table(statements, table)) missing.push_back({table, {}, create});
     } else if (text.starts_with("OR REPLACE TRIGGER")) {
       const std::string name = name_behind(text, "TRIGGER ");
@@ -61,10 +56,10 @@ std::vector<MissingPart> missing_of(Statements& statements, const std::string& s
       const std::string name = name_behind(text, "FUNCTION ");
       if (lacks(sql::postgres::has_function, name)) missing.push_back({name, {}, create, "function"});
     } else {
-      const std::string name = without_quotes(name_behind(text, "EXISTS "));
+      const std::string name = unquoted(name_behind(text, "EXISTS "));
       const std::string table = name_behind(text, " ON ");
       if (lacks(sql::postgres::has_index, name, table))
-        missing.push_back({without_quotes(table), name, with_free_name(statements, create, name, table)});
+        missing.push_back({unquoted(table), name, with_free_name(statements, create, name, table)});
     }
   }
   return missing;
@@ -130,9 +125,7 @@ void bring_up_to_date(backends::InitRun& run, Connection& connection, const Post
 
 // One transaction holds it all.
 void Store::migrate() {
-  PostgresOptions patient = options_;
-  patient.timeout = std::max<Duration>(options_.timeout, std::chrono::hours{24});  // An index may take long to build.
-  Connection connection(patient);
+  Connection connection(remote::patient(options_, std::chrono::hours{24}));  // An index may take long to build.
   Statements& statements = connection.statements();
   connection.pipeline().use_savepoints();  // Setting up a user's table goes on after some errors.
   remote::Transaction transaction(connection);
@@ -179,9 +172,7 @@ std::string postgres_schema_sql(const PostgresOptions& options) {
 }
 
 std::vector<std::string> postgres_init_plan(const PostgresOptions& options) {
-  PostgresOptions reading = options;
-  reading.mode = OpenMode::read_only;
-  postgres::Connection connection(reading);
+  postgres::Connection connection(remote::in_mode(options, OpenMode::read_only));
   backends::Statements& statements = connection.statements();
   std::vector<std::string> plan;
   if (postgres::lacks_schema(statements, options.schema)) plan.push_back("create schema " + options.schema);

@@ -1,6 +1,7 @@
-#include "postgres/postgres_sequences.hpp"
+// Logical replication, COPY and a restore of the rows alone bring ids, but leave their sequence behind.
 
 #include "common/sql_template.hpp"
+#include "postgres/postgres_store.hpp"
 #include "waybill/error.hpp"
 #include "waybill_sql_postgres.hpp"
 

@@ -13,18 +13,12 @@ namespace {
 using backends::ColumnShape;
 using backends::replaced_everywhere;
 using backends::TableShape;
+using backends::TypeKind;
+using backends::TypeMeasure;
 
 /// The ColumnShape::rest of an enum, citext or other type whose values are sent as their text.
 constexpr std::string_view kSentAsText = "text";
 constexpr std::uint64_t kUnlimited = UINT64_MAX;
-
-enum class TypeKind { whole, text, json, time, other };
-
-/// `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
-struct TypeMeasure {
-  TypeKind kind;
-  std::uint64_t size;
-};
 
 std::string_view base_of(std::string_view type) { return type.substr(0, type.find('(')); }
 
@@ -70,9 +64,6 @@ std::string server_type_for(const ColumnShape& real, const ColumnShape& wanted) 
 std::string server_collation_for(const ColumnShape& real, const ColumnShape& wanted) {
   return wanted.collation.empty() ? real.collation : "\"C\"";
 }
-
-/// With quote_all_identifiers, the server puts quotes around every name.
-std::string unquoted(std::string_view text) { return replaced_everywhere(std::string(text), "\"", ""); }
 
 /// Spells the result of format_type() as the migrations do.
 std::string short_type(std::string_view long_name) {

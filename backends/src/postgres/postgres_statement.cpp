@@ -218,6 +218,8 @@ Timestamp Prepared::time(int column) const {
 
 std::string schema_prefix(const std::string& schema) { return schema.empty() ? "" : dialect().quoted(schema) + "."; }
 
+std::string unquoted(std::string_view text) { return backends::replaced_everywhere(std::string(text), "\"", ""); }
+
 std::string literal(const std::string& text) {
   return "E" + backends::enclosed(backends::replaced_everywhere(text, "\\", "\\\\"), '\'');
 }

@@ -85,6 +85,8 @@ class Prepared final : public Statement {
 
 /// Returns the quoted schema and a dot, or nothing for an empty name.
 [[nodiscard]] std::string schema_prefix(const std::string& schema);
+/// Removes the quotes of names. With quote_all_identifiers, the server puts them around every name.
+[[nodiscard]] std::string unquoted(std::string_view text);
 /// Returns the text as a literal that no setting of the session changes.
 [[nodiscard]] std::string literal(const std::string& text);
 /// Both must outlive the driver and its statements.

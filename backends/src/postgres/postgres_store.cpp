@@ -57,9 +57,8 @@ Store::Store(const PostgresOptions& options) : remote::Store({database_of(option
 }
 
 std::unique_ptr<remote::Connection> Store::connect() {
-  PostgresOptions options = options_;
-  options.mode = settings().mode;  // The mode is no longer `create` once the tables are there.
-  auto connection = std::make_unique<Connection>(options);
+  // The mode is no longer `create` once the tables are there.
+  auto connection = std::make_unique<Connection>(remote::in_mode(options_, settings().mode));
   require_visible_version(connection->statements());
   // The server ends a connection's statements when a column gets another type, so a new one looks again.
   has_readable_columns_ = false;

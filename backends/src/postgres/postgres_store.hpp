@@ -50,5 +50,7 @@ class Store final : public remote::Store {
 void create_subscription_tables(Store& store);
 [[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
 [[nodiscard]] std::vector<Finding> findings_of(Store& store);
+/// Adds a warning for each sequence of Waybill's tables that will give ids which are taken, or lower than older ones.
+void add_sequence_findings(Statements& statements, std::vector<Finding>& findings);
 
 }  // namespace waybill::postgres

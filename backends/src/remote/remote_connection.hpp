@@ -1,11 +1,13 @@
 #pragma once
 // What a store needs of a connection to a database server, whichever that is.
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <string>
 
 #include "common/table.hpp"
+#include "waybill/registry.hpp"
 
 namespace waybill::remote {
 
@@ -46,6 +48,19 @@ struct LostCommit {
 /// Work went on after a failed statement, but the server had aborted the whole transaction. The store runs it again,
 /// and then the connection undoes failed statements one by one.
 struct RepeatTransaction {};
+
+/// Returns a store's options for a connection whose statements may take at least that long.
+template <class Options>
+[[nodiscard]] Options patient(Options options, Duration timeout) {
+  options.timeout = std::max(options.timeout, timeout);
+  return options;
+}
+
+template <class Options>
+[[nodiscard]] Options in_mode(Options options, OpenMode mode) {
+  options.mode = mode;
+  return options;
+}
 
 /// Thread-confined. Closing it drops its prepared statements with it.
 class Connection {

@@ -36,12 +36,6 @@ std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
   return parts;
 }
 
-std::vector<Token> tokens_of(const std::vector<Event>& events) {
-  std::vector<Token> tokens;
-  for (const Event& event : events) tokens.push_back(token_of(event));
-  return tokens;
-}
-
 /// Locks the rows and returns the tokens that are still valid. Call it in a transaction.
 std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
@@ -93,7 +87,8 @@ ClaimResult lost_race() {
 
 // The events that have our owner name and the version that we gave them are ours. The others were rolled back.
 ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
-  const std::vector<Token> tokens = tokens_of(intended.events);
+  std::vector<Token> tokens;
+  for (const Event& event : intended.events) tokens.push_back(token_of(event));
   ClaimResult result;
   if (tokens.empty()) return result;
   const std::vector<Token> ours = store.write("claim", [&] { return held(store, tokens); });
@@ -124,18 +119,14 @@ bool record_run(Statements& statements, backends::SettleRun run) {
   return true;
 }
 
-struct RowState {
-  std::int64_t version;
-  Status status;
-  std::string reason;
-};
-
 /// Returns true if the row is as the settlement would have left it. Only the version's holder can have done that.
-bool is_settled(const RowState& row, const Settlement& settlement) {
-  if (row.version != settlement.token.version) return false;
-  const bool cancelled = settlement.cancel_if_dead && row.status == Status::cancelled;
-  if (row.status != transition(settlement.command).to && !cancelled) return false;
-  return !is_failure(settlement.command) || row.reason == clip_reason(settlement.reason);
+bool is_settled(Statements& statements, const Settlement& settlement) {
+  const Query row(statements.get_list(statements.text("outcome_rows"), 1).add_list(std::array{settlement.token.id}));
+  if (!row->next() || row->integer(1) != settlement.token.version) return false;
+  const auto status = static_cast<Status>(row->integer(2));
+  const bool cancelled = settlement.cancel_if_dead && status == Status::cancelled;
+  if (status != transition(settlement.command).to && !cancelled) return false;
+  return !is_failure(settlement.command) || row->text(4) == clip_reason(settlement.reason);
 }
 
 // Events that failed in the same way share one statement.
@@ -248,13 +239,8 @@ void settling(Store& store, const char* doing, std::span<const Settlement> settl
 SettleStatus settle_unless_done(Store& store, const Settlement& settlement) {
   const std::span one(&settlement, 1);
   if (!locked_among(store, one).empty()) return SettleStatus::locked;
-  const bool was_ours = [&] {
-    const Query row(
-        store.rows().get_list(store.rows().text("outcome_rows"), 1).add_list(std::array{settlement.token.id}));
-    if (!row->next()) return false;
-    return is_settled({row->integer(1), static_cast<Status>(row->integer(2)), std::string(row->text(4))}, settlement);
-  }();
-  return was_ours ? SettleStatus::applied : settle_unlocked(store, one, Batching::one_by_one).front();
+  if (is_settled(store.rows(), settlement)) return SettleStatus::applied;
+  return settle_unlocked(store, one, Batching::one_by_one).front();
 }
 
 SettleStatus settle_alone(Store& store, const Settlement& settlement) {

@@ -31,9 +31,8 @@ std::string read_dump(const std::string& path, std::string_view title, const std
   std::string taken;
   if (!file.read(line.data(), std::ssize(line)) || line != title || !std::getline(file, taken) || !parse_time(taken))
     throw StorageError(ErrorCode::invalid, "'" + path + "' is not a " + server + " backup from `waybill backup`");
-  DumpSum sum;
-  for (sum.add(line + taken); std::getline(file, line); sum.add(line)) {
-    if (line == sum.last_line()) return taken;
+  for (std::uint64_t sum = detail::fnv1a(line + taken); std::getline(file, line); sum = detail::fnv1a(line, sum)) {
+    if (line == checksum_line(sum)) return taken;
     use(line);
   }
   throw StorageError(ErrorCode::corrupt, "'" + path + "' is truncated or damaged; nothing was restored");

@@ -2,20 +2,15 @@
 // The backup of a store on a server is a text file: a title with its time, lines of SQL, and a checksum.
 
 #include "common/backups.hpp"
+#include "waybill/detail/hash.hpp"
 
 namespace waybill::remote {
 
-/// An FNV-1a checksum, which detects accidental damage only.
-class DumpSum {
- public:
-  void add(std::string_view line) {
-    for (const char c : line) sum_ = (sum_ ^ static_cast<unsigned char>(c)) * 0x100000001B3;
-  }
-  [[nodiscard]] std::string last_line() const { return "-- end, checksum " + std::to_string(sum_); }
+/// One statement of a backup or a restore may read or write a whole table.
+inline constexpr std::chrono::hours kDumpTimeout{1};
 
- private:
-  std::uint64_t sum_{0xCBF29CE484222325};
-};
+/// The checksum is FNV-1a, which detects accidental damage only.
+[[nodiscard]] inline std::string checksum_line(std::uint64_t sum) { return "-- end, checksum " + std::to_string(sum); }
 
 class DumpWriter {
  public:
@@ -23,17 +18,17 @@ class DumpWriter {
     write(std::string(title) + taken);
   }
   void write(std::string line) {
-    sum_.add(line);
+    sum_ = detail::fnv1a(line, sum_);
     draft_.write(line += '\n');
   }
   void publish() {
-    write(sum_.last_line());
+    write(checksum_line(sum_));
     draft_.publish();
   }
 
  private:
   backends::DraftFile& draft_;
-  DumpSum sum_;
+  std::uint64_t sum_{detail::kFnvOffsetBasis};
 };
 
 /// Returns waybill's data tables and the adopted one. A table of copies comes after its original, so that the dumped

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {
@@ -32,7 +33,7 @@ bool steers_delivery(std::string_view column) {
 SomeRows some_rows(Statements& statements, std::string_view text, const std::string& table, const std::string& column) {
   const auto look = statements.prepare(statements.text(text), {{"table", table}, {"column", column}});
   const Query row(*look);
-  return row->next() ? SomeRows{row->integer(0), row->optional_text(1).value_or("NULL")} : SomeRows{};
+  return row->next() ? SomeRows{row->count(0), row->optional_text(1).value_or("NULL")} : SomeRows{};
 }
 
 /// Returns an empty result where the user lacks the privileges for `look`, or the table is missing.
@@ -109,7 +110,8 @@ ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, cons
   if (drift.mended.not_null && !real->not_null) {
     drift.nulls = if_visible([&] { return some_rows(statements, "null_rows", table.name, wanted.name); });
     if (drift.nulls.count != 0 && drift.mended.default_value.empty()) {
-      add_problem(drift, "NULL in " + rows_text(drift.nulls.count) + ", such as event " + drift.nulls.example, false);
+      add_problem(drift, "NULL in " + counted(drift.nulls.count, "row") + ", such as event " + drift.nulls.example,
+                  false);
       drift.by_hand = true;
     }
   }

@@ -13,6 +13,13 @@ namespace waybill::backends {
 inline constexpr const char* kOutboxName = "biz_outbox_event";
 inline constexpr const char* kJobsName = "biz_message_event";
 
+enum class TypeKind { whole, text, json, time, other };
+/// A server's type. `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
+struct TypeMeasure {
+  TypeKind kind;
+  std::uint64_t size;
+};
+
 /// The parts of the comparison that depend on the dialect.
 struct ShapeRules {
   std::string script;  ///< All migrations, concatenated.
@@ -29,7 +36,7 @@ struct ShapeRules {
 
 /// A count of rows, with the event number of one of them.
 struct SomeRows {
-  std::int64_t count{0};
+  std::uint64_t count{0};
   std::string example;
 };
 
@@ -74,8 +81,6 @@ void note_maker(Statements& statements, const ShapeRules& rules);
 /// Warns `doctor` if writers assign their own ids and those contradict the order of the newest events' times.
 [[nodiscard]] Finding id_order_finding(Statements& statements);
 
-/// Returns `1 row`, `2 rows` and so on.
-[[nodiscard]] std::string rows_text(std::int64_t count);
 /// Explains why the key can't be created, and what to do about it.
 [[nodiscard]] std::string repeated_text(const std::string& table, const KeyDrift& key);
 

@@ -4,6 +4,8 @@
 #include <map>
 
 #include "common/schema/drift.hpp"
+#include "common/text_lists.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {
@@ -15,56 +17,53 @@ constexpr std::string_view kKeepToolAway =
 
 Finding::Level level_of(bool vital) { return vital ? Finding::Level::error : Finding::Level::warning; }
 
-void append_item(std::string& list, std::string_view separator, const std::string& item) {
-  list.append(list.empty() ? "" : separator).append(item);
-}
-
 Finding columns_finding(const TableDrift& table, std::string_view cause) {
-  std::map<std::string, std::string> columns_by_problem;
-  std::string by_hand;
+  std::map<std::string, std::vector<std::string>> columns_by_problem;
+  std::vector<std::string> by_hand;
   bool vital = false;
   for (const ColumnDrift& column : table.columns) {
-    for (const std::string& problem : column.problems)
-      append_item(columns_by_problem[problem], ", ", column.mended.name);
-    if (column.by_hand) append_item(by_hand, ", ", column.mended.name);
+    for (const std::string& problem : column.problems) columns_by_problem[problem].push_back(column.mended.name);
+    if (column.by_hand) by_hand.push_back(column.mended.name);
     vital = vital || column.vital;
   }
-  std::string list;
-  for (const auto& [problem, columns] : columns_by_problem) append_item(list, "; ", columns + ": " + problem);
+  std::vector<std::string> list;
+  for (const auto& [problem, columns] : columns_by_problem) list.push_back(list_of(columns) + ": " + problem);
   std::string advice(kKeepToolAway);
   if (!by_hand.empty())
-    advice += ". It can't repair " + by_hand + ": do so by hand, as `waybill init --print-sql` shows";
-  return {level_of(vital), "columns", table.real.name + " was altered (" + list + "); " + std::string(cause), advice};
+    advice += ". It can't repair " + list_of(by_hand) + ": do so by hand, as `waybill init --print-sql` shows";
+  return {level_of(vital), "columns",
+          table.real.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
 
 Finding keys_finding(const TableDrift& table, std::string_view cause) {
-  std::string list;
+  std::vector<std::string> list;
   std::string advice(kKeepToolAway);
   bool vital = false;
   for (const KeyDrift& key : table.keys) {
     const char* effect = key.wanted.unique && key.vital ? ", so that an event can be written and delivered twice" : "";
-    append_item(list, "; ", key.wanted.name + (key.missing ? " is missing" : " was changed") + effect);
+    list.push_back(key.wanted.name + (key.missing ? " is missing" : " was changed") + effect);
     if (key.by_hand) advice += ". But " + repeated_text(table.real.name, key);
     vital = vital || key.vital;
   }
-  return {level_of(vital), "keys", table.real.name + " was altered (" + list + "); " + std::string(cause), advice};
+  return {level_of(vital), "keys",
+          table.real.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
 
 // Usually the same rows lack several values. The status is the first such column, and gets the example.
 void add_hidden_rows(const TableDrift& table, std::vector<Finding>& findings) {
   std::string first;
-  std::string others;
+  std::vector<std::string> others;
   for (const ColumnDrift& column : table.columns) {
     if (column.nulls.count == 0 || !column.vital || column.by_hand) continue;
-    const std::string rows = rows_text(column.nulls.count) + " without " + column.mended.name;
+    const std::string rows = counted(column.nulls.count, "row") + " without " + column.mended.name;
     if (first.empty())
       first = rows + ", such as event " + column.nulls.example;
     else
-      append_item(others, ", ", rows);
+      others.push_back(rows);
   }
   if (first.empty()) return;
   findings.push_back({Finding::Level::error, "null-rows",
-                      table.real.name + " has " + first + (others.empty() ? "" : " (also " + others + ")") +
+                      table.real.name + " has " + first + (others.empty() ? "" : " (also " + list_of(others) + ")") +
                           "; relays do not find such rows",
                       "run `waybill init`, which gives them the defaults, so that they are delivered"});
 }
@@ -104,8 +103,6 @@ void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
 }
 
 }  // namespace
-
-std::string rows_text(std::int64_t count) { return std::to_string(count) + (count == 1 ? " row" : " rows"); }
 
 std::string repeated_text(const std::string& table, const KeyDrift& key) {
   if (key.repeated.count == 0) return key.wanted.name + " can't be created while " + table + " has partitions";

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/text_lists.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {
@@ -52,11 +54,7 @@ std::string definition_text(const ColumnShape& column) {
          (column.on_update.empty() ? "" : " " + column.on_update) + (column.auto_increment ? " auto-increment" : "");
 }
 
-std::string problems_of(const ColumnDrift& column) {
-  std::string text;
-  for (const std::string& problem : column.problems) text += (text.empty() ? "" : "; ") + problem;
-  return text;
-}
+std::string problems_of(const ColumnDrift& column) { return list_of(column.problems, "; "); }
 
 }  // namespace
 
@@ -119,7 +117,7 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
   for (const ColumnDrift& column : drift.columns) {
     const std::string name = column.mended.name + " of " + table;
     if (column.nulls.count != 0)
-      say("change", name + " from NULL to its default in " + rows_text(column.nulls.count) + ", such as event " +
+      say("change", name + " from NULL to its default in " + counted(column.nulls.count, "row") + ", such as event " +
                         column.nulls.example);
     if (column.real)
       say("change",
