@@ -2,9 +2,9 @@
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
-waybill_sources_in(waybill_core src appender database_url delivery_policy endpoint error event event_repository janitor
-  lifecycle limits memory_budget notes options origin owner product_layouts published quoting redaction retry_policy
-  routing snowflake table_model text_file time url wait wording writer_findings)
+waybill_sources_in(waybill_core src appender database_url delivery_policy endpoint error event event_no event_repository
+  janitor lifecycle limits memory_budget notes options origin owner product_layouts published quoting redaction
+  retry_policy routing snowflake table_model text_file time url wait wording writer_findings)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate

@@ -95,6 +95,7 @@ if(WAYBILL_WITH_HTTP)
     src/http/http_outcome.cpp
     src/http/http_transport.cpp
     src/http/own_headers.cpp
+    src/http/receive.cpp
     src/http/url_template.cpp
     src/http/webhook_signature.cpp)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)

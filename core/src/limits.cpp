@@ -75,6 +75,8 @@ std::optional<FieldError> cheap_violation(const NewEvent& event, const Limits& l
   for (const FieldLimit& limit : kFieldLimits)
     if (auto message = text_error(limit, limit.get(event)))
       return FieldError{std::string{limit.column}, std::move(*message)};
+  if (event.id && *event.id < 1)
+    return FieldError{"id", "id is " + std::to_string(*event.id) + ", the smallest value is 1"};
   if (event.max_retry_count < 0)
     return FieldError{"max_retry_count",
                       "max_retry_count is " + std::to_string(event.max_retry_count) + ", the smallest value is 0"};

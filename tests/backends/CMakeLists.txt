@@ -18,6 +18,7 @@ waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql 
   checkpoint_test.cpp
   column_types_test.cpp
   concurrency_test.cpp
+  cursor_test.cpp
   damage_test.cpp
   diagnose_test.cpp
   fault_vfs.cpp

@@ -1,5 +1,6 @@
 # The client packages, and the C++ outboxes with the same vectors.
-if(NOT (TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES))
+if(NOT (TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES
+    AND WAYBILL_WITH_HTTP))
   return()
 endif()
 
@@ -15,7 +16,13 @@ add_executable(waybill_client_agent agent.cpp ../support/plain_client.cpp ../sup
 waybill_target(waybill_client_agent)
 waybill_test_code(waybill_client_agent)
 target_include_directories(waybill_client_agent PRIVATE ..)
-target_link_libraries(waybill_client_agent PRIVATE waybill::backends SQLiteCpp nlohmann_json::nlohmann_json)
+target_link_libraries(waybill_client_agent PRIVATE
+  waybill::backends waybill::transports SQLiteCpp nlohmann_json::nlohmann_json)
+add_executable(waybill_client_receiver receiver.cpp ../transports/http_server.cpp)
+waybill_target(waybill_client_receiver)
+waybill_test_code(waybill_client_receiver)
+target_include_directories(waybill_client_receiver PRIVATE ..)
+target_link_libraries(waybill_client_receiver PRIVATE waybill::backends waybill::transports SQLiteCpp)
 client_test(cpp.vectors ${vectors} cpp $<TARGET_FILE:waybill_client_agent>)
 client_test(sql Python3::Interpreter -B ${PROJECT_SOURCE_DIR}/tools/clients/generate $<TARGET_FILE:waybill_command> --check)
 

@@ -6,13 +6,16 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
+#include "support/manual_clock.hpp"
 #include "support/plain_client.hpp"
 #include "support/postgres_server.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/backends/postgres_outbox.hpp"
 #include "waybill/backends/sqlite.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/error.hpp"
+#include "waybill/transports/receive.hpp"
 
 namespace waybill::test {
 namespace {
@@ -22,14 +25,19 @@ using nlohmann::json;
 /// What the agent needs of an application's connection.
 struct Application {
   std::function<void(const std::string&)> run;
-  std::function<AppendResult(const NewEvent&)> append;
+  std::function<std::vector<AppendResult>(std::span<const NewEvent>, const IdGenerator&)> append;
   std::function<bool(const std::string&, const std::string&)> consume_once;
 };
 
 template <class Outbox, class Inbox, class Connection, class Handle>
 Application application_on(const std::shared_ptr<Connection>& connection, Handle* handle,
                            std::function<void(const std::string&)> run) {
-  return {std::move(run), [connection, handle](const NewEvent& event) { return Outbox(handle).append(event); },
+  return {std::move(run),
+          [connection, handle](std::span<const NewEvent> events, const IdGenerator& next_id) {
+            typename Outbox::Options options;
+            options.next_id = next_id;
+            return Outbox(handle, options).append(events);
+          },
           [handle](const std::string& consumer, const std::string& no) {
             return Inbox(handle).consume_once(consumer, no);
           }};
@@ -61,7 +69,7 @@ std::string text_of(const json& value) {
 }
 
 NewEvent event_of(const json& given) {
-  NewEvent event;
+  NewEvent event = new_event({}, "", "");
   const auto take = [&](const char* name, auto& field) {
     if (given.contains(name)) field = text_of(given[name]);
   };
@@ -78,6 +86,7 @@ NewEvent event_of(const json& given) {
   take("event_headers", event.event_headers);
   take("trace_id", event.trace_id);
   take("remark", event.remark);
+  if (given.contains("id")) event.id = std::stoll(given["id"].get<std::string>());
   if (given.contains("data")) event.event_payload = given["data"].dump();
   event.event_version = given.value("event_version", event.event_version);
   event.max_retry_count = given.value("max_retry_count", event.max_retry_count);
@@ -99,6 +108,27 @@ json events_in(const std::string& url) {
   return list;
 }
 
+json received(const json& request) {
+  ReceiveOptions options{
+      .secrets = request.at("secrets"),
+      .clock = std::make_shared<ManualClock>(Timestamp{std::chrono::seconds{request.at("now").get<std::int64_t>()}}),
+      .unverified = request.contains("unverified")};
+  if (request.contains("tolerance")) options.tolerance = std::chrono::seconds{request["tolerance"].get<std::int64_t>()};
+  const std::string body = base64_decode(request.at("body_base64").get<std::string>()).value_or("");
+  json events = json::array();
+  for (const ReceivedEvent& event : receive(request.at("headers"), body, options))
+    events.push_back({{"event_no", event.event_no},
+                      {"event_type", event.event_type},
+                      {"event_source", event.event_source},
+                      {"aggregate_type", event.aggregate_type.value_or("")},
+                      {"aggregate_id", event.aggregate_id.value_or("")},
+                      {"topic", event.topic.value_or("")},
+                      {"content_type", event.content_type},
+                      {"body_base64", base64_encode(event.body)},
+                      {"attributes", event.attributes}});
+  return events;
+}
+
 class Agent {
  public:
   json answer(const json& request) {
@@ -107,23 +137,44 @@ class Agent {
     if (op == "events") return {{"result", events_in(url_)}};
     if (op == "consume_once")
       return {{"result", application_.consume_once(text_of(request.at("consumer")), text_of(request.at("event_no")))}};
-    if (op == "append") {
-      const AppendResult result = application_.append(event_of(request.at("event")));
-      constexpr std::array kResults{"inserted", "duplicate", "conflict"};
-      return {{"result", kResults.at(static_cast<std::size_t>(result.status))}, {"field", result.difference}};
-    }
+    if (op == "receive") return {{"result", received(request)}};
+    if (op == "append") return append(json::array({request.at("event")}), request).front();
+    if (op == "append_all") return {{"result", append(request.at("events"), request)}};
     if (op == "connect") {
       url_ = request.at("url");
       application_ = connect_to(Url::parse(url_));
     } else if (op == "create_schema") {
       static_cast<void>(init_store(url_));
     } else {
+      const bool is_serializable = request.value("serializable", false);
+      if (is_serializable && url_.starts_with("mysql")) application_.run(kSerializable);
       application_.run(op);
+      if (is_serializable && url_.starts_with("postgres")) application_.run(kSerializable);
     }
     return json::object();
   }
 
  private:
+  static constexpr const char* kSerializable = "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE";
+
+  json append(const json& given, const json& request) const {
+    std::vector<NewEvent> events;
+    std::transform(given.begin(), given.end(), std::back_inserter(events), event_of);
+    IdGenerator next_id;
+    if (request.contains("first_id"))
+      next_id = [id = std::make_shared<std::int64_t>(std::stoll(request["first_id"].get<std::string>()))] {
+        return (*id)++;
+      };
+    json answers = json::array();
+    for (const AppendResult& result : application_.append(events, next_id)) {
+      constexpr std::array kResults{"inserted", "duplicate", "conflict"};
+      answers.push_back({{"result", kResults.at(static_cast<std::size_t>(result.status))},
+                         {"field", result.difference},
+                         {"event_no", events[answers.size()].event_no}});
+    }
+    return answers;
+  }
+
   std::string url_;
   Application application_;
 };
@@ -133,6 +184,13 @@ json answer_or_failure(Agent& agent, const std::string& line) {
     return agent.answer(json::parse(line));
   } catch (const InvalidEvent& error) {
     return {{"invalid", error.field()}, {"message", error.what()}};
+  } catch (const RefusedRequest& refusal) {
+    constexpr std::array kReasons{"unsigned", "bad_signature", "bad_time", "malformed"};
+    return {{"refused", kReasons.at(static_cast<std::size_t>(refusal.reason()))},
+            {"status", refusal.status()},
+            {"message", refusal.what()}};
+  } catch (const std::out_of_range&) {
+    return {{"cannot_tell", true}};  // The id has more than 63 bits.
   } catch (const std::exception& error) {
     return {{"error", error.what()}};
   }

@@ -14,6 +14,7 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   fencing_test.cpp
   janitor_test.cpp
   large_test.cpp
+  late_commit_test.cpp
   lease_test.cpp
   ordering_test.cpp
   origin_model_test.cpp

@@ -22,6 +22,26 @@ NewEvent full_event() {
   return event;
 }
 
+TEST_CASE_METHOD(Contract, "an event keeps the id that it is given, which no other may have", "[append]") {
+  std::vector<NewEvent> events = make_events("e", 40);
+  for (std::size_t at = 20; at < 30; ++at) events[at].id = 9'000'000'000'000'000'000 - static_cast<std::int64_t>(at);
+  if (!has_archive()) {
+    CHECK_THROWS_AS(store->append(events), InvalidEvent);
+    return;
+  }
+  const std::vector<AppendResult> results = store->append(events);
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    CHECK(results[at].status == AppendStatus::inserted);
+    CHECK(results[at].id == events[at].id.value_or(results[at].id));
+    CHECK(results[at].id == get(events[at].event_no).id);
+  }
+  CHECK(append(events[20]).status == AppendStatus::duplicate);
+  std::vector<NewEvent> others = make_events("other", 2);
+  others.back().id = GENERATE(std::int64_t{9'000'000'000'000'000'000 - 20}, std::int64_t{0});
+  CHECK_THROWS_AS(store->append(others), StorageError);
+  CHECK_FALSE(store->find(others.front().event_no));
+}
+
 TEST_CASE_METHOD(Contract, "append keeps every field and starts pending", "[append]") {
   const NewEvent given = full_event();
   const AppendResult result = append(given);

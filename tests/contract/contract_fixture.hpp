@@ -30,6 +30,7 @@ class Contract {
   void restart(const StoreSettings& settings);
   /// Closes the repository and opens the database anew.
   void reopen();
+  [[nodiscard]] const std::string& kind_name() const { return kind_->name; }
   [[nodiscard]] bool has_archive() const { return kind_->has_archive; }
   [[nodiscard]] int share_percent() const { return kind_->share_percent; }
   [[nodiscard]] ManualClock& clock() { return database->clock(); }

@@ -25,11 +25,6 @@
 namespace waybill::test {
 namespace {
 
-[[maybe_unused]] std::string status_update(const std::optional<TableModel>& table, Status status) {
-  return "UPDATE " + (table ? table->delivery_table : "biz_outbox_event") +
-         " SET publish_status = " + std::to_string(static_cast<int>(status));
-}
-
 class MemoryTestDatabase final : public TestDatabase {
  public:
   explicit MemoryTestDatabase(const StoreSettings& settings) {
@@ -79,8 +74,9 @@ class SqliteTestDatabase : public TestDatabase {
     created_ = true;
     return repository;
   }
-  bool set_status_by_hand(Status status) override {
-    SQLite::Database(options_.path, SQLite::OPEN_READWRITE).exec(status_update(options_.table, status));
+  std::optional<TableModel> table() const override { return options_.table; }
+  bool run(const std::string& sql) override {
+    SQLite::Database(options_.path, SQLite::OPEN_READWRITE).exec(sql);
     return true;
   }
 
@@ -122,8 +118,9 @@ class MysqlTestDatabase : public TestDatabase {
     for (const char* table : {"shop_event", "waybill_delivery"}) database_.run(std::string("DELETE FROM ") + table);
   }
   std::unique_ptr<IEventRepository> open() override { return open_mysql(options_); }
-  bool set_status_by_hand(Status status) override {
-    database_.run(status_update(options_.table, status));
+  std::optional<TableModel> table() const override { return options_.table; }
+  bool run(const std::string& sql) override {
+    database_.run(sql);
     return true;
   }
 
@@ -152,8 +149,9 @@ class PostgresTestDatabase : public TestDatabase {
     options_.limits = settings.limits;
   }
   std::unique_ptr<IEventRepository> open() override { return open_postgres(options_); }
-  bool set_status_by_hand(Status status) override {
-    database_.run(status_update(options_.table, status));
+  std::optional<TableModel> table() const override { return options_.table; }
+  bool run(const std::string& sql) override {
+    database_.run(sql);
     return true;
   }
 
@@ -216,6 +214,18 @@ std::vector<StoreKind> those_that(bool StoreKind::*can) {
 }
 
 }  // namespace
+
+bool TestDatabase::set_status_by_hand(Status status) {
+  const std::optional<TableModel> model = table();
+  return run("UPDATE " + (model ? model->delivery_table : "biz_outbox_event") +
+             " SET publish_status = " + std::to_string(static_cast<int>(status)));
+}
+
+bool TestDatabase::set_deleted_by_hand(const std::string& event_no, bool deleted) {
+  const std::string flag = deleted ? "1" : "0";
+  return run(table() ? "UPDATE shop_event SET gone = " + flag + " WHERE nr = '" + event_no + "'"
+                     : "UPDATE biz_outbox_event SET deleted = " + flag + " WHERE event_no = '" + event_no + "'");
+}
 
 const StoreKind& reference_kind() {
   static const StoreKind memory = kind<MemoryTestDatabase>("memory");

@@ -9,6 +9,7 @@
 #include "support/manual_clock.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/table_model.hpp"
 
 namespace waybill::test {
 
@@ -25,7 +26,11 @@ class TestDatabase {
   /// Another connection. Close all and open one to see what the database itself remembers.
   [[nodiscard]] virtual std::unique_ptr<IEventRepository> open() = 0;
   /// Of all events, by plain SQL, and nothing else of them. False: this store has no such way.
-  [[nodiscard]] virtual bool set_status_by_hand(Status /*status*/) { return false; }
+  [[nodiscard]] bool set_status_by_hand(Status status);
+  /// Marks one event as deleted, or takes that back, in the same way.
+  [[nodiscard]] bool set_deleted_by_hand(const std::string& event_no, bool deleted);
+  /// Replaces the machine's steady time in the stores that are opened afterwards.
+  void set_stopwatch(std::function<Duration()> stopwatch) { clock_->stopwatch = std::move(stopwatch); }
   [[nodiscard]] ManualClock& clock() { return clock_->manual; }
   /// Called whenever a store reads the clock: a way into the middle of a call.
   void at_each_reading(std::function<void()> action) { clock_->action = std::move(action); }
@@ -34,12 +39,17 @@ class TestDatabase {
   [[nodiscard]] std::shared_ptr<const IClock> shared_clock() const { return clock_; }
 
  private:
+  [[nodiscard]] virtual bool run(const std::string& /*sql*/) { return false; }
+  [[nodiscard]] virtual std::optional<TableModel> table() const { return std::nullopt; }
+
   struct Clock final : IClock {
     [[nodiscard]] Timestamp now() const override {
       if (action) action();
       return manual.now();
     }
+    [[nodiscard]] Duration steady_time() const override { return stopwatch ? stopwatch() : IClock::steady_time(); }
     ManualClock manual;
+    std::function<Duration()> stopwatch;
     std::function<void()> action;
   };
   std::shared_ptr<Clock> clock_ = std::make_shared<Clock>();

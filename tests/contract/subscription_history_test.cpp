@@ -168,19 +168,26 @@ class SubscriptionHistory {
     for (auto& [name, account] : accounts_) {
       account.mood = Mood::well;
       set_paused(name, false);
-      (void)subscriptions_.requeue(name, {});
     }
-    Process& last = relays_.front();
-    do {
-      while (!last.deliveries.empty()) deliver(last);
-      step(last);
-    } while (!last.deliveries.empty() || is_busy());
+    // Recovering the last crash's lease may make a delivery dead, so the dead ones are requeued only after that.
+    work_off();
+    for (const auto& [name, account] : accounts_) (void)subscriptions_.requeue(name, {});
+    do work_off();
+    while (is_busy());
     for (const SubscriptionStats& stats : subscriptions_.stats()) {
       const Account& account = accounts_.at(stats.subscription.name);
       INFO(stats.subscription.name << " after\n" << text_);
       CHECK(account.arrived.size() == account.owed.size());
       CHECK(std::tuple(stats.delivered, stats.lost, stats.cancelled) == std::tuple(account.owed.size(), 0U, 0U));
     }
+  }
+
+  void work_off() {
+    Process& last = relays_.front();
+    do {
+      while (!last.deliveries.empty()) deliver(last);
+      step(last);
+    } while (!last.deliveries.empty());
   }
 
   bool is_busy() {

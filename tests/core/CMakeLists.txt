@@ -12,6 +12,7 @@ waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   limits_test.cpp
   odd_attributes_test.cpp
   options_test.cpp
+  pacer_test.cpp
   quoting_test.cpp
   rate_limit_test.cpp
   retry_policy_test.cpp

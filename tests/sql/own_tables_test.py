@@ -201,6 +201,13 @@ class OnEachDatabase(RefusedRows):
         self.insert("second", id=8 << 50, create_time=self.time(0.3), publish_status=2)
         self.assertRegex(self.findings()["id-order"], "second of ORDER 1 was written after first.*Snowflake")
 
+    def test_doctor_names_ids_that_the_database_gives_beside_snowflake_ids(self):
+        for number, own_id in (("first", 9 << 50), ("twin", (9 << 50) + 1), ("own", (9 << 50) + (1 << 22))):
+            self.insert(number, id=own_id, create_time=self.time(0.1), publish_status=2)
+        self.assertEqual(self.findings(), {})
+        self.insert("given", id=(9 << 50) + (1 << 22) + 1, create_time=self.time(5), publish_status=2)
+        self.assertRegex(self.findings()["mixed-ids"], "event own has an id of its writer's own.* id of given")
+
     def test_the_printed_statements_run_one_by_one_in_a_tools_transaction(self):
         script = self.waybill("init", "--print-sql").stdout
         self.assertNotRegex(script, r"(?m)/\*|--|^(BEGIN|COMMIT)")

@@ -28,6 +28,7 @@ FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_strea
           "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp")
 # Values without a clock, which only a test of their own can run in simulated time, or without a server.
 TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp",
+                   "tests/backends/cursor_test.cpp": "backends/src/common/claim/new_event_cursor.hpp",
                    "tests/backends/time_zone_test.cpp": "backends/src/common/times/time_zone.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 
@@ -50,7 +51,7 @@ TOO_NEW_HEADERS = ("format", "expected", "source_location")
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
 SUPPLIERS = ("time.cpp", "relay_runner.cpp", "relay_runner_leases.cpp", "relay_worker.hpp", "relay_runner.hpp",
              "stop_on_signals.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "side_thread.hpp",
-             "subscription_runner.cpp")
+             "subscription_runner.cpp", "event_no.cpp")
 SUPPLIER_FOLDERS = ("core/src/service/", "core/src/control/", "core/include/waybill/detail/periodic_task.hpp")
 AMBIENT = re.compile(
     r"\b(system_clock|steady_clock|high_resolution_clock)::now\b|\bsleep_(for|until)\b|\b(u|nano)?sleep\s*\("

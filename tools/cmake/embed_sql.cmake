@@ -1,6 +1,6 @@
 # cmake -DDIALECT=sqlite -DDIR=… -DOUT=… -P embed_sql.cmake: each statement of queries/*.sql and ../common/*.sql,
-# behind its line `-- name: NAME`, and each schema/NNNN_NAME.sql becomes a constant of namespace waybill::sql::<dialect>.
-# Comment lines stay out.
+# behind its line `-- name: NAME`, and each schema/NNNN_NAME.sql becomes a constant of namespace
+# waybill::sql::<dialect>. Comment lines stay out.
 file(GLOB queries LIST_DIRECTORIES false "${DIR}/queries/*.sql" "${DIR}/../common/*.sql")
 file(GLOB schema LIST_DIRECTORIES false "${DIR}/schema/*.sql")
 list(SORT schema)

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/page_rows.hpp"
-#include "waybill/limits.hpp"
 
 namespace waybill::backends {
 
@@ -31,6 +30,24 @@ void require_inbox_key(std::string_view consumer, std::string_view event_no) {
   for (const auto& [name, text] : {std::pair{"consumer", consumer}, std::pair{"event_no", event_no}})
     if (utf8_length(text).value_or(kWidth + 1) > kWidth)
       throw InvalidEvent(name, std::string("consume_once: ") + name + " must be UTF-8 of at most 64 characters");
+}
+
+std::span<const NewEvent> prepared(std::span<const NewEvent> events, const Limits& limits, const IdGenerator& next_id,
+                                   std::vector<NewEvent>& copies) {
+  if (next_id) {
+    copies.assign(events.begin(), events.end());
+    for (NewEvent& event : copies)
+      if (!event.id) event.id = next_id();
+    events = copies;
+  }
+  require_valid(events, limits);
+  return events;
+}
+
+void refuse_taken_id(const NewEvent& event) {
+  throw StorageError(ErrorCode::invalid, event.event_no + ": another event has the id " +
+                                             std::to_string(event.id.value_or(0)) +
+                                             ", or a unique key refuses the row");
 }
 
 AppendResult repetition_of(const Event& stored, const NewEvent& event) {

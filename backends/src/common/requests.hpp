@@ -9,6 +9,8 @@
 
 #include "waybill/event_repository.hpp"
 #include "waybill/lifecycle.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/new_event.hpp"
 
 namespace waybill::backends {
 
@@ -21,6 +23,10 @@ void require_sensible(const PublishedRequest& request);
 /// Throws InvalidEvent unless both fit the inbox. A server may cut them silently, and then take another event for this
 /// one.
 void require_inbox_key(std::string_view consumer, std::string_view event_no);
+/// Checks the events for an outbox, and returns them with the generator's ids. The result may refer to `copies`.
+[[nodiscard]] std::span<const NewEvent> prepared(std::span<const NewEvent> events, const Limits& limits,
+                                                 const IdGenerator& next_id, std::vector<NewEvent>& copies);
+[[noreturn]] void refuse_taken_id(const NewEvent& event);
 /// What becomes of an appended event whose number is that of `stored`.
 [[nodiscard]] AppendResult repetition_of(const Event& stored, const NewEvent& event);
 /// No condition is set.

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "common/adopted/adopted_columns.hpp"
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
+#include "common/text_lists.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::backends {

@@ -1,7 +1,8 @@
 #pragma once
-// Splits and joins lists in texts.
+// Splits, joins and fills in texts.
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,6 +26,32 @@ namespace waybill::backends {
   std::string text;
   for (const std::string& name : names) text += (text.empty() ? "" : separator) + name;
   return text;
+}
+
+using Names = std::map<std::string, std::string, std::less<>>;
+
+/// `{name}` by what it stands for; others stay, for those who know them.
+[[nodiscard]] inline std::string replaced(std::string_view text, const Names& names) {
+  std::string result;
+  std::size_t at = 0;
+  for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', at)) {
+    const std::size_t close = text.find('}', open) + 1;
+    const auto name = names.find(text.substr(open + 1, close - open - 2));
+    result.append(text.substr(at, open - at));
+    result += name != names.end() ? name->second : std::string(text.substr(open, close - open));
+    at = close;
+  }
+  return result.append(text.substr(at));
+}
+
+/// Returns two lower-case hexadecimal digits for each byte.
+[[nodiscard]] inline std::string hex_digits_of(std::string_view bytes) {
+  std::string digits;
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    digits += {"0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 15U]};
+  }
+  return digits;
 }
 
 }  // namespace waybill::backends

@@ -103,6 +103,7 @@ std::vector<AppendResult> MemoryRepository::add(std::span<const NewEvent> events
   std::vector<AppendResult> results;
   std::vector<Event> rows;
   std::map<std::string_view, std::size_t> in_batch;  // number -> place in rows
+  std::set<std::int64_t> new_ids;
   for (const NewEvent& event : events) {
     const auto earlier = in_batch.find(event.event_no);
     const Event* stored = earlier != in_batch.end() ? &rows[earlier->second] : db_->find(event.event_no);
@@ -110,7 +111,10 @@ std::vector<AppendResult> MemoryRepository::add(std::span<const NewEvent> events
       results.push_back(backends::repetition_of(*stored, event));
       continue;
     }
-    const std::int64_t id = db_->last_id + static_cast<std::int64_t>(rows.size()) + 1;
+    const std::int64_t highest = std::max(db_->last_id, new_ids.empty() ? 0 : *new_ids.rbegin());
+    const std::int64_t id = event.id.value_or(std::min(highest, std::int64_t{INT64_MAX - 1}) + 1);
+    if (!new_ids.insert(id).second || db_->table.rows().contains(id) || db_->archive.contains(id))
+      backends::refuse_taken_id(event);
     in_batch.emplace(event.event_no, rows.size());
     rows.push_back(make_event(event, id, at));
     results.push_back({AppendStatus::inserted, id, {}});
@@ -131,8 +135,9 @@ void MemoryRepository::insert(std::vector<Event> rows, bool may_drop) {
     throw StorageError(ErrorCode::full, "the buffer is full: it holds " + std::to_string(table.unsettled()) +
                                             " unsettled events and may hold " + std::to_string(max) +
                                             " (max_events); deliver, cancel or raise the limit");
-  db_->last_id = rows.back().id;
   for (Event& row : rows) {
+    if (row.id <= db_->last_id) db_->subscriptions.note_changed(row.id);
+    db_->last_id = std::max(db_->last_id, row.id);
     db_->ids.emplace(row.event_no, row.id);
     table.insert(std::move(row));
   }

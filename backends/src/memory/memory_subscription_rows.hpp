@@ -33,7 +33,7 @@ struct MemorySubscriptionRows {
     });
   }
 
-  /// Queues an event that was cancelled or dropped, so that its deliveries follow.
+  /// Queues an event that was cancelled, dropped or appended behind a higher id, so that its deliveries follow.
   void note_changed(Id event) {
     if (!listed.empty()) deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event);
   }

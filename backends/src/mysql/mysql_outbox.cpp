@@ -51,6 +51,7 @@ struct MysqlOutbox::Impl {
   MYSQL* connection;
   mysql::Statements statements;
   Limits limits;
+  IdGenerator next_id;
   mysql::DigitWatch digits;
   std::optional<mysql::InsertFacts> facts{};
   bool lost{false};  ///< the server took the caller's transaction away
@@ -67,7 +68,7 @@ struct MysqlOutbox::Impl {
 
 MysqlOutbox::MysqlOutbox(MYSQL* connection, Options options)
     : impl_(std::make_unique<Impl>(Impl{connection, mysql::Statements(mysql::driver_of(connection)), options.limits,
-                                        mysql::DigitWatch(std::move(options.log))})) {
+                                        std::move(options.next_id), mysql::DigitWatch(std::move(options.log))})) {
   require_utf8mb4(impl_->statements);
   require_current(impl_->statements, "this database");
   impl_->statements = mysql::Statements(mysql::driver_in_zone(connection, options.time_zone, SystemClock{}.now()));
@@ -87,9 +88,9 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
                        "append: a deadlock or a broken connection has rolled this transaction back; roll back, call "
                        "rolled_back() and begin again with everything that was in it");
   require_transaction(impl.connection, "append");
-  require_valid(events, impl.limits);
   if (events.empty()) return {};
-  backends::Batch batch{events};
+  std::vector<NewEvent> copies;
+  backends::Batch batch{backends::prepared(events, impl.limits, impl.next_id, copies)};
   impl.statements.driver().execute(kSavepoint, "append");
   // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
   require_transaction(impl.connection, "append");

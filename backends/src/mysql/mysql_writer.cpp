@@ -14,7 +14,12 @@ class Writer final : public remote::BatchWriter {
  private:
   bool run_insert(Statements& statements, Statement& insert, std::span<const std::size_t> rows) override {
     insert.run();
-    read_ids(statements, rows, insert.inserted_id());
+    if (!events_[rows.front()].id) {
+      read_ids(statements, rows, insert.inserted_id());
+      return true;
+    }
+    for (const std::size_t index : rows) note_inserted(index, events_[index].id.value_or(0));
+    archive_in_use_ = statements.integer(sql::mysql::archive_in_use) != 0;
     return true;
   }
   void read_ids(Statements& statements, std::span<const std::size_t> rows, std::int64_t first_id);

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/adopted/adopted_columns.hpp"
+#include "common/text_lists.hpp"
 
 namespace waybill::postgres {
 

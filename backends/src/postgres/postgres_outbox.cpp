@@ -61,12 +61,12 @@ class Borrowed {
 
 struct PostgresOutbox::Impl : postgres::Borrowed {
   using Borrowed::Borrowed;
-  Limits limits{};
+  Options options{};
 };
 
 PostgresOutbox::PostgresOutbox(pg_conn* connection, const Options& options)
     : impl_(std::make_unique<Impl>(connection, options.schema)) {
-  impl_->limits = options.limits;
+  impl_->options = options;
 }
 
 PostgresOutbox::~PostgresOutbox() = default;
@@ -76,8 +76,8 @@ PostgresOutbox& PostgresOutbox::operator=(PostgresOutbox&&) noexcept = default;
 AppendResult PostgresOutbox::append(const NewEvent& event) { return append(std::span(&event, 1)).front(); }
 
 std::vector<AppendResult> PostgresOutbox::append(std::span<const NewEvent> events) {
-  require_valid(events, impl_->limits);
-  backends::Batch batch{events};
+  std::vector<NewEvent> copies;
+  backends::Batch batch{backends::prepared(events, impl_->options.limits, impl_->options.next_id, copies)};
   return impl_->in_transaction("append", [&] { return postgres::insert_batch(impl_->statements(), batch); });
 }
 

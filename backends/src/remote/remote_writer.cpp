@@ -18,8 +18,11 @@ constexpr std::size_t kRowOverhead = 4096;  // all columns but payload and heade
 constexpr int kMostRounds = 16;
 constexpr std::string_view kRow =
     "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, {now}), {now}, 0, 0, 0, 0)";
+constexpr std::string_view kRowWithId =
+    "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, {now}), {now}, 0, 0, 0, 0)";
 
 void add_row(Statement& rows, const NewEvent& event) {
+  if (event.id) rows.add_id(*event.id);
   rows.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type);
   rows.add(event.event_version, event.event_source, event.publish_channel, event.topic);
   rows.add(event.routing_key, event.event_payload, event.event_headers, event.trace_id, event.remark);
@@ -53,6 +56,7 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
     withdraw_overtakers(statements, missing);
     // Somebody may take a number away again (archive, purge) between our two looks, but not so often.
     in_vain = missing.size() < before ? 0 : in_vain + 1;
+    if (in_vain > kMostRounds && events_[missing.front()].id) backends::refuse_taken_id(events_[missing.front()]);
     if (in_vain > kMostRounds)
       throw StorageError(ErrorCode::schema,
                          events_[missing.front()].event_no +
@@ -67,7 +71,7 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
 /// Deletes the rows that went in behind the first missing one, and adds them to `missing`. From then on each row has an
 /// INSERT of its own, so that none is deleted twice.
 void BatchWriter::withdraw_overtakers(Statements& statements, Rows& missing) {
-  if (missing.empty()) return;
+  if (missing.empty() || events_[missing.front()].id) return;  // An id that is given decides the order by itself.
   const auto overtakers =
       std::partition(written_.begin(), written_.end(), [&](std::size_t index) { return index < missing.front(); });
   if (overtakers == written_.end()) return;
@@ -152,8 +156,9 @@ bool BatchWriter::insert(Statements& statements, const Rows& rows) {
   for (std::size_t begin = 0; begin < rows.size();) {
     std::size_t count = 0;
     for (std::size_t bytes = 0; count < most_rows_ && begin + count < rows.size(); ++count) {
-      bytes += bytes_of(events_[rows[begin + count]]);
-      if (count > 0 && bytes > statement_bytes_) break;
+      const NewEvent& event = events_[rows[begin + count]];
+      bytes += bytes_of(event);
+      if (count > 0 && (bytes > statement_bytes_ || !event.id != !events_[rows[begin]].id)) break;
     }
     if (!insert_rows(statements, std::span(rows).subspan(begin, count))) return false;
     begin += count;
@@ -162,7 +167,9 @@ bool BatchWriter::insert(Statements& statements, const Rows& rows) {
 }
 
 bool BatchWriter::insert_rows(Statements& statements, std::span<const std::size_t> rows) {
-  Statement& statement = statements.get_rows(statements.text("append"), rows.size(), kRow);
+  Statement& statement = events_[rows.front()].id
+                             ? statements.get_rows(statements.text("append_with_id"), rows.size(), kRowWithId)
+                             : statements.get_rows(statements.text("append"), rows.size(), kRow);
   for (const std::size_t index : rows) add_row(statement, events_[index]);
   try {
     return run_insert(statements, statement, rows);

@@ -15,11 +15,11 @@ namespace waybill::remote {
 
 /// Appends one batch within a transaction.
 ///
-/// The server gives the ids, in the order of the batch: so they follow the order in which transactions that touch one
-/// aggregate come one after the other, on whichever machine. (Ids from clocks would not: two transactions fit into one
-/// millisecond.) If an INSERT meets a number that is there,
-/// the batch is compared with what is there, and what is missing goes in. A server may also leave out a row whose id is
-/// taken, and insert those behind it. They are then deleted, so that they get their ids after that row.
+/// The server gives the missing ids, in the order of the batch: so they follow the order in which transactions that
+/// touch one aggregate come one after the other, on whichever machine. (Ids from clocks would not: two transactions fit
+/// into one millisecond.) If an INSERT meets a number that is there, the batch is compared with what is there, and what
+/// is missing goes in. A server may also leave out a row whose id is taken, and insert those behind it. They are then
+/// deleted, so that they get their ids after that row.
 class BatchWriter {
  public:
   /// No INSERT of several rows has more than `statement_bytes`.

@@ -50,9 +50,9 @@ AppendResult SqliteOutbox::append(const NewEvent& event) { return append(std::sp
 std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events) {
   const Options& options = impl_->options;
   require_transaction(impl_->connection, "append");
-  require_valid(events, options.limits);
+  std::vector<NewEvent> copies;
+  backends::Batch batch{backends::prepared(events, options.limits, options.next_id, copies)};
   const sqlite::Bounds bounds{options.max_events, options.max_bytes, options.on_full};
-  backends::Batch batch{events};
   return sqlite::insert_events(impl_->statements, batch, bounds, options.clock->now(), sqlite::ConnectionOwner::caller);
 }
 

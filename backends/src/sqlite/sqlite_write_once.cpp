@@ -1,4 +1,4 @@
-// Write-once delivery from SQLite: see common/write_once_rows.hpp. Its write is with the others in sqlite_delivery.cpp.
+// Write-once delivery from SQLite: see common/claim/write_once_rows.hpp. sqlite_delivery.cpp has its write.
 
 #include "common/claim/write_once_rows.hpp"
 #include "sqlite/sqlite_operations.hpp"

@@ -1,5 +1,6 @@
 #include "sqlite/sqlite_writer.hpp"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -56,7 +57,10 @@ class Inserter {
     const std::span<const Row> rows(waiting_.data(), std::exchange(count_, 0));
     if (rows.size() == kRowsAtOnce)
       return insert(statements_.get_rows(texts::append_rows, rows.size(), kAppendedRow), rows);
-    for (const Row& row : rows) insert(statements_.get(texts::append), {&row, 1});
+    for (const Row& row : rows) {
+      const std::optional<std::int64_t>& id = row.event->id;
+      insert(id ? statements_.get(texts::append_with_id).add(id) : statements_.get(texts::append), {&row, 1});
+    }
   }
 
  private:
@@ -117,8 +121,9 @@ std::vector<AppendResult> insert_events(Statements& statements, backends::Batch&
     const bool look_into_archive = statements.integer(texts::archive_in_use) != 0;
     const bool look_first = has_byte_numbers(statements);
     std::vector<AppendResult> results(batch.events.size());
-    const bool in_groups =
-        owner == ConnectionOwner::store && results.size() >= kRowsAtOnce && !has_triggers(statements);
+    const auto has_id = [](const NewEvent& event) { return event.id.has_value(); };
+    const bool in_groups = owner == ConnectionOwner::store && results.size() >= kRowsAtOnce &&
+                           std::none_of(batch.events.begin(), batch.events.end(), has_id) && !has_triggers(statements);
     Inserter inserter(statements, in_groups, now);
     for (std::size_t at = 0; at < results.size(); ++at) {
       const NewEvent& event = batch.events[at];

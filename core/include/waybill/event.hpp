@@ -40,11 +40,14 @@ struct EventContent {
   bool operator==(const EventContent&) const = default;
 };
 
-/// An event to append. The store gives the id.
+/// An event to append.
 struct NewEvent : EventContent {
   std::int32_t max_retry_count{5};           ///< failed attempts allowed; 0: the first failure is final
   std::optional<Timestamp> next_retry_time;  ///< not delivered before; nullopt: at once
   std::optional<Timestamp> create_time;      ///< when it happened; nullopt: the store's now. Says nothing about order
+  /// The row's id, which is positive and decides the order; nullopt: the store gives the next. If another event has it,
+  /// the append throws StorageError `invalid`. An existing table of another layout takes none.
+  std::optional<std::int64_t> id{};
 
   bool operator==(const NewEvent&) const = default;
 };

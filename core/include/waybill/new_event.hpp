@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -13,6 +14,12 @@ struct OrderingKey {
   std::string aggregate_id;
 };
 
+/// Gives the id of each event that has none, such as the application's next Snowflake id.
+using IdGenerator = std::function<std::int64_t()>;
+
+/// Returns a UUIDv7, for an event that has no natural number.
+[[nodiscard]] std::string new_event_no();
+
 /// Makes an event from the fields that have no default. It checks nothing; that happens when the event is appended.
 [[nodiscard]] inline NewEvent new_event(std::string event_no, OrderingKey about, std::string event_type,
                                         std::string json_payload) {
@@ -23,6 +30,11 @@ struct OrderingKey {
   event.event_type = std::move(event_type);
   event.event_payload = std::move(json_payload);
   return event;
+}
+
+/// Does the same with new_event_no(). Appending the result twice is a duplicate; making it twice is not.
+[[nodiscard]] inline NewEvent new_event(OrderingKey about, std::string event_type, std::string json_payload) {
+  return new_event(new_event_no(), std::move(about), std::move(event_type), std::move(json_payload));
 }
 
 }  // namespace waybill

@@ -1,6 +1,6 @@
 #include <array>
-#include <cctype>
 
+#include "ascii.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill {
@@ -37,8 +37,8 @@ constexpr auto kCures = std::to_array<Cure>({
 
 std::string_view cure_for(std::string_view error) {
   // What follows a status is the receiver's own text.
-  std::string reason{error.starts_with("HTTP ") ? error.substr(0, error.find_first_of(" :", 5)) : error};
-  for (char& c : reason) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string reason =
+      in_lower_case(error.starts_with("HTTP ") ? error.substr(0, error.find_first_of(" :", 5)) : error);
   for (const Cure& cure : kCures)
     for (const std::string_view sign : cure.signs)
       if (!sign.empty() && reason.find(sign) != std::string::npos) return cure.text;

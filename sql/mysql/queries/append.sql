@@ -7,6 +7,12 @@ INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type
     next_retry_time, create_time, update_time, publish_status, retry_count, version, deleted)
 VALUES {rows}
 
+-- name: append_with_id
+INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
+    publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
+    next_retry_time, create_time, update_time, publish_status, retry_count, version, deleted)
+VALUES {rows}
+
 -- name: insert_facts
 -- No session can change it.
 SELECT @@max_allowed_packet

@@ -9,6 +9,13 @@ INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type
 VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, 0, 0, 0, 0)
 ON CONFLICT (event_no) DO NOTHING
 
+-- name: append_with_id
+INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
+    publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
+    next_retry_time, create_time, update_time, publish_status, retry_count, version, deleted)
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0)
+ON CONFLICT (event_no) DO NOTHING
+
 -- name: append_rows
 -- Without OR FAIL, SQLite copies each page that it changes to a statement journal, which may become a temporary file.
 -- The clause would also override those in the statements of a trigger, so this is for a table without triggers.

@@ -14,6 +14,7 @@
 #include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
+#include "waybill/transports/detail/attribute_header.hpp"
 #include "waybill/transports/detail/compression.hpp"
 #include "waybill/transports/detail/event_reader.hpp"
 #include "waybill/url.hpp"
@@ -50,16 +51,8 @@ std::string type_parameter(const HttpRequest& request, const char* name) {
   return all.substr(0, all.find(';'));
 }
 
-/// Undoes the escapes of CloudEvents' HTTP binding (3.1.3.2): a quoted string first, then %XX.
 std::string attribute_value(const std::string& name, std::string_view header) {
-  std::string unquoted;
-  const bool is_quoted = header.size() > 1 && header.front() == '"' && header.back() == '"';
-  if (is_quoted) header = header.substr(1, header.size() - 2);
-  for (std::size_t at = 0; at < header.size(); ++at) {
-    if (is_quoted && header[at] == '\\' && at + 1 < header.size()) ++at;
-    unquoted += header[at];
-  }
-  std::optional<std::string> value = percent_decode(unquoted);
+  std::optional<std::string> value = detail::attribute_of_header(header);
   if (!value) throw InvalidEvent(name, "ce-" + name + ": holds a % that begins no %XX; write it as %25");
   return std::move(*value);
 }

@@ -32,4 +32,20 @@ class WebhookSigner {
   std::vector<Key> keys_;
 };
 
+/// Immutable.
+class WebhookVerifier {
+ public:
+  /// Takes `whsec_` secrets and `whpk_` public keys, and skips blank ones. Throws ConfigError, which never holds a
+  /// secret, for any other text and if none is left.
+  explicit WebhookVerifier(const std::vector<std::string>& secrets);
+
+  /// Returns whether one of the `signatures`, which is the value of webhook-signature, was made with one of the keys.
+  [[nodiscard]] bool verifies(std::string_view signatures, std::string_view id, std::string_view timestamp,
+                              std::string_view body) const;
+
+ private:
+  std::vector<std::string> shared_;
+  std::vector<std::string> public_;
+};
+
 }  // namespace waybill::transports

@@ -12,6 +12,7 @@
 
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/new_event.hpp"
 #include "waybill/telemetry.hpp"
 
 namespace waybill {
@@ -26,6 +27,7 @@ class MysqlOutbox {
     LogSink log{};  ///< hears of the first payload with a number that MySQL's JSON type rounds
     /// The store's MysqlOptions::time_zone. It is only needed by a user who may not read waybill_note.
     std::string time_zone{};
+    IdGenerator next_id{};  ///< If it is empty, the database gives the ids.
   };
   /// Throws StorageError `schema` when the tables are not there, `invalid` for another character set.
   explicit MysqlOutbox(MYSQL* connection) : MysqlOutbox(connection, Options{}) {}

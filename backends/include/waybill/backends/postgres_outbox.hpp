@@ -9,6 +9,7 @@
 
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/new_event.hpp"
 
 struct pg_conn;  // libpq calls this type PGconn.
 
@@ -21,7 +22,8 @@ class PostgresOutbox {
  public:
   struct Options {
     Limits limits{};
-    std::string schema{};  ///< The store's `schema`. If it is empty, the connection's search_path decides.
+    std::string schema{};   ///< The store's `schema`. If it is empty, the connection's search_path decides.
+    IdGenerator next_id{};  ///< If it is empty, the database gives the ids.
   };
   /// Throws StorageError `schema` if the tables are missing (`waybill init`), and `invalid` for another encoding.
   explicit PostgresOutbox(pg_conn* connection) : PostgresOutbox(connection, Options{}) {}
@@ -32,7 +34,8 @@ class PostgresOutbox {
 
   /// A duplicate, a conflict and an InvalidEvent leave the transaction as it was. So does StorageError `busy` above
   /// READ COMMITTED, for a duplicate that is newer than the transaction's snapshot. Any other error of the server
-  /// aborts the transaction, as that of any statement does. Throws StorageError `invalid` if no transaction is open.
+  /// aborts the transaction, as that of any statement does. Throws StorageError `invalid` if no transaction is open,
+  /// and for an id that is taken; other events of the list may then stay in the transaction.
   [[nodiscard]] AppendResult append(const NewEvent& event);
   [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
 

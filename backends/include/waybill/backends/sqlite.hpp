@@ -10,6 +10,7 @@
 
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/new_event.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/table_model.hpp"
 #include "waybill/time.hpp"
@@ -82,6 +83,7 @@ class SqliteOutbox {
     std::uint64_t max_bytes{0};
     OnFull on_full{OnFull::reject};
     std::shared_ptr<const IClock> clock;
+    IdGenerator next_id{};  ///< If it is empty, the database gives the ids.
   };
   /// Throws StorageError `schema` when the tables are not there.
   explicit SqliteOutbox(sqlite3* connection) : SqliteOutbox(connection, Options{}) {}

@@ -5,7 +5,6 @@
 #include <array>
 #include <cctype>
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -78,22 +77,6 @@ template <class Items, class Item>
   return is_among(numbers, name);
 }
 
-using Names = std::map<std::string, std::string, std::less<>>;
-
-/// `{name}` by what it stands for; others stay, for those who know them.
-[[nodiscard]] inline std::string replaced(std::string_view text, const Names& names) {
-  std::string result;
-  std::size_t at = 0;
-  for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', at)) {
-    const std::size_t close = text.find('}', open) + 1;
-    const auto name = names.find(text.substr(open + 1, close - open - 2));
-    result.append(text.substr(at, open - at));
-    result += name != names.end() ? name->second : std::string(text.substr(open, close - open));
-    at = close;
-  }
-  return result.append(text.substr(at));
-}
-
 /// Returns the path as an SQL literal for the JSON functions of MySQL and SQLite.
 [[nodiscard]] inline std::string path_literal(const detail::JsonPath& path) {
   std::string text = "'$";
@@ -106,16 +89,6 @@ using Names = std::map<std::string, std::string, std::less<>>;
   const auto needs_quotes = [](unsigned char c) { return c < 0x80 && c != '$' && std::isalnum(c) == 0; };
   std::replace_if(text.begin(), text.end(), needs_quotes, '_');
   return text;
-}
-
-/// Returns two lower-case hexadecimal digits for each byte.
-[[nodiscard]] inline std::string hex_digits_of(std::string_view bytes) {
-  std::string digits;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    digits += {"0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 15U]};
-  }
-  return digits;
 }
 
 /// The FNV-1a of 32 bits. Its values are stored, so it must never change.

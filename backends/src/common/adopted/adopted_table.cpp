@@ -135,6 +135,7 @@ std::vector<std::pair<std::string_view, AdoptedTable::Value>> AdoptedTable::fiel
 }
 
 std::vector<AdoptedTable::Value> AdoptedTable::appended(const NewEvent& event, Timestamp now) const {
+  if (event.id) throw InvalidEvent("id", event.event_no + ": " + name() + " gives its own keys; leave the id out");
   std::vector<Value> values;
   for (auto& [column, value] : fields_of(event, now)) {
     if (has(column)) values.push_back(value);

@@ -102,6 +102,37 @@ void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
   }
 }
 
+constexpr std::uint64_t kSmallestOwnId = std::uint64_t{1} << 40U;
+constexpr std::uint64_t kSmallestGap = 4096;
+
+/// Finds a writer that leaves its ids to the database beside writers that give Snowflake ids. Two of those follow each
+/// other only if one process made them in one millisecond.
+std::optional<Finding> mixed_ids_finding(Statements& statements) {
+  constexpr std::string_view kWhat = "id, create_time, event_source, event_no";
+  struct Row {
+    std::uint64_t id;
+    Timestamp time;
+    std::string source;
+    std::string number;
+  };
+  const std::vector<Row> rows = rows_of(
+      statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}}), [](const Statement& row) {
+        return Row{row.count(0), row.time(1), std::string(row.text(2)), std::string(row.text(3))};
+      });
+  const auto own = std::adjacent_find(rows.begin(), rows.end(), [](const Row& later, const Row& one) {
+    return one.id >= kSmallestOwnId && later.id - one.id >= kSmallestGap;
+  });
+  const auto given = std::adjacent_find(rows.begin(), rows.end(), [](const Row& later, const Row& one) {
+    return one.id >= kSmallestOwnId && later.id - one.id == 1 &&
+           (later.source != one.source || later.time - one.time > std::chrono::seconds{1});
+  });
+  if (own == rows.end() || given == rows.end()) return std::nullopt;
+  return Finding{Finding::Level::warning, "mixed-ids",
+                 "event " + own->number + " has an id of its writer's own, and the database gave the id of " +
+                     given->number + "; it gives the very ids that such a writer makes next, whose INSERT then fails",
+                 "give all writers the same generator of ids (docs/events.md), or leave all ids to the database"};
+}
+
 }  // namespace
 
 std::string repeated_text(const std::string& table, const KeyDrift& key) {
@@ -145,8 +176,7 @@ std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRule
 // Only ids that contain a time are checked, which are huge and far apart; beside the database's own ids, `put` may have
 // set any create_time. Times that differ by much were set explicitly, or are in different zones.
 Finding id_order_finding(Statements& statements) {
-  constexpr std::uint64_t kSmallestOwnId = std::uint64_t{1} << 40U;
-  constexpr std::uint64_t kSmallestGap = 4096;
+  if (auto mixed = mixed_ids_finding(statements)) return std::move(*mixed);
   constexpr std::chrono::minutes kLargestSkew{1};
   constexpr std::string_view kWhat = "aggregate_type, aggregate_id, id, create_time, event_no";
   struct Row {

@@ -21,12 +21,12 @@ namespace fs = std::filesystem;
 class FolderLock {
  public:
   explicit FolderLock(const fs::path& folder) : fd_(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
-    if (fd_ < 0 || ::flock(fd_, LOCK_EX) != 0)
-      throw StorageError(ErrorCode::unavailable, "lock '" + folder.string() + "': " + std::strerror(errno));
-  }
-  ~FolderLock() {
+    if (fd_ >= 0 && ::flock(fd_, LOCK_EX) == 0) return;
+    const std::string why = std::strerror(errno);
     if (fd_ >= 0) ::close(fd_);
+    throw StorageError(ErrorCode::unavailable, "lock '" + folder.string() + "': " + why);
   }
+  ~FolderLock() { ::close(fd_); }
   FolderLock(const FolderLock&) = delete;
   FolderLock& operator=(const FolderLock&) = delete;
 

@@ -1,0 +1,147 @@
+// tests/clients/receiving.md has the steps, which are the same in every client package.
+
+#include "waybill/transports/receive.hpp"
+
+#include <limits>
+
+#include "http/webhook_signature.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/detail/text.hpp"
+#include "waybill/json.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/transports/detail/attribute_header.hpp"
+
+namespace waybill::receiving {
+namespace {
+
+using Reason = RefusedRequest::Reason;
+using Texts = std::map<std::string, std::string>;
+
+constexpr std::size_t kWidthOfNumber = 64;
+constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
+
+[[noreturn]] void malformed(const std::string& what) { throw RefusedRequest(Reason::malformed, what); }
+
+std::optional<std::string> text_at(const Texts& texts, const std::string& name) {
+  const auto found = texts.find(name);
+  return found == texts.end() ? std::nullopt : std::optional(found->second);
+}
+
+std::string text_or(const Texts& texts, const std::string& name, const std::string& otherwise = {}) {
+  const auto found = texts.find(name);
+  return found == texts.end() || found->second.empty() ? otherwise : found->second;
+}
+
+std::string media_type(std::string_view content_type) { return detail::folded(detail::cut_word(content_type, ';')); }
+
+void verify(const Texts& headers, std::string_view body, const ReceiveOptions& options) {
+  constexpr std::size_t kMostDigits = 12;
+  const transports::WebhookVerifier verifier(options.secrets);
+  const std::string id = text_or(headers, "webhook-id");
+  const std::string timestamp = text_or(headers, "webhook-timestamp");
+  const std::string signatures = text_or(headers, "webhook-signature");
+  if (id.empty() || timestamp.empty() || signatures.empty())
+    throw RefusedRequest(Reason::not_signed, "the request lacks webhook-id, webhook-timestamp or webhook-signature");
+  if (!verifier.verifies(signatures, id, timestamp, body))
+    throw RefusedRequest(Reason::bad_signature,
+                         "no signature matches; check the secrets, and pass the body as it came");
+  const auto seconds = timestamp.size() <= kMostDigits ? detail::parse_number<std::uint64_t>(timestamp) : std::nullopt;
+  const Timestamp now = options.clock ? options.clock->now() : SystemClock{}.now();
+  if (!seconds || std::chrono::abs(now - Timestamp{std::chrono::seconds{*seconds}}) > options.tolerance)
+    throw RefusedRequest(Reason::bad_time,
+                         "webhook-timestamp is not within " + format_duration(options.tolerance) + " of the clock");
+}
+
+ReceivedEvent event_of(Texts attributes, std::string content_type, std::string body) {
+  if (text_or(attributes, "specversion") != "1.0") malformed("the attribute specversion must be 1.0");
+  for (const std::string name : {"id", "source", "type"})
+    if (text_or(attributes, name).empty()) malformed("the attribute " + name + " is required and must not be empty");
+  const std::string number = text_or(attributes, "waybillno", attributes["id"]);
+  attributes.erase("datacontenttype");
+  return {.event_no = utf8_length(number).value_or(kAll) > kWidthOfNumber ? transports::digest_of(number) : number,
+          .event_type = attributes["type"],
+          .event_source = text_or(attributes, "eventsource", attributes["source"]),
+          .aggregate_type = text_at(attributes, "aggregatetype"),
+          .aggregate_id = text_at(attributes, "aggregateid"),
+          .topic = text_at(attributes, "topic"),
+          .content_type = std::move(content_type),
+          .body = std::move(body),
+          .attributes = std::move(attributes)};
+}
+
+std::string decoded_header(std::string_view header) {
+  std::optional<std::string> value = detail::attribute_of_header(header);
+  if (!value || !utf8_length(*value)) malformed("a ce- header or webhook-id is not percent-encoded UTF-8");
+  return std::move(*value);
+}
+
+ReceivedEvent from_headers(const Texts& headers, std::string_view body, bool is_verified) {
+  Texts attributes;
+  for (const auto& [name, value] : headers)
+    if (name.starts_with("ce-")) attributes[name.substr(3)] = decoded_header(value);
+  std::string type = text_or(headers, "content-type", text_or(attributes, "datacontenttype", "application/json"));
+  ReceivedEvent event = event_of(std::move(attributes), std::move(type), std::string(body));
+  if (!is_verified) return event;
+  // The signature does not cover ce-id, so a request that is sent again could carry any.
+  event.event_no = decoded_header(text_or(headers, "webhook-id"));
+  if (utf8_length(event.event_no) > kWidthOfNumber)
+    malformed("webhook-id is too long for an event number; a batch needs its own Content-Type");
+  return event;
+}
+
+std::string value_of(std::string_view json) { return json.starts_with('"') ? json_unquote(json) : std::string(json); }
+
+ReceivedEvent from_object(std::string_view object) {
+  if (!detail::trim(object).starts_with('{')) malformed("an event is not a JSON object");
+  Texts attributes;
+  std::string_view data;
+  std::string_view encoded = "null";
+  for (const auto& [name, json] : json_fields(object, kAll)) {
+    if (name == "data")
+      data = json;
+    else if (name == "data_base64")
+      encoded = json;
+    else if (json != "null")
+      attributes[name] = value_of(json);
+  }
+  const bool has_bytes = encoded != "null";
+  std::string type =
+      text_or(attributes, "datacontenttype", has_bytes ? "application/octet-stream" : "application/json");
+  if (has_bytes) {
+    std::optional<std::string> bytes = encoded.starts_with('"') ? base64_decode(json_unquote(encoded)) : std::nullopt;
+    if (!bytes || !(data.empty() || data == "null")) malformed("data_base64 is not base64, or has data beside it");
+    return event_of(std::move(attributes), std::move(type), std::move(*bytes));
+  }
+  const std::string kind = media_type(type);
+  const bool is_json = kind.ends_with("/json") || kind.ends_with("+json");
+  return event_of(std::move(attributes), std::move(type), is_json ? std::string(data) : value_of(data));
+}
+
+std::vector<ReceivedEvent> events_in(const Texts& headers, std::string_view body, bool is_verified) {
+  const std::string mode = media_type(text_or(headers, "content-type"));
+  if (!mode.starts_with("application/cloudevents")) return {from_headers(headers, body, is_verified)};
+  const bool is_batch = mode == "application/cloudevents-batch+json";
+  if (!is_batch && mode != "application/cloudevents+json")
+    malformed("of the formats of CloudEvents, only JSON is supported");
+  if (!utf8_length(body) || json_fault(body)) malformed("the body is not JSON in UTF-8");
+  if (!is_batch) return {from_object(body)};
+  if (!detail::trim(body).starts_with('[')) malformed("a batch is not a JSON array");
+  std::vector<ReceivedEvent> events;
+  for (const std::string_view object : split_array(body, kAll)) events.push_back(from_object(object));
+  return events;
+}
+
+}  // namespace
+}  // namespace waybill::receiving
+
+namespace waybill {
+
+std::vector<ReceivedEvent> receive(const std::map<std::string, std::string>& headers, std::string_view body,
+                                   const ReceiveOptions& options) {
+  receiving::Texts folded;
+  for (const auto& [name, value] : headers) folded[detail::folded(name)] = detail::trim(value);
+  if (!options.unverified) receiving::verify(folded, body, options);
+  return receiving::events_in(folded, body, !options.unverified);
+}
+
+}  // namespace waybill
