@@ -21,7 +21,7 @@ SUBSCRIPTION = {"up": "waybill_subscription_up", "paused": "waybill_subscription
 
 
 class QuietBroker(socketserver.StreamRequestHandler):
-    """It speaks enough MQTT 5 to accept a subscriber, and never has a message."""
+    """Speaks enough MQTT 5 to accept a subscriber, and never has a message."""
 
     def handle(self):
         while head := self.rfile.read(2):

@@ -93,7 +93,7 @@ class Settings(Case):
         self.assertIn("2200-01-02T03:04:05.678901Z", waybill("show", url, "É\\'", "--json").stdout)
 
     def test_a_relay_outlasts_the_timeouts_of_its_role(self):
-        """They are set when the relay runs, since a command that meets one at its start may fail."""
+        """The timeouts are set when the relay runs, since a command that meets one at its start may fail."""
         url, database = self.store_with({})
         self.relays.start(url, *SHORT_LEASE)
         sql(database, self.events.insert(range(10)))

@@ -35,7 +35,7 @@ def program(name):
 
 
 def new_folder(stack=None):
-    """It lies where tools/test stops the servers that a killed test leaves. Without a stack it is kept."""
+    """The folder lies where tools/test stops the servers that a killed test leaves. Without a stack it is kept."""
     if parent := os.environ.get("WAYBILL_TEST_SERVERS"):
         os.makedirs(parent, exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix="waybill-postgres.", dir=parent))

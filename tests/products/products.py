@@ -43,7 +43,7 @@ class Form:
         return name if self.dialect == "postgres" else f"`{name}`"
 
     def binary(self, key):
-        """This is how Hibernate stores a UUID."""
+        """Returns a UUID as Hibernate stores it."""
         return str(key) if self.dialect == "postgres" else key.bytes
 
 

@@ -235,7 +235,7 @@ class Input(unittest.TestCase):
         megabyte = gzip.compress((json.dumps(event(1, event_payload="x" * 50000)) + ",").encode() * 20)
 
         def peak_kib(megabytes):
-            # It has no end, so no event is made: a sanitizer would hold on to their memory.
+            # The array has no end, so no event is made: a sanitizer would hold on to their memory.
             (self.world.folder / "input").write_bytes(gzip.compress(b"[") + megabyte * megabytes)
             put = self.start_put("input")
             self.assertIn("no end", put.stderr.read())

@@ -206,7 +206,7 @@ class Packaged(DaemonTest):
                 copy = Path(folder, unit.name.replace("@", "@test"))
                 copy.write_text(text, encoding="utf-8")
                 done = subprocess.run(["systemd-analyze", "verify", copy], capture_output=True, text=True, check=False)
-                # It reads the machine's other units as well, and says what is wrong with those.
+                # systemd-analyze reads the machine's other units as well, and says what is wrong with those.
                 ours = [line for line in (done.stdout + done.stderr).splitlines() if "waybill" in line]
                 self.assertEqual((done.returncode, ours), (0, []))
 

@@ -58,7 +58,7 @@ def mutants(text):
         end = next((place for place, word in outermost(rest) if word in ENDS), len(rest))
         for guard, joined_by in guards(rest[:end]):
             words = text[guard[0].start():guard[-1].end()]
-            # It stays in the text, and so do its parameters.
+            # The guard stays in the text, and so do its parameters.
             add(f"without {words}", guard[0], guard[-1],
                 f"(({words}) {'OR true' if joined_by == 'AND' else 'AND false'})")
             if len(split(guard, "AND")) == len(split(guard, "OR")) == 1:

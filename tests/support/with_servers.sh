@@ -28,7 +28,7 @@ trap clean_up EXIT
 # Some tests run a program as another user, and root's PostgreSQL runs as one.
 chmod 711 "$scratch"
 
-# These are never killed, and the machine is not expected to lose its power: what asks for a sync need not wait for it.
+# These servers are never killed, and the machine is not expected to lose power, so they need not wait for a sync.
 for kind in "${kinds[@]}"; do
   if [ "$kind" = postgres ]; then
     [ -z "${WAYBILL_TEST_POSTGRES:-}" ] || continue

@@ -12,7 +12,7 @@ WHERE processlist_id <> CONNECTION_ID() AND thread_id IN (
 ORDER BY processlist_time DESC LIMIT 3
 
 -- name: open_transactions
--- It needs the right PROCESS. trx_started is in the time zone of the server's machine.
+-- The query needs the right PROCESS. trx_started is in the time zone of the server's machine.
 SELECT CONCAT('connection ', trx_mysql_thread_id, ' (open for ',
               TIMESTAMPDIFF(SECOND, trx_started, CONVERT_TZ(UTC_TIMESTAMP(), '+00:00', 'SYSTEM')), ' s)')
 FROM information_schema.innodb_trx WHERE trx_mysql_thread_id NOT IN (0, CONNECTION_ID()) ORDER BY trx_started LIMIT 3

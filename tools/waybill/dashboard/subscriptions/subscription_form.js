@@ -68,7 +68,7 @@ export function showSecret({ name, secret }) {
   if (!secret) return;
   const area = h("textarea", { readonly: true, rows: 2, class: "code", "aria-label": t("secret") });
   area.value = secret;
-  // This waits until the previous dialog has closed and given the focus back.
+  // The timer waits until the previous dialog has closed and given the focus back.
   setTimeout(() => {
     openDialog(t("secret_title", { name }), [h("p", { id: "question" }, t("secret_help")), area]);
     area.select();
