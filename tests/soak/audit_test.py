@@ -1,5 +1,6 @@
 """Each check fails for a history that breaks its part of the promise, and passes for one that keeps it."""
 
+import base64
 import unittest
 
 from audit import audit, check_tells, none_repeated, story
@@ -88,6 +89,24 @@ class Deliveries(History):
     def test_a_changed_event_is_found(self):
         self.ledger.arrivals["E1", "route"][0].intact = False
         self.expect("unwanted")
+
+    def test_bytes_have_to_arrive_unchanged_as_bytes_of_their_type(self):
+        self.first.media_type = "application/x-protobuf"
+        body = self.first.body()
+        self.assertRaises(UnicodeDecodeError, body.decode)
+
+        def arrive_as(content, **fields):
+            delivery = {"subject": "ORDER/order", "datacontenttype": "application/x-protobuf",
+                        "data_base64": content and base64.b64encode(content).decode(), **fields}
+            self.ledger.arrivals["E1", "route"][0].intact = self.first.is_intact(delivery)
+
+        arrive_as(body)
+        self.expect()
+        for content, fields in [(body.decode(errors="replace").encode(), {}), (body.partition(b"\0")[0], {}),
+                                (body.rstrip(b"\0 \r\n"), {}), (body + b"\n", {}),
+                                (body, {"datacontenttype": "text/plain"}), (None, {"data": self.first.payload()})]:
+            arrive_as(content, **fields)
+            self.expect("unwanted")
 
     def test_order_is_checked_where_it_is_asked_for(self):
         self.ledger.arrivals["E1", "all"][0].time = 22

@@ -13,6 +13,7 @@ FACTORS = {
     "ids": "database-ids own-ids",
     "zone": "utc east west east-untold",
     "writes": "plain long rolled-back delayed put-back key-reused put package snowflake",
+    "bodies": "json binary",
     "order": "unordered ordered",
     "overlap": "no-overlap overlap",
     "partitions": "no-partitions partitions",

@@ -1,5 +1,6 @@
 """What producers committed, what receivers wrote down, and what was done meanwhile. Times are monotonic seconds."""
 
+import base64
 import math
 import random
 from collections import defaultdict
@@ -18,6 +19,7 @@ class Event:
     type: str = "PAID"
     id: int | None = None          # The database assigns it unless the producer does.
     size: int = 100
+    media_type: str | None = None  # An event with a media type has body() in place of JSON.
     outcome: str = "open"          # It ends as "committed", "rolled back", "refused" or "in doubt".
     begun: float = 0
     committing: float = math.inf   # It became visible between this time and the next.
@@ -28,11 +30,26 @@ class Event:
     heir_of: "Event | None" = None  # It was written with the key of that deleted event.
     cancelled: set = field(default_factory=set)  # These destinations must not get it. None stands for all.
 
+    def body(self):
+        """Every byte occurs. The start is no UTF-8, and the end is what columns and lines tend to trim."""
+        chance = random.Random(self.number)
+        middle = bytes(chance.sample(range(256), 256)) + chance.randbytes(self.size + chance.randrange(3))
+        return b"\xff\0" + middle + chance.choice([b"\0", b" ", b"\r\n"])
+
     def payload(self):
         """The same each time, so that nobody has to remember it."""
+        if self.media_type:
+            return {"waybill:datacontenttype": self.media_type, "data_base64": base64.b64encode(self.body()).decode()}
         chance = random.Random(self.number)
         return {"event": self.number, "text": "".join(chance.choices(LETTERS, k=40)), "padding": "x" * self.size,
                 "cents": chance.randrange(10**12), "list": [None, True, {"none": []}]}
+
+    def is_intact(self, delivery):
+        """Whether a CloudEvent has this event's aggregate, and its JSON or its bytes with their type."""
+        wanted = {"subject": f"ORDER/{self.aggregate}", "data": self.payload(), "data_base64": None}
+        if self.media_type:
+            wanted |= {"data": None, "data_base64": wanted["data"]["data_base64"], "datacontenttype": self.media_type}
+        return all(delivery.get(key) == value for key, value in wanted.items())
 
 
 @dataclass(frozen=True)

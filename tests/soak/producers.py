@@ -50,6 +50,8 @@ class Producer:
                 event.id += 2**63  # Waybill's columns on MySQL are unsigned.
         if "max-bytes" in self.store.case and self.style == "put":
             event.size = 20_000
+        if "binary" in self.store.case and self.chance.random() < 0.75:  # JSON has to stay JSON beside bytes.
+            event.media_type = self.store.media_type
         self.trial.ledger.events[event.number] = event
         self.recent.append(event)
         return event

@@ -1,5 +1,6 @@
 """The far ends of the transports. Each passes what it has taken, as CloudEvents, to Trial.arrive()."""
 
+import base64
 import json
 import threading
 import time
@@ -13,10 +14,13 @@ FAILURES = {"error": (False, 500), "unavailable": (False, 503), "throttled": (Fa
 
 
 def events_of(request):
-    headers, content = request.headers, json.loads(request.body)
-    if headers["Content-Type"].startswith("application/cloudevents-batch+json"):
-        return content
-    return [{"id": headers["ce-id"], "subject": headers["ce-subject"], "data": content}]
+    headers, media_type = request.headers, request.headers["Content-Type"]
+    if media_type.startswith("application/cloudevents-batch+json"):
+        return json.loads(request.body)
+    attributes = {name: headers[f"ce-{name}"] for name in ("id", "type", "subject")}
+    if media_type.startswith("application/json"):
+        return [attributes | {"data": json.loads(request.body)}]
+    return [attributes | {"datacontenttype": media_type, "data_base64": base64.b64encode(request.body).decode()}]
 
 
 class HttpReceiver:

@@ -139,6 +139,12 @@ class Store:
         self.existing = next((table for value, table in EXISTING.items() if value in case), None)
         self.table = "shop_events" if self.existing else "biz_message_event" if "jobs" in case else "biz_outbox_event"
         self.number_column = "number" if self.existing else "event_no"
+        # An existing table holds bytes as they are, and Waybill's tables hold them as base64 within JSON.
+        self.has_bytes = bool(self.existing) and "binary" in case
+        # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
+        self.has_media_type = self.has_bytes and "put" not in case
+        is_untyped = self.has_bytes and not self.has_media_type
+        self.media_type = "application/octet-stream" if is_untyped else "application/x-protobuf"
         self.zone, told = next(zone for value, zone in ZONES.items() if value in case)
         self.clock_offset = 0  # So many seconds is the store's clock ahead of the true one.
         options = {"device": "profile=device", "jobs": "table=biz_message_event", **BOUNDS}
@@ -153,6 +159,8 @@ class Store:
         if not self.existing:
             return ""
         text = f"[{section}]\n{self.existing.mapping()}"
+        if self.has_media_type:
+            text += 'columns.content_type = "media"\n'
         if "utc" in self.case and not self.is_file:  # Or the server's zone would be taken.
             text += 'time_zone = "+00:00"\n'
         if "two-filters" in self.case:
@@ -161,7 +169,7 @@ class Store:
 
     def create_existing_table(self):
         with self.transaction() as cursor:
-            for statement in self.existing.definition(self.database.dialect):
+            for statement in self.existing.definition(self.database.dialect, self.has_bytes):
                 cursor.execute(statement)
 
     @contextmanager
@@ -188,8 +196,11 @@ class Store:
     def row_of(self, event):
         payload, now = json.dumps(event.payload(), ensure_ascii=False), self.time_value()
         due = self.time_value(event.due - time.monotonic()) if event.due else None
+        if self.has_bytes:
+            payload = event.body() if event.media_type else payload.encode()
         if self.existing:
             return {**self.existing.key_of(event), "number": event.number, "tenant": self.name,
+                    "media": event.media_type or "application/json",
                     "customer": event.aggregate, "what": event.type, "body": payload, "due": due, "created": now}
         row = {"event_no": event.number, "event_type": event.type, "event_source": "shop", "event_payload": payload,
                "max_retry_count": ATTEMPTS, "next_retry_time": due}
@@ -215,8 +226,11 @@ class Store:
             row["id"] = event.id
         elif self.is_file and self.existing and self.existing.key:
             row["id"] = time.monotonic_ns()  # SQLite numbers only a primary key. Under its write lock this rises too.
-        marks = ", ".join([self.database.mark] * len(row))
-        cursor.execute(f"INSERT INTO {self.table} ({', '.join(row)}) VALUES ({marks})", list(row.values()))
+        marks = dict.fromkeys(row, self.database.mark)
+        if self.has_bytes and self.database.dialect == "mysql":  # Raw bytes would show up in SHOW PROCESSLIST.
+            row["body"], marks["body"] = row["body"].hex(), "UNHEX(%s)"
+        cursor.execute(f"INSERT INTO {self.table} ({', '.join(row)}) VALUES ({', '.join(marks.values())})",
+                       list(row.values()))
         if "deleted-at-once" in self.case:  # So do the writers of Debezium's table.
             self.delete(cursor, event)
 

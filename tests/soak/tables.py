@@ -6,7 +6,7 @@ from dataclasses import dataclass
 ATTEMPTS = 1_000_000  # No number of failures and crashes is to make an event dead.
 
 COLUMNS = """number VARCHAR(64) NOT NULL UNIQUE, tenant VARCHAR(8) NOT NULL DEFAULT 'a', customer VARCHAR(64) NOT NULL,
-    what VARCHAR(64) NOT NULL, body TEXT NOT NULL, due {time}, created {time}"""
+    what VARCHAR(64) NOT NULL, body {body} NOT NULL, media VARCHAR(64), due {time}, created {time}"""
 MAPPING = f"""name = "shop_events"
 constants = {{ aggregate_type = "ORDER", max_retry_count = {ATTEMPTS} }}
 columns.event_no = "number"
@@ -23,6 +23,7 @@ STATUSES = {
     "done": ("{time}", 'columns.published_time = "done"\n'),
 }
 KEY_TYPES = {"uuid": "CHAR(36)", "stream": "VARCHAR(64)", "place": "BIGINT"}
+BYTES_TYPES = {"sqlite": "BLOB", "mysql": "BLOB", "postgres": "BYTEA"}
 # For each dialect: the type of a time without a zone, of an `id` that is the key, and of one that is not.
 DIALECT_TYPES = {
     "sqlite": ("DATETIME(6)", "INTEGER PRIMARY KEY AUTOINCREMENT", "INTEGER NOT NULL"),
@@ -38,7 +39,7 @@ class Table:
     status: str | None = "state"
     key: tuple = ()
 
-    def definition(self, dialect):
+    def definition(self, dialect, has_bytes):
         time, as_key, beside_key = DIALECT_TYPES[dialect]
         numbered = beside_key if self.key else as_key
         parts = [f"id {numbered}", *(f"{name} {KEY_TYPES[name]} NOT NULL" for name in self.key), COLUMNS]
@@ -46,7 +47,8 @@ class Table:
             parts.append(f"{self.status} {STATUSES[self.status][0]}")
         if self.key:
             parts.append(f"PRIMARY KEY ({', '.join(self.key)})")
-        yield f"CREATE TABLE shop_events ({', '.join(parts)})".format(time=time)
+        body = BYTES_TYPES[dialect] if has_bytes else "TEXT"
+        yield f"CREATE TABLE shop_events ({', '.join(parts)})".format(time=time, body=body)
         if self.status:
             yield f"CREATE INDEX by_status ON shop_events ({self.status}, id)"
 

@@ -198,7 +198,7 @@ class Trial:
         arrivals = []
         for delivery in deliveries:
             event = self.ledger.events.get(delivery["id"])
-            intact = event and (delivery["data"], delivery["subject"]) == (event.payload(), f"ORDER/{event.aggregate}")
+            intact = event and event.is_intact(delivery)
             arrivals.append(Arrival(time.monotonic(), acknowledged, bool(intact)))
             self.ledger.arrivals[delivery["id"], name].append(arrivals[-1])
         for hook in self.hooks[:]:
