@@ -4,8 +4,9 @@ import math
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from dataclasses import dataclass
+from datetime import datetime
 
-from ledger import OLDER, OPTIONAL, OWED
+from ledger import OLDER, OPTIONAL, OWED, RESUMED
 
 QUEUED_WITHIN = 3  # On a busy machine, a relay may take so many seconds to find an event with a low id.
 CLOCK_TOLERANCE = 0.05  # Due times are wall-clock times, and the ledger's are monotonic.
@@ -118,6 +119,37 @@ def none_late(ledger):
             yield f"{event.number} did not reach {destination.name} in time {deadline.circumstance}", event.number
 
 
+def outages_are_told(ledger):
+    """Announcements are events of the ledger too, so the other checks see to it that they come once and in order."""
+    for outage in ledger.outages:
+        name = f"{outage.key} of {outage.destination.store}"
+        if not outage.paused_at:
+            yield f"{name} stayed down and was not paused", None
+        elif outage.before_recovery != outage.paused_at:
+            yield f"the pause of {name} did not hold while it was down", None
+        elif outage.after_recovery:
+            yield f"{name} was not resumed when it was back", None
+        if outage.is_passed_over:
+            yield f"the pause of {name} gave neither an event nor a warning", None
+        told = [one for one in ledger.announcements if one["data"].get("paused_at") == outage.paused_at]
+        if len({one["id"] for one in told}) != len({one["type"] for one in told}):
+            yield f"the announcements of {name} have the numbers {sorted({one['id'] for one in told})}", None
+        for announcement in told:
+            if not describes(announcement, outage):
+                yield f"the outage of {name} was announced as {announcement}", None
+
+
+def describes(announcement, outage):
+    data, is_end = announcement["data"], announcement["type"] == RESUMED
+    times = ["down_since", "paused_at", *(["resumed_at"] if is_end else [])]
+    if set(data) != {"kind", "name", "destination", "error", *times, *(["resumed_by"] if is_end else [])}:
+        return False
+    seconds = [datetime.fromisoformat(data[name]).timestamp() for name in times]
+    return (f"{data['kind']}:{data['name']}" == outage.key == announcement["subject"].partition("/")[2]
+            and data["destination"] and data["error"] and data.get("resumed_by") is None
+            and seconds == sorted(seconds) and seconds[1] - seconds[0] >= outage.pause_after)
+
+
 def counts_add_up(ledger):
     for store, stats in ledger.stats.items():
         events = [event for event in ledger.events.values() if event.store == store]
@@ -187,7 +219,7 @@ def check_tells(ledger):
 
 CHECKS = {"lost": none_lost, "unwanted": none_unwanted, "older": none_older, "order": in_order,
           "repeated": none_repeated, "early": none_early, "late": none_late, "counts": counts_add_up,
-          "check": check_tells}
+          "check": check_tells, "outage": outages_are_told}
 
 
 def audit(ledger):

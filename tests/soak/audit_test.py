@@ -1,11 +1,13 @@
 """Each check fails for a history that breaks its part of the promise, and passes for one that keeps it."""
 
 import base64
+import math
 import unittest
+from dataclasses import replace
 
 from audit import audit, check_tells, none_repeated, story
 from gauges import MIB, Gauges
-from ledger import Arrival, Cause, Deadline, Destination, Event, Ledger, Pause, Probe, Replay
+from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Event, Ledger, Outage, Pause, Probe, Replay
 
 ROUTE, ALL = Destination("a", "route"), Destination("a", "all", adding=1, added=2)
 
@@ -182,6 +184,53 @@ class Repetitions(History):
         self.expect()
         self.ledger.replays.append(Replay(ALL, 23, 24, 1, "E2"))
         self.expect("lost")
+
+
+class Outages(History):
+    """The two events are the announcements of an outage of the route."""
+
+    def setUp(self):
+        super().setUp()
+        down, paused, resumed = (f"2030-01-01T00:00:0{second}.000000Z" for second in (1, 3, 7))
+        self.outage = Outage(ROUTE, 2, paused, paused)
+        data = {"kind": "route", "name": "*", "destination": "*=http://a", "error": "HTTP 503", "down_since": down,
+                "paused_at": paused}
+        self.paused = {"id": "w-paused", "type": PAUSED, "subject": "waybill.destination/route:*", "data": data}
+        self.resumed = self.paused | {"id": "w-resumed", "type": RESUMED,
+                                      "data": data | {"resumed_at": resumed, "resumed_by": None}}
+        self.ledger.outages.append(self.outage)
+        self.ledger.announcements += [self.paused, self.resumed] * 2
+        self.expect()
+
+    def test_the_pause_has_to_begin_hold_and_end(self):
+        for fields in [{"paused_at": None}, {"before_recovery": None}, {"before_recovery": "later"},
+                       {"after_recovery": self.outage.paused_at}, {"is_passed_over": True}]:
+            with self.subTest(fields):
+                self.ledger.outages = [replace(self.outage, **fields)]
+                self.expect("outage")
+
+    def test_a_pause_must_not_come_before_its_time(self):
+        self.outage.pause_after = 2.5
+        self.expect("outage")
+
+    def test_a_change_has_one_number(self):
+        self.ledger.announcements.append(self.paused | {"id": "another"})
+        self.expect("outage")
+
+    def test_an_announcement_has_to_describe_its_outage(self):
+        for fields in [{"name": "idle.*"}, {"error": ""}, {"resumed_by": "operator"}, {"more": 1},
+                       {"resumed_at": self.paused["data"]["down_since"]}]:
+            with self.subTest(fields):
+                self.ledger.announcements = [self.resumed | {"data": self.resumed["data"] | fields}]
+                self.expect("outage")
+
+    def test_announcements_come_once_and_in_order_though_nobody_saw_their_commit(self):
+        self.first.committed = self.second.committed = math.inf
+        self.expect()
+        self.ledger.arrivals["E1", "route"][0].time = 22
+        self.arrive("E1", "all", 25)
+        del self.ledger.arrivals["E2", "all"]
+        self.expect("order", "repeated", "lost")
 
 
 class Views(History):

@@ -33,6 +33,7 @@ void set(Settings& settings, const std::string& key, const std::string& value) {
       {"to", [&] { settings.routes.push_back({.url = value}); }},
       {"match", [&] { settings.routes.back().pattern = waybill::RoutePattern::parse(value); }},
       {"breaker", [&] { settings.routes.back().policy.breaker = value; }},
+      {"pause_after", [&] { settings.routes.back().policy.pause_after = duration(); }},
       {"allow-destination", [&] { settings.allowed.push_back(value); }},
       {"order", [&] { options.ordering = value == "none" ? waybill::Ordering::none : waybill::Ordering::aggregate; }},
       {"batch", [&] { options.batch = std::stoul(value); }},

@@ -25,8 +25,8 @@ FACTORS = {
     "relays": "one-relay two-relays unlike-relays",
     "program": "command embedded",
     "transport": "http http-batch exec stdout zmq-ack zmq-pub",
-    "incident": "calm kill freeze restart reroute reload failing pause cancel replay backup clock-back "
-                "clock-forward locked-row disconnect",
+    "incident": "calm kill freeze restart reroute reload failing outage pause cancel replay backup "
+                "clock-back clock-forward locked-row disconnect",
 }
 
 # Where the coverage of pairs leaves a choice, these are taken, because they put most of the promise to the test.
@@ -49,7 +49,8 @@ INFEASIBLE = [
     ("east-untold", "delayed", "nobody can know the zone of a due time without being told"),
     ("replay", "route", "only a subscription can be replayed"),
     ("reroute", "subscriptions", "a relay with a route for some events no longer finishes the others"),
-    ("failing", "stdout", "a file as standard output does not fail and recover"),
+    ("failing outage", "stdout", "a file as standard output does not fail and recover"),
+    ("outage", "zmq-pub", "a publisher is never down, since it delivers whether or not anybody listens"),
     ("zmq-ack zmq-pub", "subscriptions", "a ZeroMQ endpoint belongs to a route"),
     ("zmq-ack zmq-pub", "two-relays unlike-relays workers", "one relay with one worker binds a ZeroMQ endpoint"),
     ("embedded", "reload", "a program has no configuration file to read again"),

@@ -5,8 +5,8 @@ import signal
 import time
 from contextlib import ExitStack, contextmanager
 
-from ledger import Cause, Pause, Replay
-from processes import BATCH
+from ledger import PAUSED, RESUMED, Cause, Event, Outage, Pause, Replay, announcement_number
+from processes import BATCH, PAUSE_AFTER
 
 HOUR = 3600
 
@@ -41,11 +41,15 @@ def freeze(trial):
 def restart(trial):
     """A graceful stop is no cause for a repetition, and leaves no lease to wait for."""
     for _ in range(2):
-        relay = trial.victim()
         trial.at_next_arrival(lambda _: None)
-        trial.note(f"{relay.name} is stopped")
-        relay.stop()
-        trial.start_relays([relay])
+        restart_one(trial)
+
+
+def restart_one(trial):
+    relay = trial.victim()
+    trial.note(f"{relay.name} is stopped")
+    relay.stop()
+    trial.start_relays([relay])
 
 
 def reroute(trial):
@@ -68,14 +72,15 @@ def reload(trial):
 
 
 @contextmanager
-def failure_of(trial, name):
-    trial.receivers[name].fail()
+def failure_of(trial, name, is_away=False, probed_within=0):
+    trial.receivers[name].fail(is_away)
     start = time.monotonic()
     yield
     trial.note(f"{name} recovers")
     trial.receivers[name].recover()
     if "device" in trial.case and len(trial.relays) > 1:
-        trial.ledger.causes.append(Cause("probes without a lease", start, time.monotonic() + 2, 2, name))
+        end = time.monotonic() + probed_within + 2
+        trial.ledger.causes.append(Cause("probes without a lease", start, end, 2, name))
 
 
 def failing(trial):
@@ -88,8 +93,57 @@ def others_go_on(trial, name, state):
     """The other destinations get all that was written so far, and `check` tells of the one that does not."""
     trial.write(3)
     others = [destination for destination in trial.ledger.destinations if destination.name != name]
-    trial.await_delivery(f"while {name} {state}", destinations=others)
+    # What Waybill has yet to append may wait for room in a bounded store.
+    events = [event for event in list(trial.ledger.events.values())
+              if "unbounded" in trial.case or event.committed < math.inf]
+    trial.await_delivery(f"while {name} {state}", events, others)
     trial.probe_soon()
+
+
+def outage(trial):
+    """The first destination stays down until every store has paused it, and through a restart. Nobody resumes it."""
+    name = next(iter(trial.receivers))
+    outages = {store: Outage(trial.destination(name, store), PAUSE_AFTER) for store in trial.stores}
+    trial.ledger.outages += outages.values()
+    for store in trial.stores if name != "route" else []:
+        trial.ask(store, "subscriptions", "change", name, "--pause-after", f"{PAUSE_AFTER}s")
+    trial.await_delivery("before the outage", trial.write(1))
+
+    def look(field, is_wanted):
+        for store, one in outages.items():
+            setattr(one, field, paused_since(trial, store, name))
+        return all(bool(getattr(one, field)) == is_wanted for one in outages.values())
+
+    earliest = time.monotonic() + PAUSE_AFTER
+    # On a route, failures that count would use up the five attempts of an announcement. A subscription has its own.
+    with failure_of(trial, name, is_away=name == "route", probed_within=PAUSE_AFTER):
+        trial.write(2 * BATCH)
+        trial.until(lambda: look("paused_at", True), PAUSE_AFTER + trial.patience(), 0.5)
+        expect_announcements(trial, outages, PAUSED, earliest)
+        restart_one(trial)
+        others_go_on(trial, name, "is down")
+        look("before_recovery", True)
+        expect_announcements(trial, outages, RESUMED, time.monotonic())
+    trial.until(lambda: look("after_recovery", False), PAUSE_AFTER + trial.patience(), 0.5)
+    logs = "".join(relay.log.read_text(errors="replace") for relay in trial.relays)
+    for store, one in outages.items():
+        warnings = f"{PAUSED} about {one.key} is left out", "an outage can't be noted or told"
+        one.is_passed_over = not store.takes_announcements and not any(warning in logs for warning in warnings)
+
+
+def paused_since(trial, store, name):
+    stats = trial.ask(store, "stats")
+    entries = [*(route for route in stats.get("routes", []) if name == "route" and route["pattern"] == "*"),
+               *(one for one in stats.get("subscriptions", []) if one["name"] == name)]
+    return next((entry["paused"]["since"] for entry in entries if entry["paused"]), None)
+
+
+def expect_announcements(trial, outages, event_type, earliest):
+    for store, one in outages.items():
+        if one.paused_at and store.takes_announcements:
+            event = Event(announcement_number(event_type, one.paused_at), store.name, one.key, type=event_type,
+                          place=int(event_type == RESUMED), outcome="committed", begun=earliest, committing=earliest)
+            trial.ledger.events[event.number] = event
 
 
 @contextmanager
@@ -229,9 +283,10 @@ def disconnect(trial):
 
 # These are the values of the factor "incident".
 INCIDENTS = {incident.__name__.replace("_", "-"): incident for incident in (
-    calm, kill, freeze, restart, reroute, reload, failing, pause, cancel, replay, backup, clock_back, clock_forward,
-    locked_row, disconnect)}
+    calm, kill, freeze, restart, reroute, reload, failing, outage, pause, cancel, replay, backup, clock_back,
+    clock_forward, locked_row, disconnect)}
 # After these, events wait for a lease. All other cases have one so long that nothing may wait for it.
 LOSE_LEASES = {"kill", "freeze", "backup", "clock-back", "clock-forward", "locked-row", "disconnect"}
-# A long run leaves out what ends its first relay, needs a clock of its own, or excuses the repetition of all events.
-NOT_IN_LONG_RUNS = {"backup", "clock-back", "clock-forward", "replay", "reroute"}
+# A long run leaves out what ends its first relay, needs a clock or settings of its own, or excuses the repetition of
+# all events.
+NOT_IN_LONG_RUNS = {"backup", "clock-back", "clock-forward", "outage", "replay", "reroute"}

@@ -7,6 +7,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 LETTERS = "abc XYZ 0123 \"\\/\n\t{}[]:, äßñ €漢字 😀"
+PAUSED, RESUMED = "waybill.destination.paused", "waybill.destination.resumed"
 OWED, OPTIONAL, OLDER = "owed", "optional", "it is older than the subscription"
 
 
@@ -105,6 +106,27 @@ class Pause:
 
 
 @dataclass
+class Outage:
+    """A destination with `pause_after` was kept down. The times are texts of `stats`, or None for no pause."""
+
+    destination: Destination
+    pause_after: float
+    paused_at: str | None = None
+    before_recovery: str | None = None
+    after_recovery: str | None = None
+    is_passed_over: bool = False   # The table takes no announcement, and no relay has warned of that.
+
+    @property
+    def key(self):
+        return "route:*" if self.destination.is_route else f"subscription:{self.destination.name}"
+
+
+def announcement_number(event_type, paused_at):
+    """Stands in for Waybill's own number, which the trial does not know before the event arrives."""
+    return f"{event_type}@{paused_at}"
+
+
+@dataclass
 class Deadline:
     """These deliveries, as pairs of event and destination, were awaited until `time`."""
 
@@ -139,6 +161,8 @@ class Ledger:
     causes: list = field(default_factory=list)
     replays: list = field(default_factory=list)
     pauses: list = field(default_factory=list)
+    outages: list = field(default_factory=list)
+    announcements: list = field(default_factory=list)  # These CloudEvents about outages have arrived anywhere.
     deadlines: list = field(default_factory=list)
     probes: list = field(default_factory=list)
     stats: dict = field(default_factory=dict)  # This is the latest `stats --json` of each store.

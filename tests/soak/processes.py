@@ -1,6 +1,7 @@
 """The processes that run throughout a case: relays, and subscribers of ZeroMQ."""
 
 import json
+import math
 import os
 import signal
 import subprocess
@@ -14,6 +15,8 @@ BATCH = 5
 WORKERS = 3
 EMBEDDED = "waybill_embedded_relay"  # It is built beside the command.
 RETRY, BREAKER = "100ms,300ms", "100ms,500ms"
+# A relay takes up to a second to note a delivery, and a subscriber of ZeroMQ as long to connect. Neither is an outage.
+PAUSE_AFTER = math.ceil(2 * max(1, SLOWNESS))
 
 
 class Abandoned(Exception):
@@ -119,6 +122,7 @@ class Relay(Process):
             pairs += [("name", store.name if len(stores) > 1 else ""), ("store", store.url)]
         if "route" in receivers:
             pairs += [("to", receivers["route"].url), ("breaker", BREAKER)]
+            pairs += [("pause_after", f"{PAUSE_AFTER}s")] if "outage" in self.trial.case else []
         if self.has_idle_route:
             pairs += [("to", "exec:true"), ("match", "idle.*")]
         return [f"{key}={value}" for key, value in pairs]
@@ -132,6 +136,7 @@ class Relay(Process):
         text += "[relay]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in self.settings(batch).items())
         if "route" in receivers:
             text += f'[[route]]\nto = {json.dumps(receivers["route"].url)}\nbreaker = "{BREAKER}"\n'
+            text += f'pause_after = "{PAUSE_AFTER}s"\n' if "outage" in self.trial.case else ""
         if self.has_idle_route:
             text += '[[route]]\nmatch = "idle.*"\nto = "exec:true"\n'
         path = self.trial.folder / f"{self.name}.toml"

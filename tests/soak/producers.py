@@ -11,7 +11,6 @@ from collections import Counter
 from ledger import Event
 from processes import PATIENCE
 from stores import ERRORS
-from tables import ATTEMPTS
 
 AGGREGATES = 4
 MOST_UNDER_WAY = 30
@@ -19,7 +18,9 @@ MOST_UNDER_WAY = 30
 FIRST_IDS = {"high": 9 * 10**18, "low": 2 * 10**17, "incident": 15 * 10**16}
 AGGREGATE_RANGE = 10**12
 ID_STEP = 2**22  # Snowflake ids of successive milliseconds are so far apart.
-SNOWFLAKE_SEQUENCE = itertools.count()  # Its lowest bits tell the ids of one millisecond apart.
+# What Waybill appends gets the ids that follow the highest one, so the producers leave those free.
+FREE_IDS = 64
+SNOWFLAKE_SEQUENCE = itertools.count(step=FREE_IDS)  # Its lowest bits tell the ids of one millisecond apart.
 
 
 class Producer:
@@ -45,7 +46,7 @@ class Producer:
             event.id = FIRST_IDS["low"] + int(now * 1000) * ID_STEP + next(SNOWFLAKE_SEQUENCE) % ID_STEP
         elif "own-ids" in self.store.case and self.style != "put":
             event.id = FIRST_IDS[self.name] - aggregate * AGGREGATE_RANGE + place * ID_STEP
-            event.id += self.store is not self.trial.stores[0]  # Two filters share the ids of one table.
+            event.id += FREE_IDS * self.trial.stores.index(self.store)  # Two filters share the ids of one table.
             if self.name == "high" and self.store.database.dialect == "mysql" and not self.store.existing:
                 event.id += 2**63  # Waybill's columns on MySQL are unsigned.
         if "max-bytes" in self.store.case and self.style == "put":
@@ -208,7 +209,7 @@ class Producer:
 
     def line_of(self, event):
         return {"event_no": event.number, "aggregate_type": "ORDER", "aggregate_id": event.aggregate,
-                "event_type": event.type, "event_payload": event.payload(), "max_retry_count": ATTEMPTS,
+                "event_type": event.type, "event_payload": event.payload(), "max_retry_count": self.store.attempts,
                 "create_time": self.store.now().isoformat()}
 
 

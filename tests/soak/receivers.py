@@ -11,6 +11,7 @@ from processes import Process, Receiver
 # Whether a receiver that fails in this way keeps the events, and its answer. None closes the connection.
 FAILURES = {"error": (False, 500), "unavailable": (False, 503), "throttled": (False, 429),
             "error after taking": (True, 500), "silence after taking": (True, None)}
+AWAY = ["unavailable", "throttled", "silence after taking"]  # These cost an event no attempt.
 
 
 def events_of(request):
@@ -42,8 +43,9 @@ class HttpReceiver:
     def collect(self):
         pass
 
-    def fail(self):
-        self.failure = self.trial.chance.choice(list(FAILURES))
+    def fail(self, is_away=False):
+        """A receiver that `is_away` fails in a way that counts no attempt."""
+        self.failure = self.trial.chance.choice(AWAY if is_away else list(FAILURES))
         self.trial.note(f"{self.name} fails: {self.failure}")
 
     def recover(self):
@@ -76,7 +78,7 @@ class FileReceiver:
                 # A writer that was killed may have left the beginning of a line in front of this one.
                 self.trial.arrive(self.name, [json.loads(line[line.rindex(self.START):])])
 
-    def fail(self):
+    def fail(self, is_away=False):
         pass
 
     def recover(self):
@@ -86,16 +88,22 @@ class FileReceiver:
 class ProgramReceiver(FileReceiver):
     def __init__(self, trial, name):
         super().__init__(trial, name, "exec.ndjson")
-        self.flag = trial.folder / "failing"
+        self.flag, self.shell = trial.folder / "failing", trial.folder / "shell"
+        self.shell.symlink_to("/bin/sh")
         (trial.folder / "receive").write_text("[ ! -e failing ] || exit 75\nexec cat >> exec.ndjson\n")
-        self.url = self.allowed = "exec:sh receive"
+        self.url = self.allowed = "exec:./shell receive"
 
-    def fail(self):
-        self.trial.note(f"{self.name} fails")
-        self.flag.touch()
+    def fail(self, is_away=False):
+        self.trial.note(f"{self.name} {'cannot be started' if is_away else 'fails'}")
+        if is_away:
+            self.shell.unlink()
+        else:
+            self.flag.touch()
 
     def recover(self):
-        self.flag.unlink()
+        self.flag.unlink(missing_ok=True)
+        if not self.shell.exists():
+            self.shell.symlink_to("/bin/sh")
 
 
 class ZeromqReceiver(FileReceiver):
@@ -110,7 +118,7 @@ class ZeromqReceiver(FileReceiver):
         self.subscriber = Process(trial, "subscriber", ["subscribe", address, *words], self.path)
         self.subscriber.start()
 
-    def fail(self):
+    def fail(self, is_away=False):
         self.trial.note("the subscriber is killed")
         self.subscriber.kill()
         now, lease = time.monotonic(), self.trial.options.lease

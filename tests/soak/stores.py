@@ -14,7 +14,7 @@ from zoneinfo import ZoneInfo
 
 import psycopg2
 import pymysql
-from tables import ATTEMPTS, EXISTING
+from tables import ATTEMPTS, EXISTING, FEW_ATTEMPTS
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/clients/python/src"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
@@ -142,9 +142,14 @@ class Store:
         # An existing table holds bytes as they are, and Waybill's tables hold them as base64 within JSON.
         self.has_bytes = bool(self.existing) and "binary" in case
         # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
-        self.has_media_type = self.has_bytes and "put" not in case
+        self.has_media_type = self.has_bytes and case.isdisjoint({"put", "outage"})
         is_untyped = self.has_bytes and not self.has_media_type
         self.media_type = "application/octet-stream" if is_untyped else "application/x-protobuf"
+        self.attempts = FEW_ATTEMPTS if "outage" in case else ATTEMPTS
+        # An announcement has a topic, for which the job queue has no column. It brings no key, and no tenant but the
+        # default one.
+        self.takes_announcements = (not case.isdisjoint({"own-table", "number-keys", "time-status"})
+                                    and (name == "a" or "two-filters" not in case))
         self.zone, told = next(zone for value, zone in ZONES.items() if value in case)
         self.clock_offset = 0  # So many seconds is the store's clock ahead of the true one.
         options = {"device": "profile=device", "jobs": "table=biz_message_event", **BOUNDS}
@@ -158,7 +163,9 @@ class Store:
     def mapping(self, section):
         if not self.existing:
             return ""
-        text = f"[{section}]\n{self.existing.mapping()}"
+        text = f"[{section}]\n{self.existing.mapping()}constants.max_retry_count = {self.attempts}\n"
+        if "outage" in self.case:
+            text += 'columns.topic = "topic"\n'
         if self.has_media_type:
             text += 'columns.content_type = "media"\n'
         if "utc" in self.case and not self.is_file:  # Or the server's zone would be taken.
@@ -203,7 +210,7 @@ class Store:
                     "media": event.media_type or "application/json",
                     "customer": event.aggregate, "what": event.type, "body": payload, "due": due, "created": now}
         row = {"event_no": event.number, "event_type": event.type, "event_source": "shop", "event_payload": payload,
-               "max_retry_count": ATTEMPTS, "next_retry_time": due}
+               "max_retry_count": self.attempts, "next_retry_time": due}
         if "utc" not in self.case or self.clock_offset:
             row |= {"create_time": now, "update_time": now}
         if "jobs" in self.case:
@@ -215,7 +222,7 @@ class Store:
         due = self.now(event.due - time.monotonic()) if event.due else None
         result = waybill.Outbox(source="shop").append(connection, waybill.Event(
             event.number, ("ORDER", event.aggregate), event.type, event.payload(), topic="orders", not_before=due,
-            max_attempts=ATTEMPTS))
+            max_attempts=self.attempts))
         assert result.status == "inserted", result
 
     def insert(self, cursor, event):

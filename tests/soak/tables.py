@@ -4,11 +4,12 @@ import uuid
 from dataclasses import dataclass
 
 ATTEMPTS = 1_000_000  # No number of failures and crashes is to make an event dead.
+FEW_ATTEMPTS = 3  # An outage is to cost none, but for one at each of its ends, where others get through.
 
 COLUMNS = """number VARCHAR(64) NOT NULL UNIQUE, tenant VARCHAR(8) NOT NULL DEFAULT 'a', customer VARCHAR(64) NOT NULL,
-    what VARCHAR(64) NOT NULL, body {body} NOT NULL, media VARCHAR(64), due {time}, created {time}"""
-MAPPING = f"""name = "shop_events"
-constants = {{ aggregate_type = "ORDER", max_retry_count = {ATTEMPTS} }}
+    what VARCHAR(64) NOT NULL, body {body} NOT NULL, media VARCHAR(64), topic VARCHAR(64), due {time}, created {time}"""
+MAPPING = """name = "shop_events"
+constants.aggregate_type = "ORDER"
 columns.event_no = "number"
 columns.aggregate_id = "customer"
 columns.event_type = "what"

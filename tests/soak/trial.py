@@ -15,7 +15,7 @@ import audit
 from cases import fits, name_of
 from gauges import Gauges, use_of
 from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
-from ledger import Arrival, Cause, Deadline, Destination, Ledger, Probe
+from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Ledger, Probe, announcement_number
 from processes import BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain, eventually
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
@@ -197,10 +197,13 @@ class Trial:
     def arrive(self, name, deliveries, acknowledged=True):
         arrivals = []
         for delivery in deliveries:
-            event = self.ledger.events.get(delivery["id"])
+            number, event = delivery["id"], self.ledger.events.get(delivery["id"])
             intact = event and event.is_intact(delivery)
+            if delivery["type"] in (PAUSED, RESUMED):  # The check "outage" judges their content.
+                number, intact = announcement_number(delivery["type"], delivery["data"].get("paused_at")), True
+                self.ledger.announcements.append(delivery)
             arrivals.append(Arrival(time.monotonic(), acknowledged, bool(intact)))
-            self.ledger.arrivals[delivery["id"], name].append(arrivals[-1])
+            self.ledger.arrivals[number, name].append(arrivals[-1])
         for hook in self.hooks[:]:
             hook(event)
         return arrivals
@@ -239,9 +242,10 @@ class Trial:
                      "--retry", RETRY, "--breaker", BREAKER, *(["--type", event_type] if event_type else []))
             self.ledger.destinations.append(Destination(store.name, name, event_type, start, time.monotonic()))
 
-    def destination(self, name):
-        """That of the first store, which is the one that incidents concern."""
-        return next(destination for destination in self.ledger.destinations if destination.name == name)
+    def destination(self, name, store=None):
+        """By default that of the first store, which is the one that most incidents concern."""
+        wanted = (store or self.stores[0]).name, name
+        return next(one for one in self.ledger.destinations if (one.store, one.name) == wanted)
 
     def write(self, count):
         return self.writer.commit(self.writer.new_aggregates(count))
