@@ -52,12 +52,13 @@ def none_older(ledger):
 
 
 def in_order(ledger):
-    """First arrivals count. A row that was away for a while has lost its place."""
+    """First arrivals count. A row that was away for a while has lost its place, as has one dropped and stored anew."""
     if not ledger.ordered:
         return
     latest = {}
     for event, destination, _ in sorted(received(ledger), key=lambda delivery: delivery[2][0].time):
-        if event.deleted is None and ledger.duty(event, destination) == OWED:
+        was_away = event.deleted is not None or (ledger.dropped(event.store) and event.offered_again)
+        if not was_away and ledger.duty(event, destination) == OWED:
             ahead = latest.setdefault((destination, event.aggregate), event)
             if event.place < ahead.place:
                 yield f"{event.number} reached {destination.name} behind {ahead.number}", event.number
@@ -96,9 +97,9 @@ def repetitions(ledger):
 
 
 def use_allowance(ledger, event, destination, spent):
-    """A row that was put back may be sent once more."""
+    """A row that was put back, or stored anew by a source, may be sent once more."""
     spent[event.number, destination] += 1
-    return event.put_back is not None and spent[event.number, destination] == 1
+    return spent[event.number, destination] <= (event.put_back is not None) + ledger.second_lives(event)
 
 
 def none_early(ledger):
@@ -117,6 +118,22 @@ def none_late(ledger):
     for deadline in ledger.deadlines:
         for event, destination in ledger.missing(deadline.deliveries, deadline.time):
             yield f"{event.number} did not reach {destination.name} in time {deadline.circumstance}", event.number
+
+
+def stored_as_published(ledger):
+    """Looks at the table itself, so that a source's order is checked where the relays keep none."""
+    for store, numbers in ledger.rows.items():
+        copies, places = Counter(numbers), {number: place for place, number in enumerate(numbers)}
+        ahead = None
+        for event in ledger.published[store]:
+            if event.committed == math.inf:
+                yield f"{event.number} was never acknowledged to its broker", event.number
+            if copies[event.number] > 1 or (ledger.keeps_all and not copies[event.number]):
+                yield f"{event.number} is stored {copies[event.number]} times", event.number
+            elif copies[event.number] and not ledger.second_lives(event):
+                if ahead and places[event.number] < places[ahead.number]:
+                    yield f"{event.number} is stored before {ahead.number}, which was published first", event.number
+                ahead = event
 
 
 def outages_are_told(ledger):
@@ -169,6 +186,7 @@ def store_figures(ledger, events, stats):
     kept = Counter(event.outcome for event in events if ledger.is_kept(event))
     accepted = sum(by_status.values()) + stats["archived"] + stats["purged"] + stats["dropped"]
     second_copies = sum(ledger.keeps_copies and event.put_back is not None for event in events)
+    second_copies += sum(map(ledger.second_lives, events))
     yield "accepted", accepted, kept["committed"], kept["committed"] + kept["in doubt"] + second_copies
     for status in ("pending", "in_progress", "failed"):
         yield status, by_status[status], 0, 0
@@ -186,7 +204,8 @@ def subscription_figures(ledger, events, destination, said):
     replayed = sum(replay.queued for replay in ledger.replays if replay.destination == destination)
     for state in ("waiting", "retrying", "dead", "expired"):
         yield f"{state} for {name}", said[state], 0, 0
-    yield f"delivered to {name}", said["delivered"], max(0, arrived - vanished), arrived + replayed + deleted
+    again = replayed + deleted + sum(map(ledger.second_lives, events))
+    yield f"delivered to {name}", said["delivered"], max(0, arrived - vanished), arrived + again
     yield f"lost for {name}", said["lost"], 0, vanished
     yield (f"cancelled for {name}", said["cancelled"], sum(name in event.cancelled for event in events),
            sum(bool(event.cancelled & {None, name}) for event in events))
@@ -219,7 +238,7 @@ def check_tells(ledger):
 
 CHECKS = {"lost": none_lost, "unwanted": none_unwanted, "older": none_older, "order": in_order,
           "repeated": none_repeated, "early": none_early, "late": none_late, "counts": counts_add_up,
-          "check": check_tells, "outage": outages_are_told}
+          "check": check_tells, "source": stored_as_published, "outage": outages_are_told}
 
 
 def audit(ledger):

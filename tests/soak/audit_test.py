@@ -186,6 +186,38 @@ class Repetitions(History):
         self.expect("lost")
 
 
+class Sources(History):
+    """The two events came through a broker, and the relays keep no order."""
+
+    def setUp(self):
+        super().setUp()
+        self.ledger.ordered = False
+        self.ledger.published["a"] += [self.first, self.second]
+        self.ledger.rows["a"] = ["E1", "another", "E2"]
+        self.expect()
+
+    def test_each_is_stored_once_and_in_order_however_often_it_was_offered(self):
+        self.first.offered_again = 1
+        for rows in (["E2", "E1"], ["E1", "E1", "E2"], ["E2"]):
+            self.ledger.rows["a"] = rows
+            self.expect("source")
+
+    def test_each_has_to_be_acknowledged(self):
+        self.second.committed = math.inf
+        self.expect("source")
+
+    def test_only_what_was_purged_and_offered_again_may_be_stored_and_sent_anew(self):
+        self.ledger.rows["a"] = ["E2", "E1"]
+        self.arrive("E1", "route", 25)
+        self.count(by_status={"succeeded": 3})
+        for self.ledger.keeps_all, self.first.offered_again in [(True, 1), (False, 0)]:
+            self.expect("source", "repeated", "counts")
+        self.first.offered_again = 1
+        self.expect()
+        self.arrive("E1", "route", 26)
+        self.expect("repeated")
+
+
 class Outages(History):
     """The two events are the announcements of an outage of the route."""
 

@@ -27,15 +27,19 @@ def kill_one(trial):
     with trial.cause(f"{relay.name} is killed"):
         trial.pass_time(trial.chance.uniform(0, 0.3))
     trial.start_relays([relay])
+    for reader in trial.readers:
+        reader.crash()
 
 
 def freeze(trial):
     """The relay loses its leases, and afterwards goes on as their stale owner."""
     relay = trial.victim()
-    trial.at_next_arrival(lambda _: relay.signal(signal.SIGSTOP))
+    frozen = [relay, *trial.readers]
+    trial.at_next_arrival(lambda _: [process.signal(signal.SIGSTOP) for process in frozen])
     with trial.cause(f"{relay.name} is frozen", relays=len(trial.relays)):
         trial.pass_time(trial.lease + 1)
-        relay.signal(signal.SIGCONT)
+        for process in frozen:
+            process.signal(signal.SIGCONT)
 
 
 def restart(trial):
@@ -50,6 +54,8 @@ def restart_one(trial):
     trial.note(f"{relay.name} is stopped")
     relay.stop()
     trial.start_relays([relay])
+    for reader in trial.readers:
+        reader.restart()
 
 
 def reroute(trial):
@@ -69,6 +75,8 @@ def reload(trial):
         trial.at_next_arrival(lambda _, relay=relay: relay.reload())
         trial.note(f"{relay.name} has got SIGHUP")
         trial.await_relays([relay])
+    for reader in trial.readers:
+        reader.reload()
 
 
 @contextmanager
@@ -224,6 +232,8 @@ def backup(trial):
     store = trial.stores[0]
     trial.ask(store, "backup", "--force", "backup")
     with trial.producers_held():
+        for reader in trial.readers:
+            reader.stop()
         trial.write(10)
         with trial.cause("what follows this backup is undone", limit=math.inf):
             trial.ask(store, "backup", "--force", "backup")
@@ -231,6 +241,8 @@ def backup(trial):
                 relay.stop()
             trial.ask(store, "restore", "--force", "backup")
         trial.start_relays(trial.relays)
+        for reader in trial.readers:
+            reader.start()
 
 
 def step_clock(trial, seconds):
@@ -276,7 +288,9 @@ def locked_row(trial):
 
 def disconnect(trial):
     for _ in range(2):
-        with trial.cause("all connections are broken", relays=len(trial.relays)):
+        with trial.cause("all connections are broken", relays=len(trial.relays)), ExitStack() as stack:
+            for reader in trial.readers:
+                stack.enter_context(reader.commits_in_doubt())
             trial.at_next_arrival(lambda _: trial.stores[0].database.disconnect_all())
         trial.pass_time(0.7)
 

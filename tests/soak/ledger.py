@@ -29,6 +29,7 @@ class Event:
     deleted: float | None = None
     put_back: float | None = None
     heir_of: "Event | None" = None  # It was written with the key of that deleted event.
+    offered_again: int = 0         # So often has a source had to append it, when it may have been stored already.
     cancelled: set = field(default_factory=set)  # These destinations must not get it. None stands for all.
 
     def body(self):
@@ -161,6 +162,8 @@ class Ledger:
     causes: list = field(default_factory=list)
     replays: list = field(default_factory=list)
     pauses: list = field(default_factory=list)
+    published: dict = field(default_factory=lambda: defaultdict(list))  # The events of each store's broker, in order.
+    rows: dict = field(default_factory=dict)  # The numbers in a store with a source at the end, in the order of ids.
     outages: list = field(default_factory=list)
     announcements: list = field(default_factory=list)  # These CloudEvents about outages have arrived anywhere.
     deadlines: list = field(default_factory=list)
@@ -185,6 +188,10 @@ class Ledger:
 
     def is_kept(self, event):
         return self.keeps_copies or event.deleted is None or event.put_back is not None
+
+    def second_lives(self, event):
+        """How often a source may have stored the event anew. A number is free once its event is purged or dropped."""
+        return 0 if self.keeps_all else event.offered_again
 
     def duty(self, event, destination):
         """OWED, OPTIONAL, or the reason why the event must not arrive there."""

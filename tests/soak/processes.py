@@ -130,9 +130,7 @@ class Relay(Process):
     def configure(self, batch):
         self.batch = batch
         stores, receivers = self.trial.stores, self.trial.receivers
-        text = stores[0].config.read_text() if len(stores) == 1 else "".join(
-            f'[[store]]\nname = "{store.name}"\nurl = {json.dumps(store.url)}\n{store.mapping("store.table")}'
-            for store in stores)
+        text = stores[0].config.read_text() if len(stores) == 1 else "".join(store.section() for store in stores)
         text += "[relay]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in self.settings(batch).items())
         if "route" in receivers:
             text += f'[[route]]\nto = {json.dumps(receivers["route"].url)}\nbreaker = "{BREAKER}"\n'

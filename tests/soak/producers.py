@@ -93,7 +93,10 @@ class Producer:
         while not stop.wait(self.chance.uniform(0.02, 0.2)):
             with self.lock:
                 if not self.is_far_ahead():
-                    STYLES[self.style](self)
+                    self.write()
+
+    def write(self):
+        STYLES[self.style](self)
 
     def is_far_ahead(self):
         """On a slow machine a backlog would otherwise grow past any deadline. A buffer that drops bounds it itself."""

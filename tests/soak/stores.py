@@ -142,7 +142,7 @@ class Store:
         # An existing table holds bytes as they are, and Waybill's tables hold them as base64 within JSON.
         self.has_bytes = bool(self.existing) and "binary" in case
         # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
-        self.has_media_type = self.has_bytes and case.isdisjoint({"put", "outage"})
+        self.has_media_type = self.has_bytes and case.isdisjoint({"put", "source", "outage"})
         is_untyped = self.has_bytes and not self.has_media_type
         self.media_type = "application/octet-stream" if is_untyped else "application/x-protobuf"
         self.attempts = FEW_ATTEMPTS if "outage" in case else ATTEMPTS
@@ -173,6 +173,10 @@ class Store:
         if "two-filters" in self.case:
             text += f"""filter = "t.tenant = '{self.name}'"\ndelivery_table = "delivery_{self.name}"\n"""
         return text
+
+    def section(self):
+        """Describes this store in a file that has several."""
+        return f'[[store]]\nname = "{self.name}"\nurl = {json.dumps(self.url)}\n{self.mapping("store.table")}'
 
     def create_existing_table(self):
         with self.transaction() as cursor:
@@ -249,6 +253,11 @@ class Store:
 
     def delete(self, cursor, event):
         cursor.execute(f"DELETE FROM {self.table} WHERE {self.number_column} = {self.database.mark}", [event.number])
+
+    def numbers(self):
+        with self.transaction() as cursor:
+            cursor.execute(f"SELECT {self.number_column} FROM {self.table} ORDER BY id")
+            return [number for (number,) in cursor.fetchall()]
 
     def sizes(self):
         """The rows of all tables but the history of attempts, which has a bound of its own, and SQLite's files."""

@@ -19,6 +19,7 @@ from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Ledge
 from processes import BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain, eventually
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
+from sources import Publisher, Reader
 from stores import MAX_EVENTS, ON_SERVERS, Sqlite, Store
 from tables import ATTEMPTS
 
@@ -28,6 +29,7 @@ from wrong_clock import wrong_clock  # noqa: E402
 LONG_LEASE = 120 * max(1, SLOWNESS)  # An event that waits for this lease is late however the patience is scaled.
 AGE_WARN = 0.3
 IDLE = 1.2  # After so many seconds without work a relay has finished every look that earlier events set off.
+LONGEST_BACKOFF = 5  # A source that has found its store full looks again after so many seconds at most.
 # The subscription "late" is added while events flow, and wants one type only.
 NAMES = {"route": ["route"], "subscriptions": ["all", "late"], "both": ["route", "all", "late"]}
 
@@ -52,7 +54,7 @@ class Trial:
         self.environment["SSL_CERT_FILE"] = "/dev/null"
         self.stack, self.over, self.stop_writing = ExitStack(), threading.Event(), threading.Event()
         self.stores, self.processes, self.relays, self.producers, self.writing = [], [], [], [], []
-        self.receivers, self.writer = {}, None
+        self.receivers, self.writer, self.publishers, self.readers = {}, None, [], []
         self.findings, self.hooks, self.gauges, self.next_look = [], [], Gauges(), 0
 
     def run(self):
@@ -92,6 +94,9 @@ class Trial:
         if "one-relay" not in self.case:
             self.relays.append(Relay(self, "relay-2", "unlike-relays" in self.case))
         self.writer = Producer(self, self.stores[0], "incident")
+        if "source" in self.case:
+            self.publishers = [Publisher(self, store) for store in self.stores]
+            self.readers = [Reader(self, self.publishers)]
 
     def add_store(self, name):
         is_second_filter = bool(self.stores) and "two-filters" in self.case
@@ -133,6 +138,8 @@ class Trial:
                 producer.commit(producer.new_events(BATCH))
             for producer in buffers:
                 self.overfill(producer)
+        for publisher in self.publishers:
+            publisher.publish(BATCH)
         self.probe_soon()
 
     def overfill(self, producer):
@@ -143,8 +150,10 @@ class Trial:
 
     def start_work(self):
         self.start_relays(self.relays)
+        for reader in self.readers:
+            reader.start()
         self.stack.callback(self.stop_producers)
-        self.writing = [self.spawn(producer.run, self.stop_writing) for producer in self.producers]
+        self.writing = [self.spawn(producer.run, self.stop_writing) for producer in self.producers + self.publishers]
         self.pass_time(0.4)
         for store in self.stores:
             # A route can be paused only when a relay has made it known.
@@ -152,6 +161,8 @@ class Trial:
             self.subscribe(store, "late", "PAID")
 
     def suffer(self):
+        for reader in self.readers:  # Few incidents kill, and every store and table has to take a message twice.
+            reader.crash()
         if not self.options.minutes:
             self.chosen(INCIDENTS)(self)
             return
@@ -170,10 +181,12 @@ class Trial:
             self.pass_time(IDLE)
             self.await_delivery("from an idle relay", self.write(1))
             self.await_counts()
+        self.until(lambda: all(reader.has_caught_up() for reader in self.readers), self.patience())
         self.probe()
         for process in self.processes:
             process.watch()
             process.stop()
+        self.ledger.rows = {publisher.store.name: publisher.store.numbers() for publisher in self.publishers}
         self.collect()
         self.read_stats()
         for store in self.stores:
@@ -272,7 +285,7 @@ class Trial:
     @contextmanager
     def producers_held(self):
         with ExitStack() as stack:
-            for producer in self.producers:
+            for producer in self.producers + self.publishers:
                 stack.enter_context(producer.lock)
             yield
 
@@ -344,7 +357,8 @@ class Trial:
 
     def patience(self):
         """A stale lease restarts once after a step of the clock, and a partition's may be waited for in addition."""
-        return self.slack + (2 * self.lease if self.loses_leases else 0)
+        backoff = LONGEST_BACKOFF if {"source", "reject"} <= self.case else 0
+        return self.slack + backoff + (2 * self.lease if self.loses_leases else 0)
 
     def await_delivery(self, circumstance, events=None, destinations=None):
         """A backlog may take three times the patience, but only as long as some of it arrives."""
