@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from audit import audit, check_tells, none_repeated, story
 from gauges import MIB, Gauges
+from incidents import causes_of_mixed_versions
 from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Event, Ledger, Outage, Pause, Probe, Replay
 
 ROUTE, ALL = Destination("a", "route"), Destination("a", "all", adding=1, added=2)
@@ -157,6 +158,18 @@ class Repetitions(History):
         self.ledger.causes.append(Cause("kill", 0, 30, limit=1))
         self.arrive("E2", "all", 26)
         self.expect("repeated")
+
+    def test_an_older_relay_excuses_only_a_repetition_on_a_write_once_route(self):
+        self.ledger.causes = causes_of_mixed_versions({"write-once", "mariadb"})
+        self.expect("repeated")
+        self.ledger.arrivals["E1", "all"].pop()
+        self.arrive("E1", "route", 25)
+        self.expect()
+        del self.ledger.arrivals["E2", "route"]
+        self.expect("lost")
+        for case in ({"write-once", "sqlite", "kill"}, {"claims", "mariadb", "reroute"}):
+            self.ledger.causes = causes_of_mixed_versions(case)
+            self.expect("lost", "repeated")
 
     def test_an_unknown_outcome_is_a_cause(self):
         self.ledger.arrivals["E1", "all"][0].acknowledged = False

@@ -295,6 +295,15 @@ def disconnect(trial):
         trial.pass_time(0.7)
 
 
+def causes_of_mixed_versions(case):
+    """The repetitions that docs/upgrading.md allows an older relay. Every other part of the promise holds beside it."""
+    if "write-once" not in case:
+        return []
+    reasons = {"an older relay goes on without claims beside one with other routes": "reroute" in case,
+               "an older relay repeats recorded events whose version is not 0": bool(case & {"mariadb", "mysql9"})}
+    return [Cause(reason, -math.inf, math.inf, destination="route") for reason, applies in reasons.items() if applies]
+
+
 # These are the values of the factor "incident".
 INCIDENTS = {incident.__name__.replace("_", "-"): incident for incident in (
     calm, kill, freeze, restart, reroute, reload, failing, outage, pause, cancel, replay, backup, clock_back,

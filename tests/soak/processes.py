@@ -75,7 +75,7 @@ class Process:
 
 class Relay(Process):
     """An unlike relay has the opposite of each option in which relays may differ. In an embedded case, the first relay
-    is a program that runs a RelayService, and a second one is the command."""
+    is a program that runs a RelayService, and a second one is the command. In a mixed case, the second is older."""
 
     def __init__(self, trial, name, is_unlike):
         super().__init__(trial, name, ["relay", "--config", f"{name}.toml"], trial.folder / "stdout.ndjson")
@@ -84,6 +84,8 @@ class Relay(Process):
         self.is_embedded = "embedded" in trial.case and not trial.relays
         if self.is_embedded:
             self.program = Path(self.program).with_name(EMBEDDED)
+        elif trial.is_mixed and trial.relays:
+            self.program = trial.options.previous
         self.set_up()
 
     def set_up(self):

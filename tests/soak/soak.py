@@ -40,6 +40,7 @@ Examples:
   tools/soak
   tools/soak --waybill build/release/bin/waybill --seed 4711 --only mariadb,own-ids
   tools/soak --seed 4711 --case device,both,ordered,kill --keep
+  tools/soak --previous /usr/bin/waybill --only two-relays
   tools/soak --minutes 60
 """
 
@@ -50,6 +51,8 @@ def parser_of_arguments():
     add = parser.add_argument
     add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
         help="the command to run; without it tools/soak builds one (default: $WAYBILL_COMMAND)")
+    add("--previous", metavar="PATH",
+        help="the command of an earlier release, to be the second relay of each case that has two")
     add("--seed", type=int, default=os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6), metavar="N",
         help="picks the cases and all chance in them, but not the timing (default: $WAYBILL_TEST_SEED, or a new one)")
     add("--case", action="append", metavar="VALUES", help="run this case instead; may be repeated")
@@ -88,6 +91,10 @@ def arguments():
         if not options.waybill or not shutil.which(options.waybill):
             parser.error("--waybill PATH is to be the waybill command")
         options.waybill = str(Path(shutil.which(options.waybill)).resolve())
+        if options.previous:
+            if not shutil.which(options.previous):
+                parser.error("--previous PATH is to be a waybill command")
+            options.previous = str(Path(shutil.which(options.previous)).resolve())
         if any("embedded" in case for case in options.cases) and not Path(options.waybill).with_name(EMBEDDED).exists():
             parser.error(f"{EMBEDDED} is not beside the command; build it, or say --only command")
     return options
@@ -123,6 +130,7 @@ def find_servers(options, folder, stack):
 
 def command_for(case, options):
     words = ["tools/soak", "--waybill", options.waybill, "--seed", options.seed, "--case", name_of(case)]
+    words += ["--previous", options.previous] if options.previous else []
     for name in ("minutes", "lease", "patience", "pause_delay"):
         if getattr(options, name) != parser_of_arguments().get_default(name):
             words += [f"--{name.replace('_', '-')}", f"{getattr(options, name):g}"]

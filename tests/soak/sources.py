@@ -161,7 +161,7 @@ class Reader(Process):
         """Waits afterwards until each source has subscribed anew. By then the reader has prepared for signals, too."""
         before = {broker: broker.subscriptions for broker in self.brokers}
         yield
-        if not self.trial.until(lambda: all(broker.subscriptions > count for broker, count in before.items()), PATIENCE):
+        if not self.trial.until(lambda: all(one.subscriptions > count for one, count in before.items()), PATIENCE):
             self.complain(f"has not subscribed within {PATIENCE} s")
 
     def start(self):

@@ -133,14 +133,15 @@ ON_SERVERS = {"mariadb": Mysql, "mysql9": Mysql, "postgres": Postgres}
 class Store:
     """Thread-safe: each transaction has a connection of its own."""
 
-    def __init__(self, name, case, folder, database):
+    def __init__(self, name, case, folder, database, is_mixed):
         self.name, self.case, self.database = name, case, database
         self.is_file = isinstance(database, Sqlite)
         self.existing = next((table for value, table in EXISTING.items() if value in case), None)
         self.table = "shop_events" if self.existing else "biz_message_event" if "jobs" in case else "biz_outbox_event"
         self.number_column = "number" if self.existing else "event_no"
-        # An existing table holds bytes as they are, and Waybill's tables hold them as base64 within JSON.
-        self.has_bytes = bool(self.existing) and "binary" in case
+        # An existing table holds bytes as they are. Waybill's tables hold them as base64 within JSON, and earlier
+        # releases know no other way.
+        self.has_bytes = bool(self.existing) and "binary" in case and not is_mixed
         # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
         self.has_media_type = self.has_bytes and case.isdisjoint({"put", "source", "outage"})
         is_untyped = self.has_bytes and not self.has_media_type

@@ -14,7 +14,7 @@ from pathlib import Path
 import audit
 from cases import fits, name_of
 from gauges import Gauges, use_of
-from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
+from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS, causes_of_mixed_versions
 from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Ledger, Probe, announcement_number
 from processes import BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain, eventually
 from producers import STYLES, Producer
@@ -44,6 +44,9 @@ class Trial:
         self.ledger = Ledger(ordered="ordered" in case, keeps_all={"no-retention", "unbounded"} <= case,
                              may_drop="drop" in case or "max-bytes" in case,
                              keeps_copies="no-status" in case or "deleted-at-once" in case)
+        self.is_mixed = bool(options.previous) and "one-relay" not in case
+        if self.is_mixed:
+            self.ledger.causes += causes_of_mixed_versions(case)
         self.may_delay = True  # Producers of the style "delayed" write events that are due later.
         self.loses_leases = bool(options.minutes or case & LOSE_LEASES)
         self.lease = options.lease if self.loses_leases else LONG_LEASE
@@ -105,7 +108,7 @@ class Trial:
         else:
             database = self.chosen(ON_SERVERS)(self.server) if self.server else Sqlite(self.folder / f"{name}.db")
             self.stack.callback(database.close)
-        store = Store(name, self.case, self.folder, database)
+        store = Store(name, self.case, self.folder, database, self.is_mixed)
         self.stores.append(store)
         if store.existing and not is_second_filter:
             store.create_existing_table()
