@@ -4,7 +4,7 @@ foreach(part IN ITEMS audit cases)
   waybill_quick(soak.${part})
 endforeach()
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ
-   AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_POSTGRES)
+   AND WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_MQTT)
   add_executable(waybill_embedded_relay embedded_relay.cpp)
   waybill_target(waybill_embedded_relay)
   waybill_test_code(waybill_embedded_relay)
@@ -19,8 +19,8 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
   foreach(case IN ITEMS
       sqlite,subscriptions,own-ids,ordered,workers,many-stores,reject,stdout,restart
       device,own-ids,west,long,ordered,partitions,write-once,embedded,zmq-pub,kill
-      mariadb,both,own-ids,east,rolled-back,ordered,overlap,partitions,two-relays,http-batch,kill
-      postgres,no-status,both,long,overlap,two-filters,two-relays,exec,failing)
+      mariadb,both,own-ids,east,rolled-back,source,ordered,overlap,partitions,two-relays,http-batch,kill
+      postgres,no-status,both,long,binary,overlap,two-filters,two-relays,exec,failing)
     string(REGEX MATCH "^[^,]+" store ${case})
     add_test(NAME soak.${store} COMMAND ${trial} --case ${case})
     set_tests_properties(soak.${store} PROPERTIES TIMEOUT 600 COST 50)
