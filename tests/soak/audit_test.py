@@ -1,10 +1,14 @@
 """Each check fails for a history that breaks its part of the promise, and passes for one that keeps it."""
 
+import base64
+import math
 import unittest
+from dataclasses import replace
 
 from audit import audit, check_tells, none_repeated, story
 from gauges import MIB, Gauges
-from ledger import Arrival, Cause, Deadline, Destination, Event, Ledger, Pause, Probe, Replay
+from incidents import causes_of_mixed_versions
+from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Event, Ledger, Outage, Pause, Probe, Replay
 
 ROUTE, ALL = Destination("a", "route"), Destination("a", "all", adding=1, added=2)
 
@@ -89,6 +93,24 @@ class Deliveries(History):
         self.ledger.arrivals["E1", "route"][0].intact = False
         self.expect("unwanted")
 
+    def test_bytes_have_to_arrive_unchanged_as_bytes_of_their_type(self):
+        self.first.media_type = "application/x-protobuf"
+        body = self.first.body()
+        self.assertRaises(UnicodeDecodeError, body.decode)
+
+        def arrive_as(content, **fields):
+            delivery = {"subject": "ORDER/order", "datacontenttype": "application/x-protobuf",
+                        "data_base64": content and base64.b64encode(content).decode(), **fields}
+            self.ledger.arrivals["E1", "route"][0].intact = self.first.is_intact(delivery)
+
+        arrive_as(body)
+        self.expect()
+        for content, fields in [(body.decode(errors="replace").encode(), {}), (body.partition(b"\0")[0], {}),
+                                (body.rstrip(b"\0 \r\n"), {}), (body + b"\n", {}),
+                                (body, {"datacontenttype": "text/plain"}), (None, {"data": self.first.payload()})]:
+            arrive_as(content, **fields)
+            self.expect("unwanted")
+
     def test_order_is_checked_where_it_is_asked_for(self):
         self.ledger.arrivals["E1", "all"][0].time = 22
         self.expect("order")
@@ -137,6 +159,18 @@ class Repetitions(History):
         self.arrive("E2", "all", 26)
         self.expect("repeated")
 
+    def test_an_older_relay_excuses_only_a_repetition_on_a_write_once_route(self):
+        self.ledger.causes = causes_of_mixed_versions({"write-once", "mariadb"})
+        self.expect("repeated")
+        self.ledger.arrivals["E1", "all"].pop()
+        self.arrive("E1", "route", 25)
+        self.expect()
+        del self.ledger.arrivals["E2", "route"]
+        self.expect("lost")
+        for case in ({"write-once", "sqlite", "kill"}, {"claims", "mariadb", "reroute"}):
+            self.ledger.causes = causes_of_mixed_versions(case)
+            self.expect("lost", "repeated")
+
     def test_an_unknown_outcome_is_a_cause(self):
         self.ledger.arrivals["E1", "all"][0].acknowledged = False
         self.expect()
@@ -163,6 +197,85 @@ class Repetitions(History):
         self.expect()
         self.ledger.replays.append(Replay(ALL, 23, 24, 1, "E2"))
         self.expect("lost")
+
+
+class Sources(History):
+    """The two events came through a broker, and the relays keep no order."""
+
+    def setUp(self):
+        super().setUp()
+        self.ledger.ordered = False
+        self.ledger.published["a"] += [self.first, self.second]
+        self.ledger.rows["a"] = ["E1", "another", "E2"]
+        self.expect()
+
+    def test_each_is_stored_once_and_in_order_however_often_it_was_offered(self):
+        self.first.offered_again = 1
+        for rows in (["E2", "E1"], ["E1", "E1", "E2"], ["E2"]):
+            self.ledger.rows["a"] = rows
+            self.expect("source")
+
+    def test_each_has_to_be_acknowledged(self):
+        self.second.committed = math.inf
+        self.expect("source")
+
+    def test_only_what_was_purged_and_offered_again_may_be_stored_and_sent_anew(self):
+        self.ledger.rows["a"] = ["E2", "E1"]
+        self.arrive("E1", "route", 25)
+        self.count(by_status={"succeeded": 3})
+        for self.ledger.keeps_all, self.first.offered_again in [(True, 1), (False, 0)]:
+            self.expect("source", "repeated", "counts")
+        self.first.offered_again = 1
+        self.expect()
+        self.arrive("E1", "route", 26)
+        self.expect("repeated")
+
+
+class Outages(History):
+    """The two events are the announcements of an outage of the route."""
+
+    def setUp(self):
+        super().setUp()
+        down, paused, resumed = (f"2030-01-01T00:00:0{second}.000000Z" for second in (1, 3, 7))
+        self.outage = Outage(ROUTE, 2, paused, paused)
+        data = {"kind": "route", "name": "*", "destination": "*=http://a", "error": "HTTP 503", "down_since": down,
+                "paused_at": paused}
+        self.paused = {"id": "w-paused", "type": PAUSED, "subject": "waybill.destination/route:*", "data": data}
+        self.resumed = self.paused | {"id": "w-resumed", "type": RESUMED,
+                                      "data": data | {"resumed_at": resumed, "resumed_by": None}}
+        self.ledger.outages.append(self.outage)
+        self.ledger.announcements += [self.paused, self.resumed] * 2
+        self.expect()
+
+    def test_the_pause_has_to_begin_hold_and_end(self):
+        for fields in [{"paused_at": None}, {"before_recovery": None}, {"before_recovery": "later"},
+                       {"after_recovery": self.outage.paused_at}, {"is_passed_over": True}]:
+            with self.subTest(fields):
+                self.ledger.outages = [replace(self.outage, **fields)]
+                self.expect("outage")
+
+    def test_a_pause_must_not_come_before_its_time(self):
+        self.outage.pause_after = 2.5
+        self.expect("outage")
+
+    def test_a_change_has_one_number(self):
+        self.ledger.announcements.append(self.paused | {"id": "another"})
+        self.expect("outage")
+
+    def test_an_announcement_has_to_describe_its_outage(self):
+        for fields in [{"name": "idle.*"}, {"error": ""}, {"resumed_by": "operator"}, {"more": 1},
+                       {"resumed_at": self.paused["data"]["down_since"]}]:
+            with self.subTest(fields):
+                self.ledger.announcements = [self.resumed | {"data": self.resumed["data"] | fields}]
+                self.expect("outage")
+
+    def test_announcements_come_once_and_in_order_though_nobody_saw_their_commit(self):
+        self.first.committed = self.second.committed = math.inf
+        self.expect()
+        self.ledger.arrivals["E1", "route"][0].time = 22
+        self.arrive("E1", "all", 25)
+        del self.ledger.arrivals["E2", "all"]
+        self.expect("order", "repeated", "lost")
 
 
 class Views(History):

@@ -13,6 +13,8 @@ FACTORS = {
     "ids": "database-ids own-ids",
     "zone": "utc east west east-untold",
     "writes": "plain long rolled-back delayed put-back key-reused put package snowflake",
+    "source": "no-source source",
+    "bodies": "json binary",
     "order": "unordered ordered",
     "overlap": "no-overlap overlap",
     "partitions": "no-partitions partitions",
@@ -24,8 +26,8 @@ FACTORS = {
     "relays": "one-relay two-relays unlike-relays",
     "program": "command embedded",
     "transport": "http http-batch exec stdout zmq-ack zmq-pub",
-    "incident": "calm kill freeze restart reroute reload failing pause cancel replay backup clock-back "
-                "clock-forward locked-row disconnect",
+    "incident": "calm kill freeze restart reroute reload failing outage pause cancel replay backup "
+                "clock-back clock-forward locked-row disconnect",
 }
 
 # Where the coverage of pairs leaves a choice, these are taken, because they put most of the promise to the test.
@@ -39,6 +41,7 @@ INFEASIBLE = [
     ("disconnect", "sqlite device", "a file has no connections to break"),
     ("put", "own-ids uuid-keys two-column-keys", "`put` leaves keys and their order to the database"),
     ("put", "no-status deleted-at-once", "`put` is refused, since copies need not have unique numbers"),
+    ("source", "uuid-keys two-column-keys no-status deleted-at-once two-filters", "`consume` appends as `put` does"),
     ("package", f"own-ids two-filters jobs {EXISTING_TABLES}", "the client packages write to the outbox, without ids"),
     ("package", "east-untold clock-back clock-forward", "they leave zone and clock to the database"),
     ("snowflake", "database-ids", "a Snowflake id is the application's own"),
@@ -48,7 +51,8 @@ INFEASIBLE = [
     ("east-untold", "delayed", "nobody can know the zone of a due time without being told"),
     ("replay", "route", "only a subscription can be replayed"),
     ("reroute", "subscriptions", "a relay with a route for some events no longer finishes the others"),
-    ("failing", "stdout", "a file as standard output does not fail and recover"),
+    ("failing outage", "stdout", "a file as standard output does not fail and recover"),
+    ("outage", "zmq-pub", "a publisher is never down, since it delivers whether or not anybody listens"),
     ("zmq-ack zmq-pub", "subscriptions", "a ZeroMQ endpoint belongs to a route"),
     ("zmq-ack zmq-pub", "two-relays unlike-relays workers", "one relay with one worker binds a ZeroMQ endpoint"),
     ("embedded", "reload", "a program has no configuration file to read again"),

@@ -1,11 +1,13 @@
 """What producers committed, what receivers wrote down, and what was done meanwhile. Times are monotonic seconds."""
 
+import base64
 import math
 import random
 from collections import defaultdict
 from dataclasses import dataclass, field
 
 LETTERS = "abc XYZ 0123 \"\\/\n\t{}[]:, äßñ €漢字 😀"
+PAUSED, RESUMED = "waybill.destination.paused", "waybill.destination.resumed"
 OWED, OPTIONAL, OLDER = "owed", "optional", "it is older than the subscription"
 
 
@@ -18,6 +20,7 @@ class Event:
     type: str = "PAID"
     id: int | None = None          # The database assigns it unless the producer does.
     size: int = 100
+    media_type: str | None = None  # An event with a media type has body() in place of JSON.
     outcome: str = "open"          # It ends as "committed", "rolled back", "refused" or "in doubt".
     begun: float = 0
     committing: float = math.inf   # It became visible between this time and the next.
@@ -26,13 +29,29 @@ class Event:
     deleted: float | None = None
     put_back: float | None = None
     heir_of: "Event | None" = None  # It was written with the key of that deleted event.
+    offered_again: int = 0         # So often has a source had to append it, when it may have been stored already.
     cancelled: set = field(default_factory=set)  # These destinations must not get it. None stands for all.
+
+    def body(self):
+        """Every byte occurs. The start is no UTF-8, and the end is what columns and lines tend to trim."""
+        chance = random.Random(self.number)
+        middle = bytes(chance.sample(range(256), 256)) + chance.randbytes(self.size + chance.randrange(3))
+        return b"\xff\0" + middle + chance.choice([b"\0", b" ", b"\r\n"])
 
     def payload(self):
         """The same each time, so that nobody has to remember it."""
+        if self.media_type:
+            return {"waybill:datacontenttype": self.media_type, "data_base64": base64.b64encode(self.body()).decode()}
         chance = random.Random(self.number)
         return {"event": self.number, "text": "".join(chance.choices(LETTERS, k=40)), "padding": "x" * self.size,
                 "cents": chance.randrange(10**12), "list": [None, True, {"none": []}]}
+
+    def is_intact(self, delivery):
+        """Whether a CloudEvent has this event's aggregate, and its JSON or its bytes with their type."""
+        wanted = {"subject": f"ORDER/{self.aggregate}", "data": self.payload(), "data_base64": None}
+        if self.media_type:
+            wanted |= {"data": None, "data_base64": wanted["data"]["data_base64"], "datacontenttype": self.media_type}
+        return all(delivery.get(key) == value for key, value in wanted.items())
 
 
 @dataclass(frozen=True)
@@ -88,6 +107,27 @@ class Pause:
 
 
 @dataclass
+class Outage:
+    """A destination with `pause_after` was kept down. The times are texts of `stats`, or None for no pause."""
+
+    destination: Destination
+    pause_after: float
+    paused_at: str | None = None
+    before_recovery: str | None = None
+    after_recovery: str | None = None
+    is_passed_over: bool = False   # The table takes no announcement, and no relay has warned of that.
+
+    @property
+    def key(self):
+        return "route:*" if self.destination.is_route else f"subscription:{self.destination.name}"
+
+
+def announcement_number(event_type, paused_at):
+    """Stands in for Waybill's own number, which the trial does not know before the event arrives."""
+    return f"{event_type}@{paused_at}"
+
+
+@dataclass
 class Deadline:
     """These deliveries, as pairs of event and destination, were awaited until `time`."""
 
@@ -122,6 +162,10 @@ class Ledger:
     causes: list = field(default_factory=list)
     replays: list = field(default_factory=list)
     pauses: list = field(default_factory=list)
+    published: dict = field(default_factory=lambda: defaultdict(list))  # The events of each store's broker, in order.
+    rows: dict = field(default_factory=dict)  # The numbers in a store with a source at the end, in the order of ids.
+    outages: list = field(default_factory=list)
+    announcements: list = field(default_factory=list)  # These CloudEvents about outages have arrived anywhere.
     deadlines: list = field(default_factory=list)
     probes: list = field(default_factory=list)
     stats: dict = field(default_factory=dict)  # This is the latest `stats --json` of each store.
@@ -144,6 +188,10 @@ class Ledger:
 
     def is_kept(self, event):
         return self.keeps_copies or event.deleted is None or event.put_back is not None
+
+    def second_lives(self, event):
+        """How often a source may have stored the event anew. A number is free once its event is purged or dropped."""
+        return 0 if self.keeps_all else event.offered_again
 
     def duty(self, event, destination):
         """OWED, OPTIONAL, or the reason why the event must not arrive there."""

@@ -1,6 +1,7 @@
 """The processes that run throughout a case: relays, and subscribers of ZeroMQ."""
 
 import json
+import math
 import os
 import signal
 import subprocess
@@ -14,6 +15,8 @@ BATCH = 5
 WORKERS = 3
 EMBEDDED = "waybill_embedded_relay"  # It is built beside the command.
 RETRY, BREAKER = "100ms,300ms", "100ms,500ms"
+# A relay takes up to a second to note a delivery, and a subscriber of ZeroMQ as long to connect. Neither is an outage.
+PAUSE_AFTER = math.ceil(2 * max(1, SLOWNESS))
 
 
 class Abandoned(Exception):
@@ -72,7 +75,7 @@ class Process:
 
 class Relay(Process):
     """An unlike relay has the opposite of each option in which relays may differ. In an embedded case, the first relay
-    is a program that runs a RelayService, and a second one is the command."""
+    is a program that runs a RelayService, and a second one is the command. In a mixed case, the second is older."""
 
     def __init__(self, trial, name, is_unlike):
         super().__init__(trial, name, ["relay", "--config", f"{name}.toml"], trial.folder / "stdout.ndjson")
@@ -81,6 +84,8 @@ class Relay(Process):
         self.is_embedded = "embedded" in trial.case and not trial.relays
         if self.is_embedded:
             self.program = Path(self.program).with_name(EMBEDDED)
+        elif trial.is_mixed and trial.relays:
+            self.program = trial.options.previous
         self.set_up()
 
     def set_up(self):
@@ -119,6 +124,7 @@ class Relay(Process):
             pairs += [("name", store.name if len(stores) > 1 else ""), ("store", store.url)]
         if "route" in receivers:
             pairs += [("to", receivers["route"].url), ("breaker", BREAKER)]
+            pairs += [("pause_after", f"{PAUSE_AFTER}s")] if "outage" in self.trial.case else []
         if self.has_idle_route:
             pairs += [("to", "exec:true"), ("match", "idle.*")]
         return [f"{key}={value}" for key, value in pairs]
@@ -126,12 +132,11 @@ class Relay(Process):
     def configure(self, batch):
         self.batch = batch
         stores, receivers = self.trial.stores, self.trial.receivers
-        text = stores[0].config.read_text() if len(stores) == 1 else "".join(
-            f'[[store]]\nname = "{store.name}"\nurl = {json.dumps(store.url)}\n{store.mapping("store.table")}'
-            for store in stores)
+        text = stores[0].config.read_text() if len(stores) == 1 else "".join(store.section() for store in stores)
         text += "[relay]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in self.settings(batch).items())
         if "route" in receivers:
             text += f'[[route]]\nto = {json.dumps(receivers["route"].url)}\nbreaker = "{BREAKER}"\n'
+            text += f'pause_after = "{PAUSE_AFTER}s"\n' if "outage" in self.trial.case else ""
         if self.has_idle_route:
             text += '[[route]]\nmatch = "idle.*"\nto = "exec:true"\n'
         path = self.trial.folder / f"{self.name}.toml"

@@ -14,7 +14,7 @@ from zoneinfo import ZoneInfo
 
 import psycopg2
 import pymysql
-from tables import ATTEMPTS, EXISTING
+from tables import ATTEMPTS, EXISTING, FEW_ATTEMPTS
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/clients/python/src"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
@@ -133,12 +133,24 @@ ON_SERVERS = {"mariadb": Mysql, "mysql9": Mysql, "postgres": Postgres}
 class Store:
     """Thread-safe: each transaction has a connection of its own."""
 
-    def __init__(self, name, case, folder, database):
+    def __init__(self, name, case, folder, database, is_mixed):
         self.name, self.case, self.database = name, case, database
         self.is_file = isinstance(database, Sqlite)
         self.existing = next((table for value, table in EXISTING.items() if value in case), None)
         self.table = "shop_events" if self.existing else "biz_message_event" if "jobs" in case else "biz_outbox_event"
         self.number_column = "number" if self.existing else "event_no"
+        # An existing table holds bytes as they are. Waybill's tables hold them as base64 within JSON, and earlier
+        # releases know no other way.
+        self.has_bytes = bool(self.existing) and "binary" in case and not is_mixed
+        # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
+        self.has_media_type = self.has_bytes and case.isdisjoint({"put", "source", "outage"})
+        is_untyped = self.has_bytes and not self.has_media_type
+        self.media_type = "application/octet-stream" if is_untyped else "application/x-protobuf"
+        self.attempts = FEW_ATTEMPTS if "outage" in case else ATTEMPTS
+        # An announcement has a topic, for which the job queue has no column. It brings no key, and no tenant but the
+        # default one.
+        self.takes_announcements = (not case.isdisjoint({"own-table", "number-keys", "time-status"})
+                                    and (name == "a" or "two-filters" not in case))
         self.zone, told = next(zone for value, zone in ZONES.items() if value in case)
         self.clock_offset = 0  # So many seconds is the store's clock ahead of the true one.
         options = {"device": "profile=device", "jobs": "table=biz_message_event", **BOUNDS}
@@ -152,16 +164,24 @@ class Store:
     def mapping(self, section):
         if not self.existing:
             return ""
-        text = f"[{section}]\n{self.existing.mapping()}"
+        text = f"[{section}]\n{self.existing.mapping()}constants.max_retry_count = {self.attempts}\n"
+        if "outage" in self.case:
+            text += 'columns.topic = "topic"\n'
+        if self.has_media_type:
+            text += 'columns.content_type = "media"\n'
         if "utc" in self.case and not self.is_file:  # Or the server's zone would be taken.
             text += 'time_zone = "+00:00"\n'
         if "two-filters" in self.case:
             text += f"""filter = "t.tenant = '{self.name}'"\ndelivery_table = "delivery_{self.name}"\n"""
         return text
 
+    def section(self):
+        """Describes this store in a file that has several."""
+        return f'[[store]]\nname = "{self.name}"\nurl = {json.dumps(self.url)}\n{self.mapping("store.table")}'
+
     def create_existing_table(self):
         with self.transaction() as cursor:
-            for statement in self.existing.definition(self.database.dialect):
+            for statement in self.existing.definition(self.database.dialect, self.has_bytes):
                 cursor.execute(statement)
 
     @contextmanager
@@ -188,11 +208,14 @@ class Store:
     def row_of(self, event):
         payload, now = json.dumps(event.payload(), ensure_ascii=False), self.time_value()
         due = self.time_value(event.due - time.monotonic()) if event.due else None
+        if self.has_bytes:
+            payload = event.body() if event.media_type else payload.encode()
         if self.existing:
             return {**self.existing.key_of(event), "number": event.number, "tenant": self.name,
+                    "media": event.media_type or "application/json",
                     "customer": event.aggregate, "what": event.type, "body": payload, "due": due, "created": now}
         row = {"event_no": event.number, "event_type": event.type, "event_source": "shop", "event_payload": payload,
-               "max_retry_count": ATTEMPTS, "next_retry_time": due}
+               "max_retry_count": self.attempts, "next_retry_time": due}
         if "utc" not in self.case or self.clock_offset:
             row |= {"create_time": now, "update_time": now}
         if "jobs" in self.case:
@@ -204,7 +227,7 @@ class Store:
         due = self.now(event.due - time.monotonic()) if event.due else None
         result = waybill.Outbox(source="shop").append(connection, waybill.Event(
             event.number, ("ORDER", event.aggregate), event.type, event.payload(), topic="orders", not_before=due,
-            max_attempts=ATTEMPTS))
+            max_attempts=self.attempts))
         assert result.status == "inserted", result
 
     def insert(self, cursor, event):
@@ -215,8 +238,11 @@ class Store:
             row["id"] = event.id
         elif self.is_file and self.existing and self.existing.key:
             row["id"] = time.monotonic_ns()  # SQLite numbers only a primary key. Under its write lock this rises too.
-        marks = ", ".join([self.database.mark] * len(row))
-        cursor.execute(f"INSERT INTO {self.table} ({', '.join(row)}) VALUES ({marks})", list(row.values()))
+        marks = dict.fromkeys(row, self.database.mark)
+        if self.has_bytes and self.database.dialect == "mysql":  # Raw bytes would show up in SHOW PROCESSLIST.
+            row["body"], marks["body"] = row["body"].hex(), "UNHEX(%s)"
+        cursor.execute(f"INSERT INTO {self.table} ({', '.join(row)}) VALUES ({', '.join(marks.values())})",
+                       list(row.values()))
         if "deleted-at-once" in self.case:  # So do the writers of Debezium's table.
             self.delete(cursor, event)
 
@@ -228,6 +254,11 @@ class Store:
 
     def delete(self, cursor, event):
         cursor.execute(f"DELETE FROM {self.table} WHERE {self.number_column} = {self.database.mark}", [event.number])
+
+    def numbers(self):
+        with self.transaction() as cursor:
+            cursor.execute(f"SELECT {self.number_column} FROM {self.table} ORDER BY id")
+            return [number for (number,) in cursor.fetchall()]
 
     def sizes(self):
         """The rows of all tables but the history of attempts, which has a bound of its own, and SQLite's files."""

@@ -14,11 +14,12 @@ from pathlib import Path
 import audit
 from cases import fits, name_of
 from gauges import Gauges, use_of
-from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
-from ledger import Arrival, Cause, Deadline, Destination, Ledger, Probe
+from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS, causes_of_mixed_versions
+from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Ledger, Probe, announcement_number
 from processes import BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain, eventually
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
+from sources import Publisher, Reader
 from stores import MAX_EVENTS, ON_SERVERS, Sqlite, Store
 from tables import ATTEMPTS
 
@@ -28,6 +29,7 @@ from wrong_clock import wrong_clock  # noqa: E402
 LONG_LEASE = 120 * max(1, SLOWNESS)  # An event that waits for this lease is late however the patience is scaled.
 AGE_WARN = 0.3
 IDLE = 1.2  # After so many seconds without work a relay has finished every look that earlier events set off.
+LONGEST_BACKOFF = 5  # A source that has found its store full looks again after so many seconds at most.
 # The subscription "late" is added while events flow, and wants one type only.
 NAMES = {"route": ["route"], "subscriptions": ["all", "late"], "both": ["route", "all", "late"]}
 
@@ -42,6 +44,9 @@ class Trial:
         self.ledger = Ledger(ordered="ordered" in case, keeps_all={"no-retention", "unbounded"} <= case,
                              may_drop="drop" in case or "max-bytes" in case,
                              keeps_copies="no-status" in case or "deleted-at-once" in case)
+        self.is_mixed = bool(options.previous) and "one-relay" not in case
+        if self.is_mixed:
+            self.ledger.causes += causes_of_mixed_versions(case)
         self.may_delay = True  # Producers of the style "delayed" write events that are due later.
         self.loses_leases = bool(options.minutes or case & LOSE_LEASES)
         self.lease = options.lease if self.loses_leases else LONG_LEASE
@@ -52,7 +57,7 @@ class Trial:
         self.environment["SSL_CERT_FILE"] = "/dev/null"
         self.stack, self.over, self.stop_writing = ExitStack(), threading.Event(), threading.Event()
         self.stores, self.processes, self.relays, self.producers, self.writing = [], [], [], [], []
-        self.receivers, self.writer = {}, None
+        self.receivers, self.writer, self.publishers, self.readers = {}, None, [], []
         self.findings, self.hooks, self.gauges, self.next_look = [], [], Gauges(), 0
 
     def run(self):
@@ -92,6 +97,9 @@ class Trial:
         if "one-relay" not in self.case:
             self.relays.append(Relay(self, "relay-2", "unlike-relays" in self.case))
         self.writer = Producer(self, self.stores[0], "incident")
+        if "source" in self.case:
+            self.publishers = [Publisher(self, store) for store in self.stores]
+            self.readers = [Reader(self, self.publishers)]
 
     def add_store(self, name):
         is_second_filter = bool(self.stores) and "two-filters" in self.case
@@ -100,7 +108,7 @@ class Trial:
         else:
             database = self.chosen(ON_SERVERS)(self.server) if self.server else Sqlite(self.folder / f"{name}.db")
             self.stack.callback(database.close)
-        store = Store(name, self.case, self.folder, database)
+        store = Store(name, self.case, self.folder, database, self.is_mixed)
         self.stores.append(store)
         if store.existing and not is_second_filter:
             store.create_existing_table()
@@ -133,6 +141,8 @@ class Trial:
                 producer.commit(producer.new_events(BATCH))
             for producer in buffers:
                 self.overfill(producer)
+        for publisher in self.publishers:
+            publisher.publish(BATCH)
         self.probe_soon()
 
     def overfill(self, producer):
@@ -143,8 +153,10 @@ class Trial:
 
     def start_work(self):
         self.start_relays(self.relays)
+        for reader in self.readers:
+            reader.start()
         self.stack.callback(self.stop_producers)
-        self.writing = [self.spawn(producer.run, self.stop_writing) for producer in self.producers]
+        self.writing = [self.spawn(producer.run, self.stop_writing) for producer in self.producers + self.publishers]
         self.pass_time(0.4)
         for store in self.stores:
             # A route can be paused only when a relay has made it known.
@@ -152,6 +164,8 @@ class Trial:
             self.subscribe(store, "late", "PAID")
 
     def suffer(self):
+        for reader in self.readers:  # Few incidents kill, and every store and table has to take a message twice.
+            reader.crash()
         if not self.options.minutes:
             self.chosen(INCIDENTS)(self)
             return
@@ -170,10 +184,12 @@ class Trial:
             self.pass_time(IDLE)
             self.await_delivery("from an idle relay", self.write(1))
             self.await_counts()
+        self.until(lambda: all(reader.has_caught_up() for reader in self.readers), self.patience())
         self.probe()
         for process in self.processes:
             process.watch()
             process.stop()
+        self.ledger.rows = {publisher.store.name: publisher.store.numbers() for publisher in self.publishers}
         self.collect()
         self.read_stats()
         for store in self.stores:
@@ -197,10 +213,13 @@ class Trial:
     def arrive(self, name, deliveries, acknowledged=True):
         arrivals = []
         for delivery in deliveries:
-            event = self.ledger.events.get(delivery["id"])
-            intact = event and (delivery["data"], delivery["subject"]) == (event.payload(), f"ORDER/{event.aggregate}")
+            number, event = delivery["id"], self.ledger.events.get(delivery["id"])
+            intact = event and event.is_intact(delivery)
+            if delivery["type"] in (PAUSED, RESUMED):  # The check "outage" judges their content.
+                number, intact = announcement_number(delivery["type"], delivery["data"].get("paused_at")), True
+                self.ledger.announcements.append(delivery)
             arrivals.append(Arrival(time.monotonic(), acknowledged, bool(intact)))
-            self.ledger.arrivals[delivery["id"], name].append(arrivals[-1])
+            self.ledger.arrivals[number, name].append(arrivals[-1])
         for hook in self.hooks[:]:
             hook(event)
         return arrivals
@@ -239,9 +258,10 @@ class Trial:
                      "--retry", RETRY, "--breaker", BREAKER, *(["--type", event_type] if event_type else []))
             self.ledger.destinations.append(Destination(store.name, name, event_type, start, time.monotonic()))
 
-    def destination(self, name):
-        """That of the first store, which is the one that incidents concern."""
-        return next(destination for destination in self.ledger.destinations if destination.name == name)
+    def destination(self, name, store=None):
+        """By default that of the first store, which is the one that most incidents concern."""
+        wanted = (store or self.stores[0]).name, name
+        return next(one for one in self.ledger.destinations if (one.store, one.name) == wanted)
 
     def write(self, count):
         return self.writer.commit(self.writer.new_aggregates(count))
@@ -268,7 +288,7 @@ class Trial:
     @contextmanager
     def producers_held(self):
         with ExitStack() as stack:
-            for producer in self.producers:
+            for producer in self.producers + self.publishers:
                 stack.enter_context(producer.lock)
             yield
 
@@ -340,7 +360,8 @@ class Trial:
 
     def patience(self):
         """A stale lease restarts once after a step of the clock, and a partition's may be waited for in addition."""
-        return self.slack + (2 * self.lease if self.loses_leases else 0)
+        backoff = LONGEST_BACKOFF if {"source", "reject"} <= self.case else 0
+        return self.slack + backoff + (2 * self.lease if self.loses_leases else 0)
 
     def await_delivery(self, circumstance, events=None, destinations=None):
         """A backlog may take three times the patience, but only as long as some of it arrives."""
