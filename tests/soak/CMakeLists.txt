@@ -26,6 +26,9 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
     set_tests_properties(soak.${store} PROPERTIES TIMEOUT 600 COST 50)
     waybill_quick(soak.${store})
   endforeach()
+  # A reload meets a reader that waits for room.
+  add_test(NAME soak.full_store COMMAND ${trial} --case sqlite,source,reject,reload)
+  set_tests_properties(soak.full_store PROPERTIES TIMEOUT 600 COST 50)
   # PostgreSQL's scans begin at a floor, and an application's own ids can arrive below it.
   add_test(NAME soak.snowflake COMMAND ${trial} --case postgres,both,own-ids,snowflake,ordered)
   set_tests_properties(soak.snowflake PROPERTIES TIMEOUT 600 COST 50)

@@ -2,7 +2,7 @@
 
 namespace waybill {
 
-SourceThreads::SourceThreads(const StorePlan& plan, bool drain) {
+SourceThreads::SourceThreads(const StorePlan& plan, bool drain) : log_(plan.log), drain_(drain) {
   for (const Source& open : plan.served.sources)
     sources_.push_back(open({plan.served.store, plan.log, plan.options.wrap_store, drain}));
 }
@@ -18,6 +18,7 @@ void SourceThreads::start(const std::function<void()>& on_error) {
       try {
         source.run();
       } catch (...) {
+        if (!is_failure(std::current_exception())) return;
         std::unique_lock lock(mutex_);
         if (!error_) error_ = std::current_exception();
         lock.unlock();
@@ -26,7 +27,23 @@ void SourceThreads::start(const std::function<void()>& on_error) {
     });
 }
 
+// A stop ends a source's wait for its store, which is no failure: a reload or a restart must go on.
+bool SourceThreads::is_failure(const std::exception_ptr& error) const {
+  try {
+    std::rethrow_exception(error);
+  } catch (const StorageError& of_store) {
+    if (drain_ || !is_stopped_ || !waiting_helps(of_store.code())) return true;
+    if (log_)
+      log_(LogLevel::warning,
+           std::string("a source stopped with messages neither stored nor acknowledged: ") + of_store.what());
+    return false;
+  } catch (...) {
+    return true;
+  }
+}
+
 void SourceThreads::stop() noexcept {
+  is_stopped_ = true;
   for (const auto& source : sources_) source->stop();
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // The sources of one store, each on a thread of its own.
 
+#include <atomic>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -29,6 +30,11 @@ class SourceThreads {
   [[nodiscard]] std::vector<SourceStatus> status() const;
 
  private:
+  [[nodiscard]] bool is_failure(const std::exception_ptr& error) const;
+
+  LogSink log_;
+  bool drain_;
+  std::atomic<bool> is_stopped_{false};
   std::vector<std::unique_ptr<IEventSource>> sources_;
   std::vector<std::thread> threads_;
   std::mutex mutex_;
