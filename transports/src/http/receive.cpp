@@ -11,7 +11,7 @@
 #include "waybill/limits.hpp"
 #include "waybill/transports/detail/attribute_header.hpp"
 
-namespace waybill::receiving {
+namespace waybill::webhook_request {
 namespace {
 
 using Reason = RefusedRequest::Reason;
@@ -132,16 +132,16 @@ std::vector<ReceivedEvent> events_in(const Texts& headers, std::string_view body
 }
 
 }  // namespace
-}  // namespace waybill::receiving
+}  // namespace waybill::webhook_request
 
 namespace waybill {
 
 std::vector<ReceivedEvent> receive(const std::map<std::string, std::string>& headers, std::string_view body,
                                    const ReceiveOptions& options) {
-  receiving::Texts folded;
+  webhook_request::Texts folded;
   for (const auto& [name, value] : headers) folded[detail::folded(name)] = detail::trim(value);
-  if (!options.unverified) receiving::verify(folded, body, options);
-  return receiving::events_in(folded, body, !options.unverified);
+  if (!options.unverified) webhook_request::verify(folded, body, options);
+  return webhook_request::events_in(folded, body, !options.unverified);
 }
 
 }  // namespace waybill
