@@ -21,6 +21,7 @@ type request struct {
 	Event                                   event
 	Count                                   int
 	PerTransaction                          int `json:"per_transaction"`
+	webhook
 }
 
 type answer = map[string]any
@@ -86,6 +87,8 @@ func (a *agent) handle(r *request) (answer, error) {
 		return answer{"result": isNew}, err
 	case "events":
 		return a.events()
+	case "receive":
+		return r.receive()
 	case "time":
 		return a.measure(r)
 	}
