@@ -5,12 +5,14 @@ SELECT CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR) 
     (SELECT value FROM waybill_note WHERE name = 'time zone') AS zone
 
 -- name: look
--- The event number, twice. Answers 'free', 'taken', or the name of a character set that would damage text.
--- This is no part of the INSERT, where it would lock a gap of the archive until the caller commits. Writers whose
--- transactions overlap would then keep `archive` waiting.
+-- Answers 'taken' if the archive has one of the numbers, else 'free', or the name of a character set that would damage
+-- text. As a part of the INSERT, the look would lock a gap of the archive until the caller commits, and writers whose
+-- transactions overlap would keep `archive` waiting.
+-- The outbox is not read: under SERIALIZABLE that would lock the gap which the next writer inserts into, and a session
+-- can't learn the level that SET TRANSACTION gave to its transaction.
 SELECT CAST(COALESCE(NULLIF(@@character_set_client, 'utf8mb4'), NULLIF(@@character_set_connection, 'utf8mb4'),
-    IF(EXISTS (SELECT 1 FROM biz_outbox_event WHERE event_no = ?)
-       OR EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE event_no = ?), 'taken', 'free')) AS CHAR) AS state
+    IF(EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE event_no IN ({numbers})), 'taken', 'free'))
+    AS CHAR) AS state
 
 -- name: insert
 -- Without the last parameter. The due time is a local one if the tables have a time zone.
@@ -20,17 +22,33 @@ INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type
 VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?,
     TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL CAST(? AS SIGNED) MICROSECOND)
 
+-- name: insert_list
+-- All rows are written or none.
+INSERT INTO biz_outbox_event ({columns}) VALUES {rows}
+
+-- name: value_next_retry_time
+TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL CAST(? AS SIGNED) MICROSECOND
+
 -- name: find
-SELECT {content} FROM biz_outbox_event WHERE event_no = ?
-UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no = ?
+SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers})
+UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
+
+-- name: find_archived
+-- The LIMIT is more than any statement has numbers, and replaces the sql_select_limit of the caller's session.
+SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers}) LIMIT 65536
 
 -- name: find_latest
--- The event number. A locking read sees a row that is newer than the caller's snapshot.
-SELECT {content} FROM biz_outbox_event WHERE event_no = ? LOCK IN SHARE MODE
+-- A locking read sees a row that is newer than the caller's snapshot.
+SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers}) LOCK IN SHARE MODE
+
+-- name: rounds
+-- Answers a row if the payload's column has MySQL's JSON type, which rounds long numbers.
+SELECT 'json' AS kind FROM information_schema.columns WHERE table_schema = DATABASE()
+    AND table_name = 'biz_outbox_event' AND column_name = 'event_payload' AND data_type = 'json'
 
 -- name: events
 SELECT {content}, trace_id, remark, CAST(max_retry_count AS CHAR) AS max_retry_count,
-    CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', next_retry_time) AS CHAR) AS due
+    CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', next_retry_time) AS CHAR) AS due, CAST(id AS CHAR) AS event_id
 FROM biz_outbox_event ORDER BY id
 
 -- name: consume

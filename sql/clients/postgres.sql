@@ -4,22 +4,49 @@
 SELECT CAST(CAST(extract(epoch FROM clock_timestamp()) * 1000000 AS bigint) AS text) AS now, CAST(NULL AS text) AS zone
 
 -- name: insert
--- A duplicate must not be an error, which would abort the caller's transaction.
+-- A duplicate must not be an error, which would abort the caller's transaction. Every parameter is cast to text first:
+-- a driver that sees the type json may serialise the value again, and one that sees a number may refuse text.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
     next_retry_time)
-SELECT ?, ?, ?, ?, CAST(? AS integer), ?, ?, ?, ?, CAST(? AS json), CAST(? AS json), ?, ?, CAST(? AS integer),
-    timestamptz 'epoch' + CAST(? AS bigint) * interval '1 microsecond'
+SELECT ?, ?, ?, ?, CAST(CAST(? AS text) AS integer), ?, ?, ?, ?, CAST(CAST(? AS text) AS json),
+    CAST(CAST(? AS text) AS json), ?, ?, CAST(CAST(? AS text) AS integer),
+    timestamptz 'epoch' + CAST(CAST(? AS text) AS bigint) * interval '1 microsecond'
 WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive WHERE event_no = ?)
 ON CONFLICT DO NOTHING
 
+-- name: insert_list
+-- Returns the numbers that were written. An id that is taken is an error.
+INSERT INTO biz_outbox_event ({columns}) SELECT * FROM (VALUES {rows}) AS given
+WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive WHERE event_no = column1)
+ON CONFLICT (event_no) DO NOTHING RETURNING event_no
+
+-- name: value_id
+-- What stands for a column in {rows}, where a bare parameter will not do.
+CAST(CAST(? AS text) AS bigint)
+
+-- name: value_event_version
+CAST(CAST(? AS text) AS integer)
+
+-- name: value_event_payload
+CAST(CAST(? AS text) AS json)
+
+-- name: value_event_headers
+CAST(CAST(? AS text) AS json)
+
+-- name: value_max_retry_count
+CAST(CAST(? AS text) AS integer)
+
+-- name: value_next_retry_time
+timestamptz 'epoch' + CAST(CAST(? AS text) AS bigint) * interval '1 microsecond'
+
 -- name: find
-SELECT {content} FROM biz_outbox_event WHERE event_no = ?
-UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no = ?
+SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers})
+UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
 
 -- name: events
 SELECT {content}, trace_id, remark, CAST(max_retry_count AS text) AS max_retry_count,
-    CAST(CAST(extract(epoch FROM next_retry_time) * 1000000 AS bigint) AS text) AS due
+    CAST(CAST(extract(epoch FROM next_retry_time) * 1000000 AS bigint) AS text) AS due, CAST(id AS text) AS event_id
 FROM biz_outbox_event ORDER BY id
 
 -- name: consume

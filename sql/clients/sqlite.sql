@@ -1,12 +1,14 @@
 -- The statements of the client packages in tools/clients, whose README has the steps that run them.
 -- Every parameter is bound as text or NULL, because drivers disagree about large integers and about times.
+-- {numbers} stands for a parameter for each event number, {columns} for names, and {rows} for `(…), (…)`.
 
 -- name: clock
 -- The store's time in microseconds since 1970, and the time zone of its tables, which is NULL for UTC.
 SELECT CAST(CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) AS TEXT) AS now, NULL AS zone
 
 -- name: insert
--- The 14 columns before next_retry_time, the due time in microseconds since 1970, and the event number again.
+-- One event without an id: the 14 columns before next_retry_time, the due time in microseconds since 1970, and the
+-- event number again.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
     next_retry_time)
@@ -14,14 +16,20 @@ SELECT ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?
 WHERE NOT EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE event_no = ?)
 ON CONFLICT (event_no) DO NOTHING
 
+-- name: insert_list
+-- The first column is event_no. All rows are written or none: a number in the outbox breaks the unique key, and one in
+-- the archive a NOT NULL. Skipping such rows would need RETURNING, for which SQLite copies every row once more.
+INSERT INTO biz_outbox_event ({columns}, retry_count)
+SELECT *, CASE WHEN NOT EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE event_no = column1) THEN 0 END
+FROM (VALUES {rows})
+
 -- name: find
--- The event number, twice.
-SELECT {content} FROM biz_outbox_event WHERE event_no = ?
-UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no = ?
+SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers})
+UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
 
 -- name: events
 SELECT {content}, trace_id, remark, CAST(max_retry_count AS TEXT) AS max_retry_count,
-    CAST(next_retry_time AS TEXT) AS due
+    CAST(next_retry_time AS TEXT) AS due, CAST(id AS TEXT) AS event_id
 FROM biz_outbox_event ORDER BY id
 
 -- name: consume

@@ -15,6 +15,8 @@ from stores import DIALECTS, drain, empty_database, run_sql, servers, waybill
 VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text(encoding="utf-8"))
 ZONES = ("Asia/Shanghai", "America/New_York")  # The servers' sessions are in +03:00 and +05:45.
 STORE_ZONES = ("Europe/Berlin", "-03:30")
+FIRST_IDS = itertools.count(2**53, 10**6)  # Rising, because MySQL and SQLite go on from the largest id.
+UUID7 = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}")
 
 
 def expanded(value):
@@ -23,13 +25,26 @@ def expanded(value):
     return re.sub(r"\{(.)\*(\d+)\}", lambda match: match[1] * int(match[2]), value)
 
 
-def event_of(members, number):
+def id_of(text, ids):
+    return str(ids + int(text)) if text.startswith("+") else text
+
+
+def event_of(members, number, ids=0):
     base = dict(VECTORS["base"])
     for member, column in (("data", "event_payload"), ("aggregate_number", "aggregate_id")):
         if member in members:
             del base[column]
-    event = {name: expanded(value) for name, value in {**base, **members}.items()}
-    return {**event, "event_no": event["event_no"].replace("$", number)}
+    event = {name: expanded(value) for name, value in {**base, **members}.items() if value is not None}
+    if "event_no" in event:
+        event["event_no"] = event["event_no"].replace("$", number, 1)
+    if "id" in event:
+        event["id"] = id_of(event["id"], ids)
+    return event
+
+
+def summary(answer):
+    """Returns an answer as the cases spell it in a list."""
+    return f"{answer.get('result')} {answer.get('field') or ''}".strip()
 
 
 def now_ms():
@@ -49,15 +64,44 @@ class Round:
             self.faults.append(f"{what}: {str(found)[:300]}, but expected {str(wanted)[:300]}")
 
     def check_answer(self, what, answer, step):
-        if step["expect"] == "invalid":
+        if step.get("may_not_tell") and answer.get("cannot_tell"):
+            return
+        if step["expect"] == "error":
+            is_right = "error" in answer
+        elif isinstance(step["expect"], list):
+            is_right = "result" in answer and list(map(summary, answer["result"])) == step["expect"]
+        elif step["expect"] == "invalid":
             is_right = answer.get("invalid") == step["field"] and step.get("says", "") in answer["message"]
         else:
             is_right = (answer.get("result"), answer.get("field") or None) == (step["expect"], step.get("field"))
         if not is_right:
             self.faults.append(f"{what}: {str(answer)[:300]}, for {json.dumps(step)[:400]}")
 
+    def append(self, what, step, number, ids):
+        """Plays a step with `append` or `append_all`, and returns an entry of `committed` for each new event."""
+        events = [event_of(members, number, ids) for members in step.get("append_all", [step.get("append")])]
+        generator = {"first_id": id_of(step["first_id"], ids)} if "first_id" in step else {}
+        before = now_ms()
+        if "append" in step:
+            answer = self.agent.ask("append", event=events[0], **generator)
+            answers = [answer]
+        else:
+            answer = self.agent.ask("append_all", events=events, **generator)
+            answers = answer.get("result", [])
+        after = now_ms()
+        self.check_answer(what, answer, step)
+        for event, given in zip(events, step.get("ids", []), strict=False):
+            event["id"] = id_of(given, ids)
+        new = [(event, one) for event, one in zip(events, answers, strict=False) if one.get("result") == "inserted"]
+        for event, one in new:
+            if "event_no" not in event:
+                made = event["event_no"] = one.get("event_no", "")
+                is_right = UUID7.fullmatch(made) and before - 5 <= int(made[:8] + made[9:13], 16) <= after + 5
+                self.check(f"{what}: {made!r} is a UUIDv7 of now", bool(is_right), True)
+        return [(step, event, before, after) for event, _ in new]
+
     def play(self, case, number):
-        inserted = []
+        inserted, ids = [], next(FIRST_IDS)
         self.agent.do("begin")
         for step in case["steps"]:
             if isinstance(step, str):
@@ -65,10 +109,8 @@ class Round:
                 self.committed += inserted if step == "commit" else []
                 inserted = []
                 self.agent.do("begin")
-            elif "append" in step:
-                event, before = event_of(step["append"], number), now_ms()
-                self.check_answer(case["name"], self.agent.ask("append", event=event), step)
-                inserted += [(step, event, before, now_ms())] if step["expect"] == "inserted" else []
+            elif "consume_once" not in step:
+                inserted += self.append(case["name"], step, number, ids)
             else:
                 consumer, event_no = (expanded(text).replace("$", number) for text in step["consume_once"])
                 answer = self.agent.ask("consume_once", consumer=consumer, event_no=event_no)
@@ -81,8 +123,18 @@ class Round:
         self.agent.do("begin")
         listed = self.agent.do("events")["result"]
         self.agent.do("rollback")
-        self.check("events", [one["event_no"] for one in listed], [one[1]["event_no"] for one in self.committed])
-        for one, (_, event, before, after) in zip(listed, self.committed, strict=False):
+        events = [event for _, event, *_ in self.committed]
+        given = {event["event_no"]: event["id"] for event in events if "id" in event}
+        self.check("events", [one["event_no"] for one in listed if one["event_no"] not in given],
+                   [event["event_no"] for event in events if "id" not in event])
+        ids = run_sql(self.url, "SELECT id FROM biz_outbox_event ORDER BY id").split()
+        self.check("ids", {one["event_no"]: id_ for one, id_ in zip(listed, ids, strict=False)
+                           if one["event_no"] in given}, given)
+        if self.faults:
+            return
+        by_number = {one["event_no"]: one for one in listed}
+        for _, event, before, after in self.committed:
+            one = by_number[event["event_no"]]
             name, due = event["event_no"], one["not_before_ms"]
             if "event_payload" in event and self.kind != "mysql9":  # MySQL's JSON type rewrites the text.
                 self.check(f"the bytes of {name}", one["event_payload"], event["event_payload"])
@@ -116,9 +168,27 @@ class Round:
             self.check("after archive", self.agent.append_alone(event).get("result"), "duplicate")
         answer = self.agent.append_alone({**events[0], "event_type": "OTHER"})
         self.check("after archive", (answer.get("result"), answer.get("field")), ("conflict", "event_type"))
+        new = [event_of({}, f"{self.prefix} {name}") for name in ("before", "after")]
+        self.check_list("after archive", [new[0], events[0], {**events[1], "event_type": "OTHER"}, new[1]],
+                        ["inserted", "duplicate", "conflict event_type", "inserted"])
+
+    def check_list(self, what, events, wanted):
+        self.agent.do("begin")
+        self.check_answer(what, self.agent.ask("append_all", events=events), {"expect": wanted})
+        self.agent.do("commit")
+
+    def check_long_list(self):
+        """More events than one statement takes, and more bytes."""
+        run_sql(self.url, "DELETE FROM biz_outbox_event")
+        events = [event_of({"event_payload": '"{x*600000}"'} if place in (1050, 1051) else {},
+                           f"{self.prefix}.{1100 - place}") for place in range(1100)]
+        self.check_list("a long list", [*events, events[0]], ["inserted"] * len(events) + ["duplicate"])
+        self.check("a long list", run_sql(self.url, "SELECT event_no FROM biz_outbox_event ORDER BY id").split(),
+                   [event["event_no"] for event in events])
 
     def check_outside_a_transaction(self):
         for op, members in (("append", {"event": event_of({}, self.prefix)}),
+                            ("append_all", {"events": [event_of({}, self.prefix)]}),
                             ("consume_once", {"consumer": "billing", "event_no": self.prefix})):
             answer = self.agent.ask(op, **members)
             if not answer.get("cannot_tell") and "no transaction" not in answer.get("error", ""):
@@ -133,13 +203,14 @@ class Round:
             delivered = self.check_delivered()
             if not only_times:
                 self.check_archived(delivered)
+                self.check_long_list()
                 self.check_outside_a_transaction()
         run_sql(self.url, "DELETE FROM biz_outbox_event")
         return self.faults
 
 
 def is_about_times(case):
-    return case["name"] in ("a delay", "an instant")
+    return case["name"] in ("a delay", "an instant", "a list with times")
 
 
 def without_blanks(attributes):
@@ -161,10 +232,25 @@ def create_schema(agent, driver, url):
     assert json.loads(waybill("init", url, "--dry-run", "--json"))["changes"] == [], "init finds the schema incomplete"
 
 
-def rounds_on(kind, url, agents, drivers):
+def overlap_under_serializable(agents, driver, url):
+    """Returns the faults of two transactions that take turns. A wait for the other's lock could only time out."""
+    for agent in agents:
+        agent.do("connect", driver=driver, url=url)
+        agent.do("begin", serializable=True)
+    events = (event_of({}, f"serial-{number}") for number in itertools.count())
+    answers = [agent.ask("append", event=next(events)) for agent in agents]
+    answers += [agent.ask("append_all", events=[next(events), next(events)]) for agent in agents]
+    answers += [agent.ask("commit") for agent in agents]
+    run_sql(url, "DELETE FROM biz_outbox_event")
+    return [str(answer) for answer in answers if "error" in answer]
+
+
+def rounds_on(kind, url, agents, drivers, first_driver):
     """Yields a name and the faults of each round. Each driver meets all cases in one zone, and the times in both."""
     numbers = (f"r{number}" for number in itertools.count())
     create_schema(agents[0], drivers[0], url)
+    if kind != "sqlite" and first_driver in drivers:
+        yield f"{first_driver} under SERIALIZABLE", overlap_under_serializable(agents, first_driver, url)
     for index, driver in enumerate(drivers):
         for place, agent in enumerate(agents):
             agent.do("connect", driver=driver, url=url)
@@ -191,7 +277,7 @@ def main():
             if not drivers:
                 continue
             with empty_database(server) as url:
-                for name, faults in rounds_on(kind, url, (east, west), drivers):
+                for name, faults in rounds_on(kind, url, (east, west), drivers, offered[DIALECTS[kind]][0]):
                     print(f"{kind}, {name}: {len(faults)} faults", *faults, sep="\n  ", flush=True)
                     failed += len(faults)
     sys.exit(1 if failed else 0)
