@@ -80,6 +80,12 @@ class Client:
         else:
             await settled(self.execute("BEGIN IMMEDIATE" if self.url.startswith("sqlite") else "BEGIN"))
 
+    async def begin_serializable(self):
+        """On MySQL no variable of the session shows a level that is set so."""
+        statements = ["SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "BEGIN"]
+        for sql in statements if self.url.startswith("mysql") else reversed(statements):
+            await settled(self.execute(sql))
+
     async def end(self, verb):
         await settled(self.execute(verb))
         if self.driver == "mysqlclient":
@@ -88,8 +94,11 @@ class Client:
     async def close(self):
         await settled(self.connection.close())
 
-    async def append(self, event):
-        return await settled(self.outbox.append(self.connection, event))
+    async def append(self, event, **options):
+        return await settled(self.api.Outbox(**options).append(self.connection, event))
+
+    async def append_all(self, events, **options):
+        return await settled(self.api.Outbox(**options).append_all(self.connection, events))
 
     async def consume_once(self, consumer, event_no):
         return await settled(self.api.consume_once(self.connection, consumer, event_no))
@@ -195,7 +204,7 @@ class AsyncAlchemy(Alchemy):
 
 
 class Django(Client):
-    """It must run outside an event loop, in which Django refuses to block."""
+    """Django refuses to block in an event loop, so this client must run outside one."""
 
     aliases = (f"db{number}" for number in itertools.count())
 

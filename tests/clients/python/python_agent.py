@@ -1,6 +1,7 @@
 """The agent that ../README.md describes. With WAYBILL_ALL_DRIVERS set, it offers every driver instead of a few."""
 
 import asyncio
+import itertools
 import json
 import os
 import sys
@@ -18,7 +19,8 @@ ALL_DRIVERS = {"sqlite": ["sqlite3", "aiosqlite", *FRAMEWORKS],
                "postgres": ["psycopg", "psycopg-async", "psycopg2", "asyncpg", *FRAMEWORKS]}
 EPOCH, MILLISECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(milliseconds=1)
 OPTIONS = {"event_version": "version", "event_source": "source", "publish_channel": "channel", "topic": "topic",
-           "routing_key": "routing_key", "trace_id": "trace_id", "remark": "remark", "max_retry_count": "max_attempts"}
+           "routing_key": "routing_key", "trace_id": "trace_id", "remark": "remark", "max_retry_count": "max_attempts",
+           "event_no": "no"}
 ORDER = {"customer": "Ada Lovelace", "currency": "EUR", "cents": 5990, "paid": True, "address": "12 St James's Square",
          "lines": [{"sku": "A-1001", "count": 2, "cents": 1995}, {"sku": "B-2002", "count": 1, "cents": 2000}]}
 
@@ -26,7 +28,8 @@ ORDER = {"customer": "Ada Lovelace", "currency": "EUR", "cents": 5990, "paid": T
 def event_of(members):
     aggregate_id = int(members["aggregate_number"]) if "aggregate_number" in members else members["aggregate_id"]
     data = members["data"] if "data" in members else RawJSON(members["event_payload"])
-    event = Event(members["event_no"], (members["aggregate_type"], aggregate_id), members["event_type"], data,
+    event = Event(aggregate=(members["aggregate_type"], aggregate_id), type=members["event_type"], data=data,
+                  id=int(members["id"]) if "id" in members else None,
                   **{option: members[column] for column, option in OPTIONS.items() if column in members})
     if members.get("event_headers") is not None:
         event.headers = RawJSON(members["event_headers"])
@@ -43,20 +46,37 @@ def instant(milliseconds):
     return moment if moment.year == 9999 else moment.astimezone()
 
 
+def generator_of(members):
+    return {"id_generator": itertools.count(int(members["first_id"])).__next__} if "first_id" in members else {}
+
+
+def outcome(members, event, result):
+    return {"result": result.status, "field": result.field, **({} if "event_no" in members else {"event_no": event.no})}
+
+
 async def measure(client, what, prefix, count, per_transaction):
-    marks = ", ".join(client.placeholder.format(position) for position in range(1, 9))
+    size, positions = per_transaction if what.endswith("_all") else 1, itertools.count(1)
+    rows = (", ".join(client.placeholder.format(next(positions)) for _ in range(8)) for _ in range(size))
     sql = ("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
-           f"publish_channel, topic, event_payload) VALUES ({marks})")
+           f"publish_channel, topic, event_payload) VALUES ({'), ('.join(rows)})")
+
+    def event(number):
+        return Event(f"{prefix}{number}", ("ORDER", number), "ORDER_PAID", ORDER, topic="order.paid")
+
+    def row(number):
+        return f"{prefix}{number}", "ORDER", str(number), "ORDER_PAID", "waybill", "MQ", "order.paid", json.dumps(ORDER)
+
+    write = {
+        "append": lambda at: client.outbox.append(client.connection, event(at)),
+        "insert": lambda at: client.execute(sql, row(at)),
+        "append_all": lambda at: client.outbox.append_all(client.connection, list(map(event, range(at, at + size)))),
+        "insert_all": lambda at: client.execute(sql, tuple(itertools.chain(*map(row, range(at, at + size))))),
+    }[what]
     start = time.perf_counter()
     for first in range(0, count, per_transaction):
         await client.begin()
-        for number in range(first, min(count, first + per_transaction)):
-            if what == "append":
-                event = Event(f"{prefix}{number}", ("ORDER", number), "ORDER_PAID", ORDER, topic="order.paid")
-                call = client.outbox.append(client.connection, event)
-            else:
-                call = client.execute(sql, (f"{prefix}{number}", "ORDER", str(number), "ORDER_PAID", "waybill", "MQ",
-                                            "order.paid", json.dumps(ORDER)))
+        for number in range(first, min(count, first + per_transaction), size):
+            call = write(number)
             if client.is_async:
                 await call
         await client.end("COMMIT")
@@ -65,13 +85,19 @@ async def measure(client, what, prefix, count, per_transaction):
 
 async def answer(client, op, **members):
     match op:
+        case "begin" if members.get("serializable"):
+            await client.begin_serializable()
         case "begin" | "create_schema":
             await getattr(client, op)()
         case "commit" | "rollback":
             await client.end(op.upper())
         case "append":
-            result = await client.append(event_of(members["event"]))
-            return {"result": result.status, "field": result.field}
+            event = event_of(members["event"])
+            return outcome(members["event"], event, await client.append(event, **generator_of(members)))
+        case "append_all":
+            events = [event_of(one) for one in members["events"]]
+            results = await client.append_all(events, **generator_of(members))
+            return {"result": list(map(outcome, members["events"], events, results))}
         case "consume_once":
             return {"result": await client.consume_once(**members)}
         case "events":

@@ -1,13 +1,13 @@
-"""One thin adapter for each kind of connection. None imports its driver before a caller has passed a connection."""
+"""One thin adapter for each kind of connection. No adapter imports its driver before a caller has passed one."""
 
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from typing import Any
 
-from ._errors import WaybillError
+from ._errors import NoTransactionError, WaybillError
 from ._row import Row
-from ._sql import Dialect, statements
+from ._sql import Columns, Dialect, statement
 
 # PostgreSQL would otherwise infer other types from the casts, and asyncpg would apply the application's codecs to them.
 _NUMBERED = "${}::text"
@@ -26,6 +26,10 @@ def _plain(rows: Iterable[Any]) -> list[Row]:
     return [[value.decode() if isinstance(value, bytes) else value for value in row] for row in values]
 
 
+def _has_rows(sql: str) -> bool:
+    return sql.startswith("SELECT") or sql.endswith("RETURNING event_no")
+
+
 def _changed(count: int) -> int:
     if count < 0:
         raise WaybillError("the driver does not tell whether a row was written, as in psycopg's pipeline mode")
@@ -40,11 +44,17 @@ class BaseLink:
 
     def __init__(self, connection: Any) -> None:
         self.connection = connection
-        self.sql = statements(self.dialect, self.placeholder)
+
+    def sql(self, name: str, size: int = 1, columns: Columns = ()) -> str:
+        return statement(self.dialect, self.placeholder, name, size, columns)
 
     def in_transaction(self) -> bool:
         """Tells whether a write would wait for the caller's commit, in an open transaction or one that it begins."""
         raise NotImplementedError
+
+    def is_stale(self) -> bool:
+        """Tells whether `in_transaction` needs the answer to another statement before it can be believed."""
+        return False
 
     def cursor(self) -> Any:
         return self.connection.cursor()
@@ -52,17 +62,17 @@ class BaseLink:
 
 class Link(BaseLink):
     def execute(self, sql: str, values: Row | None) -> Any:
-        """Returns the rows of a SELECT, or the count of changed rows. The schema's statements have neither."""
+        """Returns the statement's rows, or the count of changed rows. The schema's statements have neither."""
         with self.cursor() as cursor:
             cursor.execute(sql, values)
-            return _plain(cursor.fetchall()) if sql.startswith("SELECT") else values and _changed(cursor.rowcount)
+            return _plain(cursor.fetchall()) if _has_rows(sql) else values and _changed(cursor.rowcount)
 
 
 class AsyncLink(BaseLink):
     async def execute(self, sql: str, values: Row | None) -> Any:
         async with self.cursor() as cursor:
             await cursor.execute(sql, values)
-            return _plain(await cursor.fetchall()) if sql.startswith("SELECT") else values and _changed(cursor.rowcount)
+            return _plain(await cursor.fetchall()) if _has_rows(sql) else values and _changed(cursor.rowcount)
 
 
 class _SqliteRules(BaseLink):
@@ -84,6 +94,10 @@ class _MysqlRules(BaseLink):
         # The lowest bit of the status means that a transaction is open. mysqlclient does not reveal the status.
         return bool(not self.connection.get_autocommit() or getattr(self.connection, "server_status", 0) & 1)
 
+    def is_stale(self) -> bool:
+        # A deadlock ends the transaction, but an error carries no status. The drivers keep no result after one.
+        return bool(self.connection.get_autocommit() and getattr(self.connection, "_result", None) is None)
+
 
 class _PsycopgRules(BaseLink):
     dialect = "postgres"
@@ -101,7 +115,7 @@ class _Psycopg3Rules(_PsycopgRules):
 class _Sqlite3(_SqliteRules, Link):
     def execute(self, sql: str, values: Row | None) -> Any:
         cursor = self.connection.execute(sql, values or ())
-        if not sql.startswith("SELECT"):
+        if not _has_rows(sql):
             return cursor.rowcount
         cursor.row_factory = None
         return _plain(cursor.fetchall())
@@ -110,7 +124,7 @@ class _Sqlite3(_SqliteRules, Link):
 class _Aiosqlite(_SqliteRules, AsyncLink):
     async def execute(self, sql: str, values: Row | None) -> Any:
         cursor = await self.connection.execute(sql, values)
-        if not sql.startswith("SELECT"):
+        if not _has_rows(sql):
             return cursor.rowcount
         cursor.row_factory = None
         return _plain(await cursor.fetchall())
@@ -139,7 +153,7 @@ class _Asyncpg(AsyncLink):
         return bool(self.connection.is_in_transaction())
 
     async def execute(self, sql: str, values: Row | None) -> Any:
-        if sql.startswith("SELECT"):
+        if _has_rows(sql):
             return [list(record) for record in await self.connection.fetch(sql, *values or ())]
         status = await self.connection.execute(sql, *values or ())
         return values and int(status.rpartition(" ")[2])
@@ -152,7 +166,10 @@ class _Django(Link):
         super().__init__(connection)
 
     def in_transaction(self) -> bool:
-        return bool(self.connection.in_atomic_block or not self.connection.get_autocommit())
+        if not self.connection.in_atomic_block:
+            return not self.connection.get_autocommit()
+        # Django does not notice when SQLite rolls a transaction back by itself, as it may on a full disk.
+        return self.dialect != "sqlite" or _Sqlite3(self.connection.connection).in_transaction()
 
 
 class _Alchemy(Link):
@@ -163,7 +180,7 @@ class _Alchemy(Link):
         super().__init__(connection)
 
     def in_transaction(self) -> bool:
-        # SQLAlchemy reports a transaction even under AUTOCOMMIT, so the driver is asked. It knows only after the
+        # SQLAlchemy reports a transaction even under AUTOCOMMIT, so the driver is asked, which knows only after the
         # listeners for "begin" have run, as they would for the first statement.
         if not self.connection.in_transaction():
             self.connection.begin()
@@ -174,13 +191,21 @@ class _Alchemy(Link):
         return adapter(pooled.driver_connection).in_transaction()
 
     def execute(self, sql: str, values: Row | None) -> Any:
-        with self.connection.exec_driver_sql(sql, values, None if values else {"no_parameters": True}) as result:
-            return _plain(result) if sql.startswith("SELECT") else values and _changed(result.rowcount)
+        options = None if values else {"no_parameters": True}
+        with self.connection.exec_driver_sql(sql, tuple(values or ()), options) as result:
+            return _plain(result) if _has_rows(sql) else values and _changed(result.rowcount)
 
 
 def _session(session: Any) -> Link:
     # The aggregate's row must be locked before the event gets its id, or events could overtake each other.
     session.flush()
+    # The keys are the engines and connections that the session's transaction has used. No public call lists them.
+    used = getattr(session.get_transaction(), "_connections", None)
+    if used and not session.twophase and session.get_bind() not in used:
+        raise NoTransactionError(
+            "no transaction of the session is open on its default bind, only on others, so the row would be committed "
+            "apart from your changes; pass session.connection(bind_arguments=...)"
+        )
     return _Alchemy(session.connection())
 
 
@@ -199,7 +224,7 @@ _ADAPTERS: dict[str, Callable[[Any], BaseLink]] = {
     "django.ConnectionProxy": _Django,
     "sqlalchemy.Connection": _Alchemy,
     "sqlalchemy.Session": _session,
-    "sqlalchemy.scoped_session": _session,
+    "sqlalchemy.scoped_session": lambda scoped: _session(scoped()),
 }
 
 

@@ -18,6 +18,8 @@ MAX_DEPTH = 100
 BLANKS = " \t\n\r"
 _TOO_DEEP = f"deeper than {MAX_DEPTH} levels"
 _STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"')
+_NUMBER = re.compile(r"-?[\d.]+(?:[eE][-+]?\d+)?")
+_DIGITS_AS_ZEROS = bytes.maketrans(b"123456789.", b"0" * 10)
 _BINARY_START = re.compile(r'\s*\{\s*"(?:waybill:datacontenttype|data_base64)')
 _MEDIA_TYPE = re.compile(r"(?=[ -~]{1,255}(?<! )\Z)(?!application/cloudevents)[a-z0-9][^;/]*/[^;]", re.I | re.A)
 
@@ -40,7 +42,7 @@ def _portable(value: object) -> object:
         return dict(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type | RawJSON):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    raise TypeError(f"a value of type {type(value).__name__} can't be serialised")
+    raise TypeError(f"a value of type {type(value).__name__} can't be serialised without an encoder")
 
 
 def _no_constant(name: str) -> NoReturn:
@@ -104,6 +106,30 @@ def check_binary_body(payload: str) -> None:
     digits = re.sub("[\r\n]", "", base64).rstrip("=") if isinstance(base64, str) else "?"
     if len(digits) % 4 == 1 or re.search("[^A-Za-z0-9+/]", digits):
         raise refusal("event_payload", "data_base64 is not base64", ": ")
+
+
+def has_half_a_pair(text: str) -> bool:
+    """Tells whether valid JSON escapes a surrogate without its partner."""
+    return any(re.search("[\ud800-\udfff]", json.loads(string)) for string in _STRING.findall(text))
+
+
+def has_long_digits(text: str) -> bool:
+    """A quick test that rules out most texts for `is_rounded`. Any 15 digits fit into a float."""
+    return b"0" * 16 in text.encode().translate(_DIGITS_AS_ZEROS)
+
+
+def is_rounded(text: str) -> bool:
+    """Tells whether valid JSON has a number that is neither a 64-bit integer nor the shortest spelling of a float."""
+    for number in _NUMBER.findall(_STRING.sub("", text)):
+        if len(number) > 15:
+            kept = _integer(number) if number.lstrip("-").isdigit() else float(number)
+            if _significant_digits(repr(kept)) != _significant_digits(number):
+                return True
+    return False
+
+
+def _significant_digits(number: str) -> str:
+    return number.lower().partition("e")[0].replace(".", "").strip("-0")
 
 
 def _same_value(a: Any, b: Any) -> bool:

@@ -5,14 +5,13 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from ._drivers import AsyncLink, BaseLink, Link, adapter_for
-from ._errors import NoTransactionError
 from ._steps import Steps, raise_if_no_tables
 
 T = TypeVar("T")
 L = TypeVar("L", bound=BaseLink)
 
 
-def _link(connection: Any, wanted: type[L], writes: bool) -> L:
+def _link(connection: Any, wanted: type[L]) -> L:
     adapter = adapter_for(connection.__class__)
     link = adapter and adapter(connection)
     if not isinstance(link, wanted):
@@ -20,16 +19,11 @@ def _link(connection: Any, wanted: type[L], writes: bool) -> L:
             f"{type(connection).__module__}.{type(connection).__name__} is not a connection that this call takes. Pass "
             "the connection or session of your transaction; those for asyncio go to waybill.asyncio"
         )
-    if writes and not link.in_transaction():
-        raise NoTransactionError(
-            "no transaction is open on the connection, so the row would be committed apart from your changes; "
-            "begin one, or turn autocommit off"
-        )
     return link
 
 
-def run(connection: object, writes: bool, algorithm: Callable[..., Steps[T]], *arguments: object) -> T:
-    link = _link(connection, Link, writes)
+def run(connection: object, algorithm: Callable[..., Steps[T]], *arguments: object) -> T:
+    link = _link(connection, Link)
     steps = algorithm(link, *arguments)
     try:
         statement = next(steps)
@@ -46,15 +40,15 @@ def run(connection: object, writes: bool, algorithm: Callable[..., Steps[T]], *a
         return result
 
 
-async def run_async(connection: Any, writes: bool, algorithm: Callable[..., Steps[T]], *arguments: object) -> T:
+async def run_async(connection: Any, algorithm: Callable[..., Steps[T]], *arguments: object) -> T:
     result: T
     if alchemy := sys.modules.get("sqlalchemy.ext.asyncio"):
         if isinstance(connection, alchemy.async_scoped_session):
             connection = connection()
         if isinstance(connection, (alchemy.AsyncSession, alchemy.AsyncConnection)):
-            result = await connection.run_sync(run, writes, algorithm, *arguments)
+            result = await connection.run_sync(run, algorithm, *arguments)
             return result
-    link = _link(connection, AsyncLink, writes)
+    link = _link(connection, AsyncLink)
     steps = algorithm(link, *arguments)
     try:
         statement = next(steps)

@@ -1,12 +1,14 @@
 """Reads the SQL that all of Waybill's client packages share."""
 
 import re
-from functools import cache
+from functools import cache, lru_cache
 from itertools import count
 from pathlib import Path
 from typing import Literal, get_args
 
 Dialect = Literal["sqlite", "mysql", "mariadb", "postgres"]
+Columns = tuple[tuple[str, str | None], ...]
+"""The names of an INSERT's columns, each with the literal that stands for its parameter in all rows, if any."""
 
 
 def _read(name: str) -> str:
@@ -17,16 +19,22 @@ def _read(name: str) -> str:
 
 
 @cache
-def statements(dialect: Dialect, placeholder: str) -> dict[str, str]:
-    """Returns a dialect's statements by name. In the placeholder, {} stands for the parameter's position."""
-
-    def converted(sql: str) -> str:
-        positions = count(1)
-        return re.sub(r"\?", lambda _: placeholder.format(next(positions)), sql)
-
+def _templates(dialect: Dialect) -> dict[str, str]:
     prefix = "mysql" if dialect == "mariadb" else dialect
-    lines = re.findall(rf"^{prefix}\.(\w+)=(.*)$", _read("statements.txt"), re.MULTILINE)
-    return {name: converted(sql) for name, sql in lines}
+    return dict(re.findall(rf"^{prefix}\.(\w+)=(.*)$", _read("statements.txt"), re.MULTILINE))
+
+
+@lru_cache(maxsize=256)
+def statement(dialect: Dialect, placeholder: str, name: str, size: int = 1, columns: Columns = ()) -> str:
+    """Returns a statement for `size` numbers or rows. In the placeholder, {} stands for the parameter's position."""
+    templates, positions = _templates(dialect), count(1)
+    row = ",".join(literal or templates.get(f"value_{column}", "?") for column, literal in columns)
+    sql = templates[name].format(
+        numbers=",".join("?" * size), columns=", ".join(dict(columns)), rows=",".join([f"({row})"] * size)
+    )
+    if "{}" not in placeholder:
+        return sql.replace("?", placeholder)
+    return re.sub(r"\?", lambda _: placeholder.format(next(positions)), sql)
 
 
 def schema_statements(dialect: Dialect) -> list[str]:

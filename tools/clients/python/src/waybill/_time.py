@@ -23,14 +23,16 @@ def _zone(name: str | None, time: datetime) -> tzinfo:
         raise WaybillError(f"the tables' time zone {name} is unknown on this machine; install tzdata") from None
 
 
-def check_due(delay: object, not_before: object) -> None:
+def checked_due(delay: object, not_before: object) -> timedelta | datetime:
     if delay is not None and not_before is not None:
         raise refusal("next_retry_time", "takes a delay or an instant, not both")
     if not_before is None:
         if not isinstance(delay, timedelta):
             raise refusal("next_retry_time", f"takes a timedelta as its delay, not {type(delay).__name__}")
-    elif not isinstance(not_before, datetime) or not_before.utcoffset() is None:
+        return delay
+    if not isinstance(not_before, datetime) or not_before.utcoffset() is None:
         raise refusal("next_retry_time", "takes a datetime with a time zone as its instant")
+    return not_before
 
 
 def to_store(due: timedelta | datetime, now: str, zone: str | None) -> str:

@@ -1,10 +1,12 @@
 """The calls of `waybill` for aiosqlite, aiomysql, asyncpg, psycopg and the asyncio extension of SQLAlchemy."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from . import _steps
-from ._api import OutboxOptions
-from ._row import text, to_row
+from ._append import append_all
+from ._options import OutboxOptions
+from ._row import text, to_rows
 from ._run import run_async
 from ._sqlite import PRAGMAS
 from ._types import AppendResult, Event
@@ -13,23 +15,26 @@ __all__ = ["Outbox", "configure_sqlite", "consume_once", "create_schema"]
 
 
 class Outbox(OutboxOptions):
-    """Appends events. It holds no connection, and tasks and threads may share it."""
+    """Appends events. An outbox holds no connection, and tasks and threads may share it."""
 
     async def append(self, connection: object, event: Event) -> AppendResult:
         """Writes the event in the connection's transaction, as `waybill.Outbox.append` does."""
-        row = to_row(event, self.source, self.channel, self.max_payload)
-        return await run_async(connection, True, _steps.append, event, row)
+        return (await run_async(connection, append_all, self, to_rows((event,), self)))[0]
+
+    async def append_all(self, connection: object, events: Iterable[Event]) -> list[AppendResult]:
+        """Writes the events in order, as `waybill.Outbox.append_all` does."""
+        return await run_async(connection, append_all, self, to_rows(events, self))
 
 
 async def consume_once(connection: object, consumer: str, event_no: str) -> bool:
     """Records in the connection's transaction that the consumer has the event. Returns False if it had it before."""
     key = text("consumer", consumer, 64), text("event_no", event_no, 64)
-    return await run_async(connection, True, _steps.consume_once, *key)
+    return await run_async(connection, _steps.consume_once, *key)
 
 
 async def create_schema(connection: object) -> None:
     """Creates Waybill's tables in a database that has none. The caller commits."""
-    await run_async(connection, False, _steps.create_schema)
+    await run_async(connection, _steps.create_schema)
 
 
 async def configure_sqlite(connection: Any) -> None:

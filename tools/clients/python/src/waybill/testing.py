@@ -9,9 +9,9 @@ __all__ = ["StoredEvent", "events", "events_async"]
 
 def events(connection: object) -> list[StoredEvent]:
     """Returns the events in the outbox in the order of their ids, those of the open transaction included."""
-    return run(connection, False, _steps.events)
+    return run(connection, _steps.events)
 
 
 async def events_async(connection: object) -> list[StoredEvent]:
     """Returns the same as `events`, on a connection for asyncio."""
-    return await run_async(connection, False, _steps.events)
+    return await run_async(connection, _steps.events)
