@@ -74,6 +74,9 @@ class Client:
         with self.connection.cursor() as cursor:
             cursor.execute(sql, values)
 
+    async def run(self, sql):
+        await settled(self.execute(sql))
+
     async def begin(self):
         if self.driver == "mysqlclient":
             self.connection.autocommit(False)

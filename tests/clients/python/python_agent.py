@@ -1,6 +1,7 @@
 """The agent that ../README.md describes. With WAYBILL_ALL_DRIVERS set, it offers every driver instead of a few."""
 
 import asyncio
+import base64
 import itertools
 import json
 import os
@@ -9,7 +10,7 @@ import time
 from datetime import UTC, datetime, timedelta
 
 from clients import client_for, complete
-from waybill import Event, InvalidEventError, RawJSON
+from waybill import Event, InvalidEventError, RawJSON, RefusedRequestError, receive
 
 DRIVERS = {"sqlite": ["sqlite3", "django", "sqlalchemy-async"], "mysql": ["pymysql", "django", "sqlalchemy"],
            "postgres": ["psycopg", "asyncpg", "sqlalchemy-async"]}
@@ -83,6 +84,19 @@ async def measure(client, what, prefix, count, per_transaction):
     return {"seconds": time.perf_counter() - start}
 
 
+def received(op, headers, body_base64, secrets, now, **options):
+    if "tolerance" in options:
+        options["tolerance"] = timedelta(seconds=options["tolerance"])
+    try:
+        events = receive(headers, base64.b64decode(body_base64), secrets, clock=lambda: now, **options)
+    except RefusedRequestError as error:
+        return {"refused": error.reason, "status": error.status, "message": str(error)}
+    same = ("aggregate_type", "aggregate_id", "topic", "content_type", "attributes")
+    return {"result": [{"event_no": one.no, "event_type": one.type, "event_source": one.source,
+                        "body_base64": base64.b64encode(one.body).decode(),
+                        **{name: getattr(one, name) for name in same}} for one in events]}
+
+
 async def answer(client, op, **members):
     match op:
         case "begin" if members.get("serializable"):
@@ -119,6 +133,8 @@ def main():
             try:
                 if request["op"] == "drivers":
                     reply = ALL_DRIVERS if os.environ.get("WAYBILL_ALL_DRIVERS") else DRIVERS
+                elif request["op"] == "receive":
+                    reply = received(**request)
                 elif request["op"] == "connect":
                     if client:
                         complete(runner, client, client.close())

@@ -34,7 +34,7 @@ class Blocking:
         self.runner, self.client = asyncio.Runner(), client_for(driver, url)
 
     def __getattr__(self, name):
-        return lambda *arguments: complete(self.runner, self.client, getattr(self.client, name)(*arguments))
+        return lambda *values, **named: complete(self.runner, self.client, getattr(self.client, name)(*values, **named))
 
     def __enter__(self):
         self.connect()

@@ -1,5 +1,6 @@
 """One project with a database of each kind. MariaDB's has its tables from `waybill init`, the others by migration."""
 
+import functools
 import json
 import unittest
 from unittest import mock
@@ -26,7 +27,7 @@ class Router:
 
 
 def setUpModule():
-    for alias, kind in {**KINDS, "reports": "sqlite", "partial": "mariadb"}.items():
+    for alias, kind in {**KINDS, "reports": "sqlite", "partial": "mariadb", "bare": "sqlite"}.items():
         URLS[alias] = unittest.enterModuleContext(stores.empty_database(servers()[kind]))
     databases = {alias: django_database(url) for alias, url in URLS.items()}
     databases["reports"]["OPTIONS"] = {}
@@ -53,6 +54,13 @@ class Migration(unittest.TestCase):
             call_command("migrate", database="partial", verbosity=0)
         stores.waybill("init", URLS["partial"])
         call_command("migrate", database="partial", verbosity=0)
+
+    def test_the_tables_are_there_without_migrations(self):
+        with django.test.override_settings(MIGRATION_MODULES={"waybill": None}):
+            for alias in ("bare", "bare", "reports"):
+                call_command("migrate", database=alias, run_syncdb=True, verbosity=0)
+        self.assertEqual(waybill.testing.events(connections["bare"]), [])
+        self.assertRaises(waybill.NoTablesError, waybill.testing.events, connections["reports"])
 
     def test_going_back_and_flushing_by_hand_keep_the_events(self):
         new = event()
@@ -91,6 +99,21 @@ class Transactions(django.test.TransactionTestCase):
                         raise KeyError
                     self.assertEqual([outbox.append(db, kept).status for _ in range(2)], ["inserted", "duplicate"])
                 self.assertEqual([one.no for one in waybill.testing.events(db)], [kept.no])
+
+    def test_a_hook_after_the_commit_and_another_databases_transaction_are_refused(self):
+        for alias in KINDS:
+            db, other = connections[alias], connections["postgres" if alias == "default" else "default"]
+            with self.subTest(alias), self.assertRaises(waybill.NoTransactionError), transaction.atomic(alias):
+                transaction.on_commit(functools.partial(outbox.append, db, event()), alias)
+            with self.subTest(alias), transaction.atomic(alias):
+                self.assertRaises(waybill.NoTransactionError, waybill.consume_once, other, "billing", "E1")
+
+    def test_a_transaction_that_sqlite_has_rolled_back_is_refused(self):
+        db = connections["default"]
+        with transaction.atomic(), db.cursor() as cursor:
+            self.assertRaises(django.db.IntegrityError, cursor.execute,
+                              "INSERT OR ROLLBACK INTO biz_event_inbox (consumer) VALUES (NULL)")
+            self.assertRaises(waybill.NoTransactionError, outbox.append, db, event())
 
     def test_each_test_begins_with_empty_tables(self):
         for alias in KINDS:

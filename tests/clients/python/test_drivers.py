@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import itertools
 import json
 import re
 import sqlite3
@@ -49,6 +50,22 @@ class EveryDriver(unittest.TestCase):
                     self.assertEqual(consumed, [True, False])
                 self.assertEqual([(one.data, one.not_before) for one in client.stored(new)],
                                  [(new.data, new.not_before)])
+
+    def test_lists_with_ids(self):
+        for kind in servers():
+            url, ids = self.enterContext(stores.empty_database(servers()[kind])), itertools.count(2**62)
+            stores.waybill("init", url)
+            for driver in (name for of, name in drivers() if of == kind):
+                with self.subTest(kind=kind, driver=driver), Blocking(driver, url) as client:
+                    old, new = event(), event({"a": "100% ?"}, headers={"a": 1}, version=2, id=next(ids))
+                    client.begin()
+                    client.append(old, id_generator=ids.__next__)
+                    results = client.append_all(iter([old, new, new]), id_generator=ids.__next__)
+                    client.end("COMMIT")
+                    self.assertEqual([one.status for one in results], ["duplicate", "inserted", "duplicate"])
+                    self.assertEqual([(one.id, one.data, one.version) for one in client.stored(new)],
+                                     [(new.id, new.data, 2)])
+                    self.assertIsNone(old.id)
 
     def test_missing_tables(self):
         urls = {kind: self.enterContext(stores.empty_database(server)) for kind, server in servers().items()}
@@ -115,6 +132,55 @@ class Settings(unittest.TestCase):
             self.assertRaisesRegex(TypeError, "waybill.asyncio", outbox.append, other.client.connection, event())
 
 
+class Tables(unittest.TestCase):
+    def client(self, kind, sql="", options=""):
+        url = self.enterContext(stores.empty_database(servers()[kind]))
+        stores.waybill("init", url + options)
+        if sql:
+            stores.run_sql(url, sql)
+        client = self.enterContext(Blocking("psycopg" if kind == "postgres" else "pymysql", url))
+        client.begin()
+        return client
+
+    def test_a_list_answers_as_single_appends_where_numbers_ignore_case(self):
+        client = self.client("mariadb", "ALTER TABLE biz_outbox_event MODIFY event_no VARCHAR(64) NOT NULL "
+                                        "COLLATE utf8mb4_general_ci")
+        for numbers, fields in (("aAb", [None, "event_no", None]), ("cB", [None, "event_no"])):
+            results = client.append_all([dataclasses.replace(event(), no=no) for no in numbers])
+            self.assertEqual([one.field for one in results], fields)
+        self.assertEqual([one.no for one in client.events()], ["a", "b", "c"])
+
+    def test_a_sequence_behind_the_ids_never_reorders_a_list(self):
+        client = self.client("postgres")
+        client.append_all([event(id=1), event(id=3)])
+        self.assertEqual(client.append(event()).status, "inserted")
+        self.assertRaises(psycopg.errors.UniqueViolation, client.append_all, [event(), event()])
+
+    def test_the_event_that_the_server_refuses_is_named(self):
+        client = self.client("mariadb")
+        for text in ("[" * 32 + "]" * 32, r'"\ud83d"'):
+            events = [event([[1]]), event(waybill.RawJSON(text)), event()]
+            self.assertRaisesRegex(waybill.InvalidEventError, events[1].no, client.append_all, events)
+
+    def test_the_first_number_that_mysql_rounds_is_logged(self):
+        kept = event(waybill.RawJSON('[18446744073709551615,0.30000000000000004,1.500000000000000000,'
+                                     '"1.123456789012345678"]'))
+        for text in ("12345678901234567.89", "[18446744073709551616]", '{"a":-1.123456789012345678e-3}'):
+            with self.subTest(text), Blocking("pymysql", database("mysql9")) as client:
+                own, rounded = waybill.Outbox(), event(waybill.RawJSON(text))
+                client.begin()
+                with self.assertLogs("waybill") as logs:
+                    own.append_all(client.client.connection, [kept, rounded])
+                    own.append(client.client.connection, event(rounded.data))
+                self.assertEqual([one.args for one in logs.records], [(rounded.no,)])
+
+    def test_a_text_column_keeps_the_digits_without_a_warning(self):
+        client, text = self.client("mysql9", options="?payload=text"), "12345678901234567.89"
+        with self.assertNoLogs("waybill"):
+            client.append(event(waybill.RawJSON(text)))
+        self.assertEqual(client.events()[0].raw_data, text)
+
+
 class Races(unittest.TestCase):
     def is_blocked(self, url, connection):
         if url.startswith("postgres"):
@@ -154,3 +220,34 @@ class Races(unittest.TestCase):
                         continue
                     self.assertEqual(self.race(kind, isolation, "COMMIT"), "duplicate")
                     self.assertEqual(self.race(kind, isolation, "COMMIT", data=1), "conflict")
+
+    def test_a_list_meets_numbers_from_before_and_after_its_snapshot(self):
+        for kind in ("mariadb", "mysql9"):
+            url, (early, late, new) = database(kind), (event() for _ in range(3))
+            with self.subTest(kind), Blocking("pymysql", url) as writer, Blocking("pymysql", url) as other:
+                for one in (early, late):
+                    other.begin()
+                    other.append(one)
+                    other.end("COMMIT")
+                    if one is early:
+                        writer.begin()
+                        writer.events()
+                results = writer.append_all([late, new, early])
+                self.assertEqual([one.status for one in results], ["duplicate", "inserted", "duplicate"])
+
+    def test_no_row_is_committed_alone_after_a_deadlock_has_ended_the_transaction(self):
+        url = database("mariadb")
+        stores.run_sql(url, "CREATE TABLE stock (id INT PRIMARY KEY); INSERT INTO stock VALUES (1), (2)")
+        lock = "SELECT * FROM stock WHERE id = {} FOR UPDATE".format
+        for driver in ("pymysql", "aiomysql"):
+            with self.subTest(driver), Blocking(driver, url) as loser, Blocking("pymysql", url) as winner, \
+                    ThreadPoolExecutor(1) as pool:
+                loser.begin()
+                loser.run(lock(1))
+                winner.begin()
+                winner.run("DELETE FROM stock WHERE id = 2")  # The server gives up the transaction with fewer changes.
+                waiting = pool.submit(winner.run, lock(1))
+                self.assertRaisesRegex(pymysql.OperationalError, "Deadlock", loser.run, lock(2))
+                waiting.result()
+                self.assertRaises(waybill.NoTransactionError, loser.append, event())
+                winner.end("ROLLBACK")

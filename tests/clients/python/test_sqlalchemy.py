@@ -70,6 +70,26 @@ class Alchemy(unittest.TestCase):
         self.engine("sqlite")
         self.assertEqual(asyncio.run(append()), (["orders", "biz_outbox_event"], 1))
 
+    def test_the_generator_is_asked_after_the_flush(self):
+        engine = self.engine("sqlite")
+        tables = inserted_tables(engine)
+        with orm.Session(engine) as session:
+            session.add(Order())
+            waybill.Outbox(id_generator=lambda: tables.append("an id") or 10**9).append(session, event())
+        self.assertEqual(tables, ["orders", "an id", "biz_outbox_event"])
+
+    def test_a_session_whose_work_is_on_another_bind_is_refused(self):
+        with orm.Session(self.engine("sqlite"), binds={Order: self.engine("postgres")}) as session:
+            session.add(Order())
+            self.assertRaises(waybill.NoTransactionError, outbox.append, session, event())
+            self.assertEqual(outbox.append(session.connection({"mapper": Order}), event()).status, "inserted")
+
+    def test_an_append_after_the_commit_is_loud(self):
+        with orm.Session(self.engine("sqlite")) as session:
+            sqlalchemy.event.listen(session, "after_commit", lambda _: outbox.append(session, event()))
+            session.add(Order())
+            self.assertRaises(sqlalchemy.exc.InvalidRequestError, session.commit)
+
     def test_a_savepoint_takes_its_event_back(self):
         for kind in servers():
             with self.subTest(kind), self.engine(kind).connect() as connection:

@@ -10,6 +10,8 @@ from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from uuid import UUID
 
+import pydantic
+import pydantic_core
 import waybill
 import waybill.testing
 from opentelemetry import trace
@@ -77,6 +79,8 @@ class Values(InMemory):
         for change, field in (({"aggregate": ("ORDER", 17.0)}, "aggregate_id"), ({"no": 5}, "event_no"),
                               ({"aggregate": ("ORDER", True)}, "aggregate_id"), ({"aggregate": "O1"}, "aggregate_type"),
                               ({"aggregate": ("ORDER", None)}, "aggregate_id"), ({"headers": [1]}, "event_headers"),
+                              ({"no": None}, "event_no"), ({"id": "1"}, "id"), ({"id": True}, "id"),
+                              ({"version": True}, "event_version"), ({"max_attempts": 5.0}, "max_retry_count"),
                               ({"version": 2**31}, "event_version"), ({"max_attempts": "5"}, "max_retry_count"),
                               ({"delay": 30}, "next_retry_time"), ({"delay": timedelta.max}, "next_retry_time"),
                               ({"not_before": datetime(2030, 1, 1)}, "next_retry_time")):
@@ -93,6 +97,30 @@ class Values(InMemory):
         self.assertEqual((copy.field, str(copy)), (error.field, str(error)))
         stored = self.stored(event(channel="HTTP"), source="shop", channel="MAIL")
         self.assertEqual((stored.source, stored.channel), ("shop", "HTTP"))
+
+    def test_an_event_keeps_its_default_number(self):
+        new = waybill.Event(aggregate=("ORDER", 1), type="ORDER_PAID", data=None)
+        self.assertEqual(UUID(self.stored(new).no).version, 7)
+        self.assertEqual(waybill.Outbox().append(self.db, dataclasses.replace(new)).status, "duplicate")
+        self.assertRaisesRegex(TypeError, "by name", waybill.Event, ("ORDER", 1), "ORDER_PAID", {})
+
+    def test_an_encoder_writes_every_payload_but_raw_json(self):
+        class Paid(pydantic.BaseModel):
+            model_config = pydantic.ConfigDict(serialize_by_alias=True)
+            order_id: int = pydantic.Field(serialization_alias="orderId")
+            lines: list[Line]
+
+        paid = Paid(order_id=1, lines=[Line(Decimal("59.90"), Kind.PAID)])
+        self.refused(event(paid), "event_payload", "without an encoder")
+        for data, text in ((paid, paid.model_dump_json()), (paid.lines[0], '{"price":"59.90","size":"ORDER_PAID"}'),
+                           ("1", '"1"'), (RawJSON(" 1"), " 1")):
+            self.assertEqual(self.stored(event(data), encoder=pydantic_core.to_json).raw_data, text)
+
+    def test_what_an_encoder_returns_or_raises_is_checked(self):
+        for encoder, says in ((dict, "JSON text from the encoder, not dict"), (str, "not valid JSON"),
+                              (lambda data: int(data["card"]), "the encoder raised ValueError$")):
+            error = self.refused(event({"card": "secret"}), "event_payload", says, encoder=encoder)
+        self.assertIsInstance(error.__cause__, ValueError)
 
     def test_every_table_of_the_schema_is_recognised(self):
         names = [name for name, in self.db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]

@@ -196,17 +196,22 @@ class _Alchemy(Link):
             return _plain(result) if _has_rows(sql) else values and _changed(result.rowcount)
 
 
-def _session(session: Any) -> Link:
-    # The aggregate's row must be locked before the event gets its id, or events could overtake each other.
-    session.flush()
-    # The keys are the engines and connections that the session's transaction has used. No public call lists them.
-    used = getattr(session.get_transaction(), "_connections", None)
-    if used and not session.twophase and session.get_bind() not in used:
-        raise NoTransactionError(
-            "no transaction of the session is open on its default bind, only on others, so the row would be committed "
-            "apart from your changes; pass session.connection(bind_arguments=...)"
-        )
-    return _Alchemy(session.connection())
+class _Session(_Alchemy):
+    def __init__(self, session: Any) -> None:
+        # The aggregate's row must be locked before the event gets its id, or events could overtake each other.
+        session.flush()
+        # The keys are the engines and connections that the session's transaction has used. No public call lists them.
+        used = getattr(session.get_transaction(), "_connections", None)
+        self.works_elsewhere = used and not session.twophase and session.get_bind() not in used
+        super().__init__(session.connection())
+
+    def in_transaction(self) -> bool:
+        if self.works_elsewhere:
+            raise NoTransactionError(
+                "no transaction of the session was open on its default bind, only on others, so the row would be "
+                "committed apart from your changes; pass session.connection(bind_arguments=...)"
+            )
+        return super().in_transaction()
 
 
 _ADAPTERS: dict[str, Callable[[Any], BaseLink]] = {
@@ -223,8 +228,8 @@ _ADAPTERS: dict[str, Callable[[Any], BaseLink]] = {
     "django.BaseDatabaseWrapper": _Django,
     "django.ConnectionProxy": _Django,
     "sqlalchemy.Connection": _Alchemy,
-    "sqlalchemy.Session": _session,
-    "sqlalchemy.scoped_session": lambda scoped: _session(scoped()),
+    "sqlalchemy.Session": _Session,
+    "sqlalchemy.scoped_session": lambda scoped: _Session(scoped()),
 }
 
 

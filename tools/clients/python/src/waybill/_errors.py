@@ -1,6 +1,7 @@
 """The errors of this package. Those of the driver pass unchanged, so that a caller can retry a deadlock."""
 
 import re
+from enum import StrEnum
 
 
 class WaybillError(Exception):
@@ -22,6 +23,29 @@ class InvalidEventError(WaybillError, ValueError):
         # Task queues pickle an error, which rebuilds it from these arguments.
         super().__init__(field, message)
         self.field = field
+
+    def __str__(self) -> str:
+        return str(self.args[1])
+
+
+class Refusal(StrEnum):
+    UNSIGNED = "unsigned"
+    """A header of the signature is missing."""
+    BAD_SIGNATURE = "bad_signature"
+    """The request was changed, or signed with none of the secrets."""
+    BAD_TIME = "bad_time"
+    """The signature is right, but its time is outside the tolerance."""
+    MALFORMED = "malformed"
+    """The request is not made of valid CloudEvents."""
+
+
+class RefusedRequestError(WaybillError):
+    """A request was refused for `reason`; answer it with `status`. The message quotes neither it nor a secret."""
+
+    def __init__(self, reason: Refusal, message: str) -> None:
+        super().__init__(reason, message)
+        self.reason = reason
+        self.status = 400 if reason is Refusal.MALFORMED else 401
 
     def __str__(self) -> str:
         return str(self.args[1])

@@ -3,7 +3,7 @@
 import dataclasses
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from enum import Enum
@@ -18,6 +18,7 @@ MAX_DEPTH = 100
 BLANKS = " \t\n\r"
 _TOO_DEEP = f"deeper than {MAX_DEPTH} levels"
 _STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"')
+_VALUE_START = re.compile(r"[^ \t\n\r,:]")
 _NUMBER = re.compile(r"-?[\d.]+(?:[eE][-+]?\d+)?")
 _DIGITS_AS_ZEROS = bytes.maketrans(b"123456789.", b"0" * 10)
 _BINARY_START = re.compile(r'\s*\{\s*"(?:waybill:datacontenttype|data_base64)')
@@ -54,12 +55,44 @@ def _integer(literal: str) -> int | float:
     return int(literal) if len(literal) <= 20 and -(2**63) <= int(literal) < 2**64 else float(literal)
 
 
-# A circular value needs no check of its own: it ends as one that is too deep.
-serialise = json.JSONEncoder(
-    ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"), default=_portable
-).encode
+def _serialiser() -> Callable[[object], str]:
+    # A circular value needs no check of its own: it ends as one that is too deep.
+    try:
+        # JSONEncoder builds this object anew for every value, which is a quarter of the cost of a small one.
+        chunks = vars(json.encoder)["c_make_encoder"](
+            None, _portable, json.encoder.encode_basestring, None, ":", ",", False, False, False
+        )
+    except (KeyError, TypeError):
+        return json.JSONEncoder(
+            ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"), default=_portable
+        ).encode
+    return lambda value: "".join(chunks(value, 0))
+
+
+serialise = _serialiser()
 parse = json.JSONDecoder(parse_int=_integer, parse_constant=_no_constant).decode
-_validate = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant).decode
+_checker = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant)
+
+
+def _parts(text: str, opening: str) -> Iterator[str]:
+    """Yields the exact texts of an array's values, or of an object's names and values. Raises ValueError."""
+    _checker.decode(text)
+    text = text.strip(BLANKS)
+    if text[0] != opening:
+        raise ValueError(f"the JSON does not begin with {opening}")
+    end = 1
+    while (start := _VALUE_START.search(text, end)) and start.start() < len(text) - 1:
+        end = _checker.raw_decode(text, start.start())[1]
+        yield text[start.start() : end]
+
+
+def elements(text: str) -> list[str]:
+    return list(_parts(text, "["))
+
+
+def members(text: str) -> dict[str, str]:
+    parts = _parts(text, "{")
+    return {json.loads(name): next(parts) for name in parts}
 
 
 def depth(text: str) -> int:
@@ -78,7 +111,7 @@ def to_text(column: str, value: object, max_bytes: int, kind: str) -> str:
         size = len(text) if text.isascii() else len(text.encode())
         if size <= max_bytes:
             if isinstance(value, RawJSON):
-                _validate(text)
+                _checker.decode(text)
             # Counting brackets rules out nearly every text, at a fraction of the cost of finding its depth.
             if text.count("{") + text.count("[") > MAX_DEPTH and depth(text) > MAX_DEPTH:
                 raise ValueError(_TOO_DEEP)

@@ -133,3 +133,26 @@ class StoredEvent:
     @property
     def headers(self) -> Any:
         return json.loads(self.raw_headers or "{}")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReceivedEvent:
+    """An event as `receive` reads it."""
+
+    no: str
+    """The number for `consume_once`, which the signature covers in every mode."""
+    type: str
+    source: str
+    aggregate_type: str | None
+    aggregate_id: str | None
+    topic: str | None
+    content_type: str
+    body: bytes
+    """The payload's JSON text exactly as it came, or the bytes of a binary body."""
+    attributes: Mapping[str, str]
+    """The CloudEvent's attributes as text, such as `time`, `eventversion` and the event's headers."""
+
+    @property
+    def data(self) -> Any:
+        """The body, parsed as JSON."""
+        return json.loads(self.body)

@@ -1,7 +1,9 @@
 from django.apps import AppConfig
 from django.core import checks
+from django.db.models.signals import post_migrate
 
 from .checks import check_sqlite
+from .tables import create_without_migrations
 
 
 class WaybillConfig(AppConfig):
@@ -10,3 +12,4 @@ class WaybillConfig(AppConfig):
 
     def ready(self) -> None:
         checks.register(check_sqlite, "waybill")
+        post_migrate.connect(create_without_migrations, sender=self)

@@ -1,4 +1,4 @@
-"""Warns of SQLite settings that are unsafe beside a relay. It reads no database, so it runs with every command."""
+"""Warns of SQLite settings that are unsafe beside a relay. The check reads no database, so every command runs it."""
 
 import re
 from collections.abc import Iterator, Mapping

@@ -1,0 +1,43 @@
+"""Python's own forms of a request. The vectors cover what all languages share."""
+
+import pickle
+import sys
+import unittest
+from datetime import UTC, datetime
+from unittest import mock
+
+import waybill
+from django.http.request import HttpHeaders
+from standardwebhooks import Webhook
+
+SECRET, BODY, NOW = "whsec_" + "a2V5" * 8, b'{"cents":5990}', datetime(2030, 1, 1, tzinfo=UTC)
+HEADERS = {"Content-Type": "application/json", "ce-specversion": "1.0", "ce-id": "E1", "ce-source": "shop",
+           "ce-type": "ORDER_PAID", "webhook-id": "E1", "webhook-timestamp": str(int(NOW.timestamp())),
+           "webhook-signature": Webhook(SECRET).sign("E1", NOW, BODY)}
+
+
+def receive(headers=HEADERS, body=BODY, secrets=SECRET):
+    return waybill.receive(headers, body, secrets, clock=NOW.timestamp)
+
+
+class Requests(unittest.TestCase):
+    def test_the_headers_of_asgi_and_django(self):
+        pairs = [(name.lower().encode(), value.encode()) for name, value in HEADERS.items()]
+        environ = {"HTTP_" + name.upper().replace("-", "_"): value for name, value in HEADERS.items()}
+        for headers in (pairs, HttpHeaders(environ)):
+            self.assertEqual([(one.no, one.data) for one in receive(headers)], [("E1", {"cents": 5990})])
+
+    def test_a_body_that_was_decoded_or_parsed_is_no_refusal(self):
+        for body in (BODY.decode(), {"cents": 5990}):
+            self.assertRaisesRegex(TypeError, "bytes", receive, body=body)
+
+    def test_a_refusal_can_be_pickled(self):
+        with self.assertRaises(waybill.RefusedRequestError) as caught:
+            receive(body=b"{}")
+        copy = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((copy.reason, copy.status, str(copy)), ("bad_signature", 401, str(caught.exception)))
+
+    def test_only_a_public_key_needs_cryptography(self):
+        with mock.patch.dict(sys.modules, {"cryptography.exceptions": None}):
+            receive()
+            self.assertRaisesRegex(ImportError, "cryptography", receive, secrets="whpk_" + "A" * 43)
