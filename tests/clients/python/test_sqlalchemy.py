@@ -84,6 +84,13 @@ class Alchemy(unittest.TestCase):
             self.assertRaises(waybill.NoTransactionError, outbox.append, session, event())
             self.assertEqual(outbox.append(session.connection({"mapper": Order}), event()).status, "inserted")
 
+    def test_a_session_that_has_used_no_bind_or_its_default_one_is_taken(self):
+        with orm.Session(self.engine("sqlite"), binds={Order: self.engine("postgres")}) as session:
+            session.begin()
+            outbox.append(session, event())
+            session.add(Order())
+            outbox.append(session, event())
+
     def test_an_append_after_the_commit_is_loud(self):
         with orm.Session(self.engine("sqlite")) as session:
             sqlalchemy.event.listen(session, "after_commit", lambda _: outbox.append(session, event()))

@@ -201,8 +201,8 @@ class _Session(_Alchemy):
         # The aggregate's row must be locked before the event gets its id, or events could overtake each other.
         session.flush()
         # The keys are the engines and connections that the session's transaction has used. No public call lists them.
-        used = getattr(session.get_transaction(), "_connections", None)
-        self.works_elsewhere = used and not session.twophase and session.get_bind() not in used
+        used = list(getattr(session.get_transaction(), "_connections", ()))
+        self.works_elsewhere = bool(used) and not session.twophase and session.get_bind() not in used
         super().__init__(session.connection())
 
     def in_transaction(self) -> bool:
