@@ -11,7 +11,9 @@
   <modules>
     <module>../../../tools/clients/java</module>
     <module>../../../tools/clients/java/example</module>
+    <module>../../../tools/clients/java/example/pom-boot4.xml</module>
     <module>programs</module>
+    <module>boot4</module>
   </modules>
 
   <build>

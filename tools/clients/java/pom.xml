@@ -6,7 +6,7 @@
   <artifactId>waybill</artifactId>
   <version>0.2.0</version>
   <name>Waybill</name>
-  <description>Appends events to Waybill's transactional outbox in the caller's JDBC transaction.</description>
+  <description>Appends events to Waybill's outbox in the caller's transaction, and receives them.</description>
   <licenses>
     <license>
       <name>MIT</name>
@@ -50,6 +50,36 @@
       <artifactId>jackson-databind</artifactId>
       <version>2.19.2</version>
       <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>3.1.8</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.mybatis</groupId>
+      <artifactId>mybatis</artifactId>
+      <version>3.5.19</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.mybatis</groupId>
+      <artifactId>mybatis-spring</artifactId>
+      <version>3.0.5</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>com.baomidou</groupId>
+      <artifactId>dynamic-datasource-spring</artifactId>
+      <version>4.5.0</version>
+      <optional>true</optional>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
     <dependency>
       <groupId>io.opentelemetry</groupId>

@@ -11,11 +11,6 @@
     <property name="max" value="120"/>
   </module>
   <module name="NewlineAtEndOfFile"/>
-  <!-- The example has to fit 60 lines. -->
-  <module name="SuppressionSingleFilter">
-    <property name="checks" value="AvoidStarImport|MissingJavadocType"/>
-    <property name="files" value="Shop.java"/>
-  </module>
   <module name="TreeWalker">
     <module name="AvoidNestedBlocks"/>
     <module name="AvoidStarImport"/>

@@ -8,6 +8,7 @@
     <relativePath/>
   </parent>
 
+  <!-- The order service on Spring Boot 3. pom-boot4.xml builds the same sources for Spring Boot 4. -->
   <groupId>waybill</groupId>
   <artifactId>waybill-example</artifactId>
   <version>0.2.0</version>
@@ -19,8 +20,9 @@
       <version>0.2.0</version>
     </dependency>
     <dependency>
-      <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-data-jpa</artifactId>
+      <groupId>com.baomidou</groupId>
+      <artifactId>mybatis-plus-spring-boot3-starter</artifactId>
+      <version>3.5.16</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -45,6 +45,11 @@ public enum Dialect {
         return statements.get(name);
     }
 
+    /** Returns what stands for a value of the column in a list of rows. */
+    String parameter(String column) {
+        return statements.getOrDefault("value_" + column, "?");
+    }
+
     static String resource(String name) {
         try (InputStream in = Dialect.class.getResourceAsStream("sql/" + name)) {
             if (in == null) throw new IOException("waybill/sql/" + name + " is not on the class path");

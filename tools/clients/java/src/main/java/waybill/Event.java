@@ -1,8 +1,10 @@
 package waybill;
 
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
+import java.util.UUID;
 
 /**
  * An event to append, described by chained calls. Each call changes this object, so one thread should build it.
@@ -13,6 +15,7 @@ public final class Event {
     final String aggregateType;
     final String aggregateId;
     final String eventType;
+    Long id;
     Object payload;
     Object headers;
     int version = 1;
@@ -41,6 +44,27 @@ public final class Event {
     /** Begins an event about an aggregate with a numeric id, which is stored as its decimal digits. */
     public static Event of(String eventNo, String aggregateType, long aggregateId, String eventType) {
         return new Event(eventNo, aggregateType, Long.toString(aggregateId), eventType);
+    }
+
+    /** Begins an event whose number is a new UUIDv7. Only appending this very object again is then a duplicate. */
+    public static Event of(String aggregateType, String aggregateId, String eventType) {
+        return new Event(Uuid7.next(), aggregateType, aggregateId, eventType);
+    }
+
+    /** Begins an event whose number is a new UUIDv7, about an aggregate with a numeric id. */
+    public static Event of(String aggregateType, long aggregateId, String eventType) {
+        return of(aggregateType, Long.toString(aggregateId), eventType);
+    }
+
+    /** Returns the event's number. */
+    public String eventNo() {
+        return eventNo;
+    }
+
+    /** Sets the row's id, which must be positive. The default comes from the outbox's generator, or the database. */
+    public Event id(long value) {
+        id = value;
+        return this;
     }
 
     /** Sets the required payload. A String becomes a JSON string, so wrap JSON text in {@link RawJson}. */
@@ -119,5 +143,15 @@ public final class Event {
     public Event notBefore(Instant value) {
         notBefore = value;
         return this;
+    }
+
+    /** Makes the UUIDs of RFC 9562 that begin with the time in milliseconds. */
+    private static final class Uuid7 {
+        private static final SecureRandom RANDOM = new SecureRandom();
+
+        static String next() {
+            long timeAndVersion = System.currentTimeMillis() << 16 | 0x7000 | RANDOM.nextInt(0x1000);
+            return new UUID(timeAndVersion, RANDOM.nextLong() >>> 2 | Long.MIN_VALUE).toString();
+        }
     }
 }

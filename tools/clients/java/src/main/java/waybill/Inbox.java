@@ -14,7 +14,8 @@ public final class Inbox {
      */
     public static boolean consumeOnce(Connection connection, String consumer, String eventNo) throws SQLException {
         validate(consumer, eventNo);
-        return Session.inTransaction(connection).change("consume", consumer, eventNo);
+        Session session = Session.inTransaction(connection);
+        return session.change(session.dialect().sql("consume"), consumer, eventNo);
     }
 
     static void validate(String consumer, String eventNo) {

@@ -1,45 +1,100 @@
 package waybill;
 
+import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.HexFormat;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
 
 /** Reads one text by the grammar of RFC 8259, into values that are equal exactly if the JSON is the same. */
 final class JsonParser {
     static final int MAX_DEPTH = 100;
-    static final String TOO_DEEP = "deeper than " + MAX_DEPTH + " levels";
 
     private static final String ESCAPE_LETTERS = "\"\\/bfnrt";
     private static final String ESCAPED_CHARACTERS = "\"\\/\b\f\n\r\t";
+    private static final Pattern INTEGER = Pattern.compile("-?\\d{1,20}");
+    /** What other senders deliver may be deeper than what Waybill stores. */
+    private static final int MAX_RECEIVED_DEPTH = 256;
 
     private final String text;
+    private final int maxDepth;
+    private final Function<String, Object> numbers;
     private int at;
 
-    private JsonParser(String text) {
-        this.text = text;
-    }
-
-    static Object parse(String text) {
+    private JsonParser(String text, int maxDepth, Function<String, Object> numbers) {
         if (text.startsWith("\uFEFF")) {
             throw new JsonFault("not valid JSON: it starts with a byte-order mark; remove it");
         }
-        JsonParser parser = new JsonParser(text);
-        Object value = parser.value(0);
+        this.text = text;
+        this.maxDepth = maxDepth;
+        this.numbers = numbers;
+    }
+
+    static Object parse(String text) {
+        JsonParser parser = new JsonParser(text, MAX_DEPTH, Numeral::new);
+        return parser.end(parser.value(0));
+    }
+
+    /** Returns the values of a received text, with each number as a Long or else a BigDecimal. */
+    static Object values(String text) {
+        JsonParser parser = new JsonParser(text, MAX_RECEIVED_DEPTH, JsonParser::exactNumber);
+        return parser.end(parser.value(0));
+    }
+
+    /** Returns the text of each member of a received object, as it stands there. */
+    static Map<String, String> members(String text) {
+        JsonParser parser = inside('{', text);
+        return parser.end(parser.object(parser::valueText));
+    }
+
+    /** Returns the text of each element of a received array, as it stands there. */
+    static List<String> elements(String text) {
+        JsonParser parser = inside('[', text);
+        return parser.end(parser.array(parser::valueText));
+    }
+
+    private static JsonParser inside(char opener, String text) {
+        JsonParser parser = new JsonParser(text, MAX_RECEIVED_DEPTH, Numeral::new);
         parser.blanks();
-        if (parser.at < text.length()) throw parser.fault("there is more text after the value");
+        if (!parser.skip(opener)) throw parser.fault(opener + " is expected");
+        return parser;
+    }
+
+    private static Object exactNumber(String literal) {
+        try {
+            BigDecimal number = new BigDecimal(literal);
+            if (number.scale() != 0 || number.unscaledValue().bitLength() >= Long.SIZE) return number;
+            return number.longValue();
+        } catch (NumberFormatException tooLarge) {
+            throw new JsonFault("not valid JSON for Java: an exponent is too large");
+        }
+    }
+
+    private <T> T end(T value) {
+        blanks();
+        if (at < text.length()) throw fault("there is more text after the value");
         return value;
+    }
+
+    private String valueText() {
+        blanks();
+        int from = at;
+        value(1);
+        return text.substring(from, at);
     }
 
     private Object value(int depth) {
         blanks();
         char first = next();
         if (first == '[' || first == '{') {
-            if (depth == MAX_DEPTH) throw fault(TOO_DEEP);
+            if (depth == maxDepth) throw fault(deeperThan(maxDepth));
             at++;
-            return first == '[' ? array(depth + 1) : object(depth + 1);
+            return first == '[' ? array(() -> value(depth + 1)) : object(() -> value(depth + 1));
         }
         if (skip('"')) return string();
         if (first == '-' || first >= '0' && first <= '9') return number();
@@ -49,20 +104,24 @@ final class JsonParser {
         throw fault("a value is expected" + (first == 'N' || first == 'I' ? "; NaN and Infinity are not JSON" : ""));
     }
 
-    private List<Object> array(int depth) {
-        List<Object> elements = new ArrayList<>();
-        while (hasMore(']', elements.isEmpty())) elements.add(value(depth));
+    static String deeperThan(int depth) {
+        return "deeper than " + depth + " levels";
+    }
+
+    private <T> List<T> array(Supplier<T> element) {
+        List<T> elements = new ArrayList<>();
+        while (hasMore(']', elements.isEmpty())) elements.add(element.get());
         return elements;
     }
 
-    private Map<String, Object> object(int depth) {
-        Map<String, Object> members = new HashMap<>();
+    private <T> Map<String, T> object(Supplier<T> member) {
+        Map<String, T> members = new LinkedHashMap<>();
         while (hasMore('}', members.isEmpty())) {
             if (!skip('"')) throw fault("a key in double quotes is expected");
             String key = string();
             blanks();
             if (!skip(':')) throw fault("a colon is expected");
-            members.put(key, value(depth));
+            members.put(key, member.get());
         }
         return members;
     }
@@ -109,7 +168,7 @@ final class JsonParser {
         return (char) Integer.parseInt(digits, 16);
     }
 
-    private Numeral number() {
+    private Object number() {
         int from = at;
         skip('-');
         if (!skip('0')) digits();
@@ -118,7 +177,7 @@ final class JsonParser {
             if (!skip('+')) skip('-');
             digits();
         }
-        return new Numeral(text.substring(from, at));
+        return numbers.apply(text.substring(from, at));
     }
 
     private void digits() {
@@ -163,7 +222,9 @@ final class JsonParser {
         public boolean equals(Object value) {
             if (!(value instanceof Numeral other)) return false;
             if (literal.equals(other.literal)) return true;
-            if (isExact() && other.isExact()) return new BigInteger(literal).equals(new BigInteger(other.literal));
+            if (isExact(literal) && isExact(other.literal)) {
+                return new BigInteger(literal).equals(new BigInteger(other.literal));
+            }
             double mine = Double.parseDouble(literal);
             return Double.isFinite(mine) && mine == Double.parseDouble(other.literal);
         }
@@ -172,10 +233,11 @@ final class JsonParser {
         public int hashCode() {
             return Double.hashCode(Math.abs(Double.parseDouble(literal)));
         }
+    }
 
-        private boolean isExact() {
-            return literal.matches("-?\\d{1,20}")
-                    && new BigInteger(literal).bitLength() <= (literal.startsWith("-") ? Long.SIZE - 1 : Long.SIZE);
-        }
+    /** Tells whether a number is an integer within 64 bits, signed or not. */
+    static boolean isExact(String literal) {
+        return INTEGER.matcher(literal).matches()
+                && new BigInteger(literal).bitLength() <= (literal.startsWith("-") ? Long.SIZE - 1 : Long.SIZE);
     }
 }

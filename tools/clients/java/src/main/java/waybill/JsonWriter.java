@@ -105,7 +105,7 @@ final class JsonWriter {
     }
 
     private static int deeper(int depth) {
-        if (depth == JsonParser.MAX_DEPTH) throw new JsonFault("not valid JSON: " + JsonParser.TOO_DEEP);
+        if (depth == JsonParser.MAX_DEPTH) throw new JsonFault("not valid JSON: " + JsonParser.deeperThan(depth));
         return depth + 1;
     }
 

@@ -31,6 +31,10 @@ final class Limits {
         if (value.indexOf('\0') >= 0) throw refusal(column, "holds a NUL character", value);
     }
 
+    void id(Long id) {
+        if (id != null && id < 1) throw refusal("id", "is " + id + ", the smallest value is 1");
+    }
+
     void size(String column, String json, long most) {
         if (!fits(json, most)) throw refusal(column, "is " + bytes(json) + " bytes long, the limit is " + most);
     }

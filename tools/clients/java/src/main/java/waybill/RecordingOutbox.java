@@ -11,25 +11,46 @@ import java.util.Set;
  * events as the real one does, but knows no transactions, so a rollback undoes nothing.
  */
 public final class RecordingOutbox implements TransactionalOutbox, TransactionalInbox {
-    private final Outbox options;
     private final Map<String, StoredEvent> events = new LinkedHashMap<>();
+    private final Set<Long> ids = new HashSet<>();
     private final Set<List<String>> consumed = new HashSet<>();
+    private final boolean hasOwnOptions;
+    private Outbox options;
 
-    /** Makes one with the default options. */
+    /** Makes one with the default options. As a bean in Spring Boot, it gets those of the application's outbox. */
     public RecordingOutbox() {
-        this(new Outbox());
+        options = new Outbox();
+        hasOwnOptions = false;
     }
 
-    /** Makes one with the source, limit, encoder and tracing of that outbox. */
+    /** Makes one with the source, limit, encoder, tracing and id generator of that outbox. */
     public RecordingOutbox(Outbox options) {
         this.options = options;
+        hasOwnOptions = true;
+    }
+
+    /** Takes the options of that outbox, unless the constructor was given some. */
+    public synchronized void defaultTo(Outbox outbox) {
+        if (!hasOwnOptions) options = outbox;
     }
 
     @Override
-    public synchronized AppendResult append(Event event) {
-        StoredEvent row = options.maker.rowOf(event);
-        StoredEvent earlier = events.putIfAbsent(row.eventNo(), row);
-        return earlier == null ? AppendResult.INSERTED : earlier.repeatedBy(row);
+    public AppendResult append(Event event) {
+        return appendAll(List.of(event)).get(0);
+    }
+
+    /** Throws an IllegalStateException for an id that another event has. */
+    @Override
+    public synchronized List<AppendResult> appendAll(List<Event> given) {
+        List<Row> rows = options.maker.rowsOf(given);
+        options.maker.giveIds(rows);
+        for (Row row : rows) {
+            if (!events.containsKey(row.content.eventNo()) && row.id != null && !ids.add(row.id)) {
+                throw new IllegalStateException("another event has the id " + row.id);
+            }
+            row.holder = events.computeIfAbsent(row.content.eventNo(), number -> row.content);
+        }
+        return rows.stream().map(Row::result).toList();
     }
 
     @Override
@@ -46,6 +67,7 @@ public final class RecordingOutbox implements TransactionalOutbox, Transactional
     /** Forgets what was appended and consumed. */
     public synchronized void clear() {
         events.clear();
+        ids.clear();
         consumed.clear();
     }
 }

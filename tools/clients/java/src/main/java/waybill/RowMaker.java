@@ -2,16 +2,35 @@ package waybill;
 
 import java.io.IOException;
 import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
 
-/** Validates and serialises events with an outbox's options. The encoder is null for the built-in one. */
-record RowMaker(String source, long maxPayload, JsonEncoder encoder, Supplier<TraceContext> tracing) {
+/** Validates and serialises events with an outbox's options. Null stands for the built-in encoder, and for no ids. */
+record RowMaker(String source, long maxPayload, JsonEncoder encoder, Supplier<TraceContext> tracing,
+        EventIdGenerator ids) {
     private static final String PAYLOAD = "event_payload";
     private static final String HEADERS = "event_headers";
 
-    /** Returns the row to insert. Its due time is by this machine's clock. */
-    StoredEvent rowOf(Event event) {
+    /** Returns the rows to insert. Their due times are by this machine's clock. */
+    List<Row> rowsOf(List<Event> events) {
+        Instant now = Instant.now();
+        List<Row> rows = new ArrayList<>(events.size());
+        for (Event event : events) rows.add(new Row(event, contentOf(event, now)));
+        return rows;
+    }
+
+    /** Asks the generator, if there is one, for each row that has no id. */
+    void giveIds(List<Row> rows) {
+        for (Row row : rows) {
+            if (ids == null || row.id != null) continue;
+            row.id = ids.nextId();
+            new Limits(row.content.eventNo()).id(row.id);
+        }
+    }
+
+    private StoredEvent contentOf(Event event, Instant now) {
         Limits limits = new Limits(event.eventNo);
         String producer = event.source == null ? source : event.source;
         limits.required("event_no", event.eventNo, 64);
@@ -24,10 +43,11 @@ record RowMaker(String source, long maxPayload, JsonEncoder encoder, Supplier<Tr
         limits.optional("routing_key", event.routingKey, 128);
         limits.optional("trace_id", event.traceId, 128);
         limits.optional("remark", event.remark, 500);
+        limits.id(event.id);
         if (event.maxAttempts < 0) {
             throw limits.refusal("max_retry_count", "is " + event.maxAttempts + ", the smallest value is 0");
         }
-        Instant due = limits.due(event, Instant.now());
+        Instant due = limits.due(event, now);
         String payload = payloadOf(event, limits);
         String headers = event.headers == null ? null : json(HEADERS, event.headers, Limits.MAX_HEADERS, limits);
         String traceId = event.traceId;

@@ -6,10 +6,12 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.regex.Pattern;
 
-/** Runs the shared statements by name on a caller's connection. Every parameter and result is text or null. */
+/** Runs statements on a caller's connection. Every parameter and result is text or null. */
 record Session(Connection connection, Dialect dialect) {
     private static final int MYSQL_NO_SUCH_TABLE = 1146;
+    private static final Pattern NUMBERS = Pattern.compile("{numbers}", Pattern.LITERAL);
 
     static Session inTransaction(Connection connection) throws SQLException {
         if (connection.getAutoCommit()) {
@@ -19,26 +21,46 @@ record Session(Connection connection, Dialect dialect) {
     }
 
     /** Returns whether the statement changed a row. */
-    boolean change(String name, String... values) throws SQLException {
+    boolean change(String sql, String... values) throws SQLException {
+        boolean isKept = SqliteStatements.serves(connection);
         try {
-            if ("insert".equals(name) && SqliteInserts.serves(connection)) {
-                return bind(SqliteInserts.of(connection), values).executeUpdate() > 0;
+            PreparedStatement statement = isKept
+                    ? SqliteStatements.take(connection, sql) : connection.prepareStatement(sql);
+            boolean isChanged;
+            try {
+                isChanged = bind(statement, values).executeUpdate() > 0;
+            } catch (SQLException | RuntimeException error) {
+                // SQLite's driver ruins a statement on most errors, so it is not kept either.
+                try (statement) {
+                    throw error;
+                }
             }
-            try (PreparedStatement statement = connection.prepareStatement(dialect.sql(name))) {
-                return bind(statement, values).executeUpdate() > 0;
+            if (isKept) {
+                SqliteStatements.keep(connection, sql, statement);
+            } else {
+                statement.close();
             }
+            return isChanged;
         } catch (SQLException error) {
-            SqliteInserts.forget(connection, error);
             throw explained(error);
         }
     }
 
-    List<String[]> query(String name, String... values) throws SQLException {
-        try (PreparedStatement statement = connection.prepareStatement(dialect.sql(name));
+    /** Runs the shared statement of that name with the event numbers in each of its {@code {numbers}}. */
+    List<String[]> queryNumbers(String name, List<String> numbers) throws SQLException {
+        String[] parts = NUMBERS.split(dialect.sql(name), -1);
+        List<String> values = new ArrayList<>();
+        for (int part = 1; part < parts.length; part++) values.addAll(numbers);
+        return query(String.join("?" + ", ?".repeat(numbers.size() - 1), parts), values.toArray(String[]::new));
+    }
+
+    List<String[]> query(String sql, String... values) throws SQLException {
+        try (PreparedStatement statement = connection.prepareStatement(sql);
                 ResultSet result = bind(statement, values).executeQuery()) {
             List<String[]> rows = new ArrayList<>();
+            int width = result.getMetaData().getColumnCount();
             while (result.next()) {
-                String[] row = new String[result.getMetaData().getColumnCount()];
+                String[] row = new String[width];
                 for (int at = 0; at < row.length; at++) row[at] = result.getString(at + 1);
                 rows.add(row);
             }

@@ -13,7 +13,7 @@ record StoreClock(Instant now, ZoneId zone) {
     private static final Instant NEVER = Instant.parse("9999-01-01T00:00:00Z");
 
     static StoreClock read(Session session) throws SQLException {
-        String[] row = session.query("clock").get(0);
+        String[] row = session.query(session.dialect().sql("clock")).get(0);
         return new StoreClock(instantOf(row[0]), row[1] == null ? ZoneOffset.UTC : ZoneId.of(row[1]));
     }
 

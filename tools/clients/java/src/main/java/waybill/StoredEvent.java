@@ -1,6 +1,7 @@
 package waybill;
 
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
@@ -9,6 +10,14 @@ import java.util.Objects;
 public record StoredEvent(String eventNo, String aggregateType, String aggregateId, String eventType, int version,
         String source, String channel, String topic, String routingKey, String payload, String headers,
         String traceId, String remark, int maxAttempts, Instant notBefore) {
+
+    /** Reads a row of the statement {@code events}, or without a clock one that has only the compared columns. */
+    static StoredEvent of(String[] columns, StoreClock clock) {
+        String[] row = Arrays.copyOf(columns, 15);
+        return new StoredEvent(row[0], row[1], row[2], row[3], Integer.parseInt(row[4]), row[5], row[6], row[7], row[8],
+                row[9], row[10], row[11], row[12], row[13] == null ? 0 : Integer.parseInt(row[13]),
+                row[14] == null ? null : clock.fromStored(row[14]));
+    }
 
     /** Tells what appending another event under this one's number amounts to. */
     AppendResult repeatedBy(StoredEvent other) {

@@ -1,14 +1,19 @@
 package waybill.spring;
 
 import java.sql.Connection;
+import java.util.List;
+import java.util.Optional;
 import javax.sql.DataSource;
 import org.springframework.dao.InvalidDataAccessResourceUsageException;
 import org.springframework.jdbc.core.ConnectionCallback;
 import org.springframework.jdbc.core.JdbcTemplate;
-import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.jdbc.datasource.ConnectionHolder;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ClassUtils;
+import waybill.AppendResult;
+import waybill.Event;
 import waybill.Inbox;
 import waybill.MissingTablesException;
 import waybill.Outbox;
@@ -19,23 +24,38 @@ import waybill.TransactionalOutbox;
 public final class SpringTransactions {
     private static final boolean HAS_JPA = isPresent("jakarta.persistence.EntityManager")
             && isPresent("org.springframework.orm.jpa.EntityManagerHolder");
+    private static final boolean HAS_MYBATIS = isPresent("org.mybatis.spring.SqlSessionHolder");
+    private static final boolean HAS_DYNAMIC = isPresent("com.baomidou.dynamic.datasource.tx.SavePointHolder");
 
-    private final DataSource dataSource;
+    private final JdbcManager manager;
     private final JdbcTemplate jdbc;
 
-    private SpringTransactions(DataSource given) {
-        // Transaction managers look through this proxy too.
-        dataSource = given instanceof TransactionAwareDataSourceProxy proxy ? proxy.getTargetDataSource() : given;
-        jdbc = new JdbcTemplate(dataSource);
+    private SpringTransactions(DataSource dataSource) {
+        manager = new JdbcManager(dataSource);
+        // A manager looks through a TransactionAwareDataSourceProxy.
+        jdbc = new JdbcTemplate(manager.getDataSource());
     }
 
-    /** Returns a thread-safe outbox that flushes JPA and then appends in the DataSource's current transaction. */
+    /** Returns a thread-safe outbox that flushes JPA and MyBatis, and appends in the DataSource's transaction. */
     public static TransactionalOutbox outbox(DataSource dataSource, Outbox outbox) {
         SpringTransactions transactions = new SpringTransactions(dataSource);
-        return event -> transactions.join(connection -> {
-            if (HAS_JPA) JpaFlush.flush();
-            return outbox.append(connection, event);
-        });
+        return new TransactionalOutbox() {
+            @Override
+            public AppendResult append(Event event) {
+                return appendAll(List.of(event)).get(0);
+            }
+
+            @Override
+            public List<AppendResult> appendAll(List<Event> events) {
+                return transactions.join(connection -> {
+                    // An event must get its id while the changed row is locked, or concurrent changes are delivered
+                    // in another order than they were committed in.
+                    if (HAS_JPA) Jpa.flush();
+                    if (HAS_MYBATIS) MyBatis.flush();
+                    return outbox.appendAll(connection, events);
+                });
+            }
+        };
     }
 
     /** Returns a thread-safe inbox that writes in the DataSource's current transaction. */
@@ -46,14 +66,10 @@ public final class SpringTransactions {
 
     /** JdbcTemplate applies the transaction's timeout, and translates the driver's exceptions. */
     private <T> T join(ConnectionCallback<T> work) {
-        // In an AFTER_COMMIT listener the ended transaction still counts as active, but its synchronisation does not.
-        if (!TransactionSynchronizationManager.isActualTransactionActive()
-                || !TransactionSynchronizationManager.isSynchronizationActive()
-                || !TransactionSynchronizationManager.hasResource(dataSource)) {
-            throw new IllegalTransactionStateException(
-                    "no transaction is open on Waybill's DataSource; call this from a @Transactional method");
-        }
+        boolean isSprings = hasSpringTransaction();
+        if (!isSprings && !(HAS_DYNAMIC && DynamicDataSource.hasTransaction())) throw noTransaction();
         return jdbc.execute((Connection connection) -> {
+            if (!isSprings && !DynamicDataSource.holds(connection)) throw noTransaction();
             try {
                 return work.doInConnection(connection);
             } catch (MissingTablesException error) {
@@ -63,7 +79,42 @@ public final class SpringTransactions {
         });
     }
 
+    /** Tells whether a transaction manager holds the DataSource's connection, and throws if it has finished with it. */
+    private boolean hasSpringTransaction() {
+        DataSource dataSource = jdbc.getDataSource();
+        if (!(TransactionSynchronizationManager.getResource(dataSource) instanceof ConnectionHolder holder)) {
+            return false;
+        }
+        boolean isJdbcManager = manager.hasBegun();
+        // Any query binds a connection to whatever scope is current, which never commits it. Such a connection is
+        // "synchronized", and one that the managers of JPA and Hibernate expose is not.
+        if (!isJdbcManager && holder.isSynchronizedWithTransaction()) return false;
+        boolean isOpen = TransactionEnds.isOpen(holder)
+                .or(() -> HAS_JPA && !isJdbcManager ? Jpa.isOpen(dataSource) : Optional.empty())
+                .orElseGet(() -> TransactionEnds.seemsOpen(holder, isJdbcManager));
+        if (!isOpen) throw TransactionEnds.ended();
+        return true;
+    }
+
+    private static IllegalTransactionStateException noTransaction() {
+        return new IllegalTransactionStateException("no transaction is open on Waybill's DataSource;"
+                + " call this from a @Transactional method whose transaction manager uses that DataSource");
+    }
+
     private static boolean isPresent(String name) {
         return ClassUtils.isPresent(name, SpringTransactions.class.getClassLoader());
+    }
+
+    /** Asks what only a manager may: whether one of its kind has begun a transaction. It begins none itself. */
+    private static final class JdbcManager extends DataSourceTransactionManager {
+        private static final long serialVersionUID = 1L;
+
+        JdbcManager(DataSource dataSource) {
+            super(dataSource);
+        }
+
+        boolean hasBegun() {
+            return isExistingTransaction(doGetTransaction());
+        }
     }
 }

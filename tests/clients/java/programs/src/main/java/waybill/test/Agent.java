@@ -9,12 +9,19 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
+import java.time.Clock;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.ZoneOffset;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.Collections;
 import java.util.HashMap;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 import waybill.AppendResult;
 import waybill.Dialect;
 import waybill.Event;
@@ -22,11 +29,14 @@ import waybill.Inbox;
 import waybill.InvalidEventException;
 import waybill.Outbox;
 import waybill.RawJson;
+import waybill.ReceivedEvent;
+import waybill.RefusedRequestException;
 import waybill.Schema;
 import waybill.Sqlite;
 import waybill.StoredEvent;
+import waybill.WebhookReceiver;
 
-/** Does what tests/clients/vectors_test.py and bench.py ask, a line at a time. */
+/** Does what tests/clients/vectors_test.py, receiving_test.py and bench.py ask, a line at a time. */
 public final class Agent {
     private static final ObjectMapper JSON = new ObjectMapper();
 
@@ -45,6 +55,11 @@ public final class Agent {
                 answer = agent.answer(JSON.readValue(line, Map.class));
             } catch (InvalidEventException refusal) {
                 answer = Map.of("invalid", refusal.field(), "message", refusal.getMessage());
+            } catch (RefusedRequestException refusal) {
+                answer = Map.of("refused", refusal.reason().name().toLowerCase(Locale.ROOT), "status", refusal.status(),
+                        "message", refusal.getMessage());
+            } catch (NumberFormatException beyondLong) {
+                answer = Map.of("cannot_tell", true);
             } catch (SQLException | RuntimeException error) {
                 answer = Map.of("error", error.toString());
             }
@@ -56,7 +71,16 @@ public final class Agent {
     private Map<String, ?> answer(Map<?, ?> request) throws SQLException, IOException {
         return switch (text(request, "op")) {
             case "drivers" -> Drivers.BY_SCHEME;
-            case "append" -> describe(outbox.append(connection, eventOf((Map<?, ?>) request.get("event"))));
+            case "append" -> {
+                Event event = eventOf(request.get("event"));
+                yield describe(event, outboxFor(request).append(connection, event));
+            }
+            case "append_all" -> {
+                List<Event> events = ((List<?>) request.get("events")).stream().map(Agent::eventOf).toList();
+                Iterator<AppendResult> results = outboxFor(request).appendAll(connection, events).iterator();
+                yield Map.of("result", events.stream().map(event -> describe(event, results.next())).toList());
+            }
+            case "receive" -> Map.of("result", receive(request).stream().map(Agent::describe).toList());
             case "consume_once" ->
                 Map.of("result", Inbox.consumeOnce(connection, text(request, "consumer"), text(request, "event_no")));
             case "events" -> Map.of("result", Outbox.events(connection).stream().map(Agent::describe).toList());
@@ -74,7 +98,12 @@ public final class Agent {
                 if (Dialect.of(connection) == Dialect.SQLITE) Sqlite.configure(connection);
             }
             case "create_schema" -> Schema.create(connection);
-            case "begin" -> connection.setAutoCommit(false);
+            case "begin" -> {
+                if (Boolean.TRUE.equals(request.get("serializable"))) {
+                    connection.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
+                }
+                connection.setAutoCommit(false);
+            }
             case "commit" -> {
                 connection.commit();
                 connection.setAutoCommit(true);
@@ -88,15 +117,39 @@ public final class Agent {
         return Map.of();
     }
 
-    private static Event eventOf(Map<?, ?> given) {
+    private Outbox outboxFor(Map<?, ?> request) {
+        String first = text(request, "first_id");
+        return first == null ? outbox : outbox.withIdGenerator(new AtomicLong(Long.parseLong(first))::getAndIncrement);
+    }
+
+    private static List<ReceivedEvent> receive(Map<?, ?> request) {
+        WebhookReceiver receiver = request.containsKey("unverified") ? WebhookReceiver.unverified()
+                : WebhookReceiver.of(JSON.convertValue(request.get("secrets"), String[].class));
+        if (request.get("tolerance") instanceof Number seconds) {
+            receiver = receiver.withTolerance(Duration.ofSeconds(seconds.longValue()));
+        }
+        Map<String, Object> headers = new HashMap<>();
+        ((Map<?, ?>) request.get("headers")).forEach((name, value) -> headers.put((String) name, value));
+        Instant now = Instant.ofEpochSecond(((Number) request.get("now")).longValue());
+        return receiver.withClock(Clock.fixed(now, ZoneOffset.UTC))
+                .receive(headers, Base64.getDecoder().decode(text(request, "body_base64")));
+    }
+
+    private static Event eventOf(Object members) {
+        Map<?, ?> given = (Map<?, ?>) members;
         String number = text(given, "event_no");
         String aggregate = text(given, "aggregate_type");
         String type = text(given, "event_type");
-        Event event = given.containsKey("aggregate_number")
-                ? Event.of(number, aggregate, Long.parseLong(text(given, "aggregate_number")), type)
-                : Event.of(number, aggregate, text(given, "aggregate_id"), type);
+        Event event;
+        if (given.containsKey("aggregate_number")) {
+            event = Event.of(number, aggregate, Long.parseLong(text(given, "aggregate_number")), type);
+        } else {
+            String id = text(given, "aggregate_id");
+            event = number == null ? Event.of(aggregate, id, type) : Event.of(number, aggregate, id, type);
+        }
         given.forEach((name, value) -> {
             switch ((String) name) {
+                case "id" -> event.id(Long.parseLong(text(given, name)));
                 case "data" -> event.payload(value instanceof String ? text(given, name) : value);
                 case "event_payload" -> event.payload(new RawJson(text(given, name)));
                 case "event_headers" -> event.headers(new RawJson(text(given, name)));
@@ -118,30 +171,24 @@ public final class Agent {
     }
 
     private double time(Map<?, ?> request) throws SQLException, IOException {
-        boolean isBare = "insert".equals(request.get("what"));
+        String what = text(request, "what");
         int count = (Integer) request.get("count");
         int perTransaction = (Integer) request.get("per_transaction");
+        int perCall = what.endsWith("_all") ? perTransaction : 1;
         String payload = Dialect.of(connection) == Dialect.POSTGRES ? "CAST(? AS json)" : "?";
+        String row = "(?, ?, ?, ?, ?, ?, ?, " + payload + ")";
         connection.setAutoCommit(false);
         try (PreparedStatement insert = connection.prepareStatement("INSERT INTO biz_outbox_event (event_no, "
                 + "aggregate_type, aggregate_id, event_type, event_source, publish_channel, topic, event_payload) "
-                + "VALUES (?, ?, ?, ?, ?, ?, ?, " + payload + ")")) {
+                + "VALUES " + String.join(", ", Collections.nCopies(perCall, row)))) {
             long start = System.nanoTime();
-            for (int at = 0; at < count; at++) {
-                String number = (String) request.get("prefix") + at;
-                Map<String, ?> order = Map.of("orderId", at, "customer", "Ada Lovelace", "cents", 5990, "paid", true,
-                        "address", "12 St James's Square, London SW1Y 4JH, United Kingdom",
-                        "items", List.of(Map.of("sku", "ENGINE-1", "count", 1), Map.of("sku", "CARD-80", "count", 9)));
-                if (isBare) {
-                    String[] values = {number, "ORDER", Integer.toString(at), "ORDER_PAID", "waybill", "MQ",
-                        "order.paid", JSON.writeValueAsString(order)};
-                    for (int column = 0; column < values.length; column++) insert.setString(column + 1, values[column]);
-                    insert.executeUpdate();
+            for (int from = 0; from < count; from += perCall) {
+                if (what.startsWith("insert")) {
+                    insert(insert, text(request, "prefix"), from, perCall);
                 } else {
-                    Event event = Event.of(number, "ORDER", at, "ORDER_PAID").topic("order.paid").payload(order);
-                    outbox.append(connection, event).orThrow();
+                    append(text(request, "prefix"), from, perCall);
                 }
-                if ((at + 1) % perTransaction == 0 || at + 1 == count) connection.commit();
+                if ((from + perCall) % perTransaction == 0 || from + perCall == count) connection.commit();
             }
             return (System.nanoTime() - start) / 1e9;
         } finally {
@@ -149,10 +196,47 @@ public final class Agent {
         }
     }
 
-    private static Map<String, ?> describe(AppendResult result) {
-        String status = result.status().name().toLowerCase(Locale.ROOT);
-        return result.differingColumn() == null
-                ? Map.of("result", status) : Map.of("result", status, "field", result.differingColumn());
+    private static void insert(PreparedStatement insert, String prefix, int from, int count)
+            throws SQLException, IOException {
+        int parameter = 1;
+        for (int at = from; at < from + count; at++) {
+            for (String value : new String[] {prefix + at, "ORDER", Integer.toString(at), "ORDER_PAID", "waybill", "MQ",
+                "order.paid", JSON.writeValueAsString(order(at))}) {
+                insert.setString(parameter++, value);
+            }
+        }
+        insert.executeUpdate();
+    }
+
+    private void append(String prefix, int from, int count) throws SQLException {
+        List<Event> events = new ArrayList<>();
+        for (int at = from; at < from + count; at++) {
+            events.add(Event.of(prefix + at, "ORDER", at, "ORDER_PAID").topic("order.paid").payload(order(at)));
+        }
+        outbox.appendAll(connection, events).forEach(AppendResult::orThrow);
+    }
+
+    private static Map<String, ?> order(int id) {
+        return Map.of("orderId", id, "customer", "Ada Lovelace", "cents", 5990, "paid", true,
+                "address", "12 St James's Square, London SW1Y 4JH, United Kingdom",
+                "items", List.of(Map.of("sku", "ENGINE-1", "count", 1), Map.of("sku", "CARD-80", "count", 9)));
+    }
+
+    private static Map<String, ?> describe(Event event, AppendResult result) {
+        Map<String, Object> answer = new HashMap<>(
+                Map.of("result", result.status().name().toLowerCase(Locale.ROOT), "event_no", event.eventNo()));
+        if (result.differingColumn() != null) answer.put("field", result.differingColumn());
+        return answer;
+    }
+
+    private static Map<String, ?> describe(ReceivedEvent event) {
+        Map<String, Object> answer = new HashMap<>(Map.of("event_no", event.eventNo(), "event_type", event.eventType(),
+                "event_source", event.source(), "content_type", event.contentType(), "attributes", event.attributes(),
+                "body_base64", Base64.getEncoder().encodeToString(event.body())));
+        answer.put("aggregate_type", event.aggregateType());
+        answer.put("aggregate_id", event.aggregateId());
+        answer.put("topic", event.topic());
+        return answer;
     }
 
     private static Map<String, ?> describe(StoredEvent event) {

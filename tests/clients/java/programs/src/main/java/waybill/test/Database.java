@@ -2,8 +2,6 @@ package waybill.test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -15,12 +13,17 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.UUID;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.springframework.util.FileSystemUtils;
+import waybill.Event;
+import waybill.Outbox;
 import waybill.Schema;
 import waybill.Sqlite;
+import waybill.StoredEvent;
 
 /** A database with Waybill's tables, which is gone when it is closed. JUnit closes the arguments of a test. */
 final class Database implements AutoCloseable {
@@ -61,6 +64,12 @@ final class Database implements AutoCloseable {
                 .map(url -> new Database(urls.indexOf(url) == 0 ? "mariadb-java-client" : "mysql-connector-j", url));
     }
 
+    /** For tests that one server is enough for. */
+    static Database lastMysql() {
+        String[] urls = variable("WAYBILL_TEST_MYSQL").strip().split(" +");
+        return new Database("mysql-connector-j", urls[urls.length - 1]);
+    }
+
     static Stream<Database> servers() {
         Stream<String> postgres = Stream.of(variable("WAYBILL_TEST_POSTGRES"));
         return Stream.concat(mysql(), postgres.map(url -> new Database("pgjdbc", url)));
@@ -68,6 +77,17 @@ final class Database implements AutoCloseable {
 
     static Stream<Database> all() {
         return Stream.concat(Stream.of(sqlite()), servers());
+    }
+
+    static Event event(String number) {
+        return Event.of(number, "ORDER", 1, "ORDER_PAID").payload(Map.of());
+    }
+
+    /** Lists the numbers of the committed events in the order of their ids. */
+    List<String> numbers() throws SQLException {
+        try (Connection connection = connect()) {
+            return Outbox.events(connection).stream().map(StoredEvent::eventNo).toList();
+        }
     }
 
     boolean isPostgres() {
@@ -105,16 +125,24 @@ final class Database implements AutoCloseable {
         }
     }
 
-    /** Runs the real command on this database, and returns the JSON values that it prints. */
-    List<JsonNode> waybill(String verb, String... words) throws IOException, InterruptedException {
-        List<String> command = new ArrayList<>(List.of(variable("WAYBILL_COMMAND"), verb, "--store", store));
+    /** Runs the real command on this database, and returns what it prints. A verb may end with the URL's query. */
+    String waybill(String verb, String... words) throws IOException, InterruptedException {
+        String[] parts = verb.split("(?=\\?)");
+        String url = parts.length > 1 ? store + parts[1] : store;
+        List<String> command = new ArrayList<>(List.of(variable("WAYBILL_COMMAND"), parts[0], "--store", url));
         command.addAll(List.of(words));
         Path log = Files.createTempFile(name, ".log");
         Process process = new ProcessBuilder(command).redirectError(log.toFile()).start();
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         assertEquals(0, process.waitFor(), Files.readString(log));
         Files.delete(log);
-        return new ObjectMapper().readerFor(JsonNode.class).<JsonNode>readValues(output).readAll();
+        return output;
+    }
+
+    /** Returns the strings that members of that name have. Spring Boot 3 and 4 have no JSON parser in common. */
+    static List<String> members(String name, String json) {
+        Pattern member = Pattern.compile('"' + name + "\": ?\"([^\"]*)");
+        return member.matcher(json).results().map(found -> found.group(1)).toList();
     }
 
     @Override

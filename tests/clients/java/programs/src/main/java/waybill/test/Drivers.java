@@ -19,7 +19,7 @@ final class Drivers {
         String rest = "//" + uri.getHost() + (uri.getPort() < 0 ? "" : ":" + uri.getPort()) + uri.getPath()
                 + "?user=" + user[0] + (user.length > 1 ? "&password=" + user[1] : "");
         return switch (driver) {
-            case "mysql-connector-j" -> "jdbc:mysql:" + rest + "&cachePrepStmts=true&prepStmtCacheSqlLimit=2048";
+            case "mysql-connector-j" -> "jdbc:mysql:" + rest + "&cachePrepStmts=true&prepStmtCacheSqlLimit=8192";
             case "mariadb-java-client" -> "jdbc:mariadb:" + rest + "&allowPublicKeyRetrieval=true";
             case "pgjdbc" -> "jdbc:postgresql:" + rest;
             default -> throw new IllegalArgumentException("unknown driver " + driver);

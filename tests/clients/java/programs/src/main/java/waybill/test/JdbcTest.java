@@ -4,8 +4,10 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static waybill.test.ValuesTest.event;
+import static waybill.test.Database.event;
 
+import java.lang.reflect.Proxy;
+import java.math.BigDecimal;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
@@ -13,16 +15,22 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TimeZone;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.logging.Level;
+import java.util.logging.Logger;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import waybill.AppendResult;
 import waybill.AppendResult.Status;
+import waybill.Dialect;
 import waybill.Event;
 import waybill.InvalidEventException;
 import waybill.Outbox;
@@ -47,11 +55,11 @@ class JdbcTest {
                 TimeZone.setDefault(original);
             }
             Instant after = Instant.now().plusMillis(5);
-            String due = database.waybill("show", "--json", zone).get(0).findValue("next_retry_time").asText();
+            String due = Database.members("next_retry_time", database.waybill("show", "--json", zone)).get(0);
             Instant start = Instant.parse(due).minus(Duration.ofMinutes(30));
             assertTrue(start.isAfter(before) && start.isBefore(after), zone + ": " + due + " at " + before);
         }
-        assertEquals(List.of(), database.waybill("relay", "--to", "stdout:", "--drain"));
+        assertEquals("", database.waybill("relay", "--to", "stdout:", "--drain"));
     }
 
     @ParameterizedTest
@@ -126,6 +134,54 @@ class JdbcTest {
             connection.setAutoCommit(false);
             String message = assertThrows(SQLException.class, () -> outbox.append(connection, event("E"))).getMessage();
             assertTrue(message.contains("latin1") && message.contains("utf8mb4"), message);
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("waybill.test.Database#all")
+    void aListTakesAsManyStatementsAsTwoEvents(Database database) throws SQLException {
+        AtomicInteger statements = new AtomicInteger();
+        try (Connection real = database.begin()) {
+            Connection counted = (Connection) Proxy.newProxyInstance(getClass().getClassLoader(),
+                    new Class<?>[] {Connection.class}, (proxy, method, arguments) -> {
+                        if (method.getName().endsWith("Statement")) statements.incrementAndGet();
+                        return method.invoke(real, arguments);
+                    });
+            outbox.append(real, event("old"));
+            List<Integer> counts = new ArrayList<>();
+            for (int size : List.of(2, 200)) {
+                List<Event> events = new ArrayList<>(List.of(event("old")));
+                for (int at = 0; at < size; at++) events.add(event(size + "." + at).delay(Duration.ofSeconds(at)));
+                outbox.appendAll(counted, events);
+                counts.add(statements.getAndSet(0));
+            }
+            assertEquals(counts.get(0), counts.get(1));
+            // More shapes of lists than SQLite's statements are kept for.
+            for (int size = 1; size <= 20; size++) {
+                Stream<Event> events = Stream.generate(() -> Event.of("ORDER", 1, "PAID").payload(1));
+                outbox.appendAll(real, events.limit(size).toList());
+            }
+            assertEquals(1 + 202 + 210, Outbox.events(real).size());
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("waybill.test.Database#mysql")
+    void theFirstNumberThatMysqlRoundsIsLogged(Database database) throws Exception {
+        List<String> warnings = new ArrayList<>();
+        Logger log = Logger.getLogger("waybill");
+        log.setLevel(Level.WARNING);
+        log.setFilter(entry -> !warnings.add(entry.getMessage()));
+        try (Connection connection = database.begin()) {
+            outbox.append(connection, event("kept").payload(List.of(Long.MAX_VALUE, 0.1 + 0.2, new BigDecimal("1.50"),
+                    "\" 1.123456789012345678")));
+            BigDecimal amount = new BigDecimal("12345678901234567.89");
+            outbox.appendAll(connection, List.of(event("plain"), event("rounded").payload(amount)));
+            assertEquals(Status.DUPLICATE, outbox.append(connection, event("rounded").payload(amount)).status());
+            assertEquals(Dialect.of(connection) == Dialect.MYSQL ? List.of("rounded") : List.of(),
+                    warnings.stream().map(text -> text.split(":")[0]).toList());
+        } finally {
+            log.setFilter(null);
         }
     }
 

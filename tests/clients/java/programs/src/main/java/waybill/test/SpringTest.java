@@ -4,17 +4,12 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static waybill.test.ValuesTest.event;
+import static waybill.test.Database.event;
 
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.PersistenceContext;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
 import java.sql.Connection;
 import java.time.LocalDate;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -23,35 +18,25 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.stream.IntStream;
-import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
-import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
-import org.springframework.boot.autoconfigure.orm.jpa.HibernateJpaAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.dao.DataAccessException;
 import org.springframework.dao.DataIntegrityViolationException;
 import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.jdbc.core.JdbcTemplate;
-import org.springframework.jdbc.datasource.DriverManagerDataSource;
-import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.transaction.support.TransactionTemplate;
-import shop.Shop;
-import waybill.Event;
 import waybill.InvalidEventException;
 import waybill.Outbox;
-import waybill.RecordingOutbox;
-import waybill.StoredEvent;
 import waybill.TransactionalInbox;
 import waybill.TransactionalOutbox;
-import waybill.spring.SpringTransactions;
 
 @Timeout(300)
 class SpringTest {
@@ -63,18 +48,11 @@ class SpringTest {
         }
     }
 
-    @EnableAutoConfiguration(exclude = HibernateJpaAutoConfiguration.class)
+    @EnableAutoConfiguration
     static class WithJdbc {
         @TransactionalEventListener
         void afterCommit(FutureTask<?> task) {
             task.run();
-        }
-    }
-
-    static class WithFake extends WithJdbc {
-        @Bean
-        RecordingOutbox fake(Outbox outbox) {
-            return new RecordingOutbox(outbox);
         }
     }
 
@@ -96,20 +74,12 @@ class SpringTest {
         }
     }
 
-    private static ConfigurableApplicationContext start(Class<?> application, String url, String... properties) {
-        List<String> words = new ArrayList<>(List.of("spring.datasource.url=" + url, "logging.level.root=off",
-                "spring.main.banner-mode=off", "spring.jpa.hibernate.ddl-auto=update",
-                "spring.datasource.hikari.maximum-pool-size=4", "spring.data.jpa.repositories.enabled=false",
-                "spring.main.web-application-type=" + (application == Shop.class ? "servlet" : "none")));
-        words.addAll(List.of(properties));
-        return SpringApplication.run(application, words.stream().map(word -> "--" + word).toArray(String[]::new));
-    }
-
     @ParameterizedTest
     @MethodSource("waybill.test.Database#servers")
     void concurrentChangesOfOneOrderAreDeliveredInCommitOrder(Database database) throws Exception {
         ExecutorService threads = Executors.newFixedThreadPool(4);
-        try (ConfigurableApplicationContext context = start(WithJpa.class, database.jdbcUrl())) {
+        try (ConfigurableApplicationContext context =
+                Boot.start(WithJpa.class, database.jdbcUrl(), List.of(Boot.With.JPA))) {
             database.sql("INSERT INTO purchase (id, note) VALUES (1, '')");
             Orders orders = context.getBean(Orders.class);
             Purchase.UPDATES.clear();
@@ -121,8 +91,8 @@ class SpringTest {
             assertThrows(ArithmeticException.class, () -> orders.change("undone", () -> { }, () -> {
                 throw new ArithmeticException();
             }));
-            assertEquals(committed, database.waybill("relay", "--to", "stdout:", "--order", "aggregate", "--drain")
-                    .stream().map(delivered -> delivered.get("id").asText()).toList());
+            assertEquals(committed, Database.members("id",
+                    database.waybill("relay", "--to", "stdout:", "--order", "aggregate", "--drain")));
 
             // A failed flush must look as it would have at the commit, or the caller's retry would miss it.
             JdbcTemplate jdbc = context.getBean(JdbcTemplate.class);
@@ -140,11 +110,10 @@ class SpringTest {
     @Test
     void theBeansJoinJdbcTransactionsAndTakeProperties() throws Exception {
         try (Database database = Database.sqlite();
-                ConfigurableApplicationContext context = start(WithJdbc.class,
-                        database.jdbcUrl() + "&journal_mode=WAL&synchronous=FULL&busy_timeout=5000",
+                ConfigurableApplicationContext context = Boot.start(WithJdbc.class,
+                        database.jdbcUrl() + "&journal_mode=WAL&synchronous=FULL&busy_timeout=5000", List.of(),
                         "spring.datasource.hikari.connection-init-sql=PRAGMA wal_autocheckpoint = 0",
-                        "waybill.source=shop", "waybill.max-payload=1KB", "spring.jackson.serialization."
-                                + "write-dates-as-timestamps=true")) {
+                        "waybill.source=shop", "waybill.max-payload=1KB")) {
             TransactionalOutbox outbox = context.getBean(TransactionalOutbox.class);
             TransactionalInbox inbox = context.getBean(TransactionalInbox.class);
             TransactionTemplate transactions = context.getBean(TransactionTemplate.class);
@@ -161,53 +130,18 @@ class SpringTest {
                 assertFalse(inbox.consumeOnce("billing", "E"));
                 context.publishEvent(late);
                 outbox.append(event("E").payload(Map.of("day", LocalDate.of(2030, 1, 2))));
-                for (Object bad : List.of("x".repeat(1024), List.of(Double.NaN), new double[] {Double.NaN})) {
-                    assertThrows(InvalidEventException.class, () -> outbox.append(event("bad").payload(bad)));
-                }
-                DataSource proxy = new TransactionAwareDataSourceProxy(context.getBean(DataSource.class));
-                assertFalse(SpringTransactions.inbox(proxy).consumeOnce("billing", "E"));
-                TransactionalInbox other = SpringTransactions.inbox(new DriverManagerDataSource("jdbc:sqlite:"));
-                assertThrows(IllegalTransactionStateException.class, () -> other.consumeOnce("billing", "E"));
+                assertThrows(InvalidEventException.class, () -> outbox.append(event("bad").payload("x".repeat(1024))));
             });
             Throwable refusal = assertThrows(Exception.class, late::get).getCause();
             assertEquals(IllegalTransactionStateException.class, refusal.getClass());
             try (Connection connection = database.connect()) {
-                assertEquals(List.of("shop {\"day\":[2030,1,2]}"),
+                assertEquals(List.of("shop {\"day\":\"2030-01-02\"}"),
                         Outbox.events(connection).stream().map(one -> one.source() + " " + one.payload()).toList());
             }
             database.sql("DROP TABLE biz_outbox_event");
             String message = assertThrows(DataAccessException.class,
                     () -> transactions.execute(status -> outbox.append(event("late")))).getMessage();
             assertTrue(message.contains("has no waybill tables"), message);
-        }
-    }
-
-    @Test
-    void aFakeReplacesTheBeansOnH2() {
-        try (ConfigurableApplicationContext context = start(WithFake.class, "jdbc:h2:mem:fake")) {
-            context.getBean(TransactionalOutbox.class).append(Event.of("E", "ORDER", 1, "ORDER_PAID").payload(1));
-            assertTrue(context.getBean(TransactionalInbox.class).consumeOnce("billing", "E"));
-            assertEquals(List.of("waybill"),
-                    context.getBean(RecordingOutbox.class).events().stream().map(StoredEvent::source).toList());
-        }
-    }
-
-    @Test
-    void theExampleBillsOnceForTwoDeliveries() throws Exception {
-        try (Database database = Database.mysql().findFirst().orElseThrow();
-                ConfigurableApplicationContext context = start(
-                        Shop.class, database.jdbcUrl(), "server.address=127.0.0.1", "server.port=0")) {
-            String shop = "http://127.0.0.1:" + context.getEnvironment().getProperty("local.server.port");
-            HttpRequest order = HttpRequest.newBuilder(URI.create(shop + "/orders?cents=5990"))
-                    .POST(HttpRequest.BodyPublishers.noBody()).build();
-            assertEquals("1", HttpClient.newHttpClient().send(order, HttpResponse.BodyHandlers.ofString()).body());
-            for (int delivery = 0; delivery < 2; delivery++) {
-                // This is what a relay leaves that dies before it has recorded the delivery.
-                database.sql("UPDATE biz_outbox_event SET publish_status = 0");
-                database.waybill("relay", "--to", shop + "/billing?timeout=120s", "--lease", "200s", "--drain");
-                assertEquals("2", database.sql("SELECT publish_status FROM biz_outbox_event"));
-                assertEquals("5990", database.sql("SELECT billed FROM biz_order"));
-            }
         }
     }
 }

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static waybill.test.Database.event;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 import io.opentelemetry.api.trace.Span;
@@ -14,6 +15,7 @@ import io.opentelemetry.api.trace.TraceState;
 import io.opentelemetry.context.Scope;
 import java.io.IOException;
 import java.math.BigDecimal;
+import java.nio.charset.StandardCharsets;
 import java.time.DayOfWeek;
 import java.time.Duration;
 import java.time.Instant;
@@ -22,6 +24,9 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -31,8 +36,10 @@ import waybill.InvalidEventException;
 import waybill.Outbox;
 import waybill.RawJson;
 import waybill.RecordingOutbox;
+import waybill.RefusedRequestException;
 import waybill.StoredEvent;
 import waybill.TraceContext;
+import waybill.WebhookReceiver;
 
 /** Java's own values and the trace context, on the fake, which makes its rows as the real outbox does. */
 class ValuesTest {
@@ -40,10 +47,6 @@ class ValuesTest {
     private static final String PARENT = "00-" + TRACE + "-00f067aa0ba902b7-01";
 
     private record Line(String sku, BigDecimal price, DayOfWeek day, Instant at, List<Object> rest) {
-    }
-
-    static Event event(String number) {
-        return Event.of(number, "ORDER", 1, "ORDER_PAID").payload(Map.of());
     }
 
     private static StoredEvent row(Outbox outbox, Event event) {
@@ -126,6 +129,32 @@ class ValuesTest {
         assertFalse(fake.consumeOnce("billing", "E"));
         fake.clear();
         assertEquals(List.of(), fake.events());
+    }
+
+    @Test
+    void theFakeTakesListsAndIdsAsTheTableDoes() {
+        RecordingOutbox fake = new RecordingOutbox(new Outbox().withIdGenerator(new AtomicLong(6)::incrementAndGet));
+        assertThrows(InvalidEventException.class, () -> fake.appendAll(List.of(event("A"), event("B").id(0))));
+        Event numbered = Event.of("ORDER", 1, "ORDER_PAID").payload(1);
+        assertEquals(7, UUID.fromString(numbered.eventNo()).version());
+        assertEquals(List.of("INSERTED", "INSERTED", "DUPLICATE"),
+                fake.appendAll(List.of(event("A"), numbered, numbered)).stream().map(one -> one.status().name())
+                        .toList());
+        assertEquals(AppendResult.Status.DUPLICATE, fake.append(event("A").id(8)).status());
+        assertThrows(IllegalStateException.class, () -> fake.append(event("C").id(8)));
+    }
+
+    @Test
+    void aReceivedBodyKeepsItsDigits() {
+        Map<String, List<String>> headers = Map.of("Ce-specversion", List.of("1.0"), "Ce-id", List.of("E"),
+                "Ce-source", List.of("shop"), "Ce-type", List.of("ORDER_PAID"));
+        Function<String, Object> json = body -> WebhookReceiver.unverified()
+                .receive(headers, body.getBytes(StandardCharsets.UTF_8)).get(0).json();
+        assertEquals(List.of(Long.MIN_VALUE, new BigDecimal("9223372036854775808"), new BigDecimal("199.00"), "订"),
+                json.apply("[-9223372036854775808, 9223372036854775808, 199.00, \"订\"]"));
+        for (String body : List.of("", "{", "1e99999999999")) {
+            assertEquals(400, assertThrows(RefusedRequestException.class, () -> json.apply(body)).status());
+        }
     }
 
     @Test
