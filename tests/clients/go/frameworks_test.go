@@ -25,6 +25,11 @@ func TestGORM(t *testing.T) {
 				}))
 			}
 			equal(t, found, []waybill.Status{waybill.Inserted, waybill.Inserted, waybill.Duplicate})
+			check(t, db.Transaction(func(tx *gorm.DB) error {
+				results, err := outbox.AppendAll(ctx, tx.Statement.ConnPool, []waybill.Event{event, paid(event.No + "b")})
+				equal(t, results, []waybill.Result{{Status: waybill.Duplicate}, {Status: waybill.Inserted}})
+				return err
+			}))
 			_, err := outbox.Append(ctx, db.Statement.ConnPool, event)
 			equal(t, err, waybill.ErrNoTransaction)
 		}

@@ -7,5 +7,5 @@ import (
 	"waybill"
 )
 
-// This must compile: from Go 1.21, Pgx needs no type arguments. The vectors test what it does.
+// From Go 1.21, Pgx must compile without type arguments. The vectors test what it does.
 var _ = func(tx pgx.Tx) waybill.Executor { return waybill.Pgx(tx) }

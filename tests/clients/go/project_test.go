@@ -18,7 +18,7 @@ func TestTheExampleBillsOnce(t *testing.T) {
 
 	db := open(t, "sqlite3", "sqlite:"+filepath.Join(folder, "orders.db")).DB
 	for delivery := 0; delivery < 2; delivery++ {
-		// This is what a relay leaves that dies between delivering and recording it.
+		// A relay that dies between delivering and recording it leaves the event pending.
 		must(db.Exec("UPDATE biz_outbox_event SET publish_status = 0"))
 		run(t, folder, command, "relay", "--store", "sqlite:orders.db", "--to", "exec:./shop bill", "--drain")
 		var status, invoices int

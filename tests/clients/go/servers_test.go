@@ -23,7 +23,11 @@ func TestServers(t *testing.T) {
 				t.Run(fmt.Sprint("race ", level, " ", wanted), func(t *testing.T) { race(t, s, level, wanted) })
 			}
 		}
-		if s.Dialect != waybill.Postgres {
+		t.Run("round trips", func(t *testing.T) { roundTrips(t, s) })
+		t.Run("rounding", func(t *testing.T) { rounding(t, s) })
+		if s.Dialect == waybill.Postgres {
+			t.Run("unusable transactions", func(t *testing.T) { unusableOnPostgres(t, s) })
+		} else {
 			t.Run("character set", func(t *testing.T) { characterSet(t, s) })
 			t.Run("JSON of the server", func(t *testing.T) { serverJSON(t, s) })
 			t.Run("own constraint", func(t *testing.T) { ownConstraint(t, s) })
@@ -68,7 +72,7 @@ func race(t *testing.T, s *store.Store, level sql.IsolationLevel, wanted waybill
 	check(t, second.Commit())
 }
 
-// awaitInsert polls until another connection is within an INSERT. On MySQL, it has then found the number free.
+// awaitInsert polls until another connection is within an INSERT.
 func awaitInsert(t *testing.T, s *store.Store) {
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		if isInserting(t, s) {
@@ -116,7 +120,8 @@ func serverJSON(t *testing.T, s *store.Store) {
 	tx, outbox := begin(t, s), waybill.NewOutbox(s.Dialect, waybill.Options{})
 	for field, event := range map[string]waybill.Event{"event_payload": inPayload, "event_headers": inHeaders} {
 		var invalid *waybill.InvalidEventError
-		if _, err := outbox.Append(ctx, tx.Executor, event); !errors.As(err, &invalid) || invalid.Field != field {
+		_, err := outbox.AppendAll(ctx, tx.Executor, []waybill.Event{paid("E0"), event, paid("E2")})
+		if !errors.As(err, &invalid) || invalid.Field != field || invalid.EventNo != "E1" {
 			t.Errorf("wanted a refusal of %s, found %v", field, err)
 		}
 	}

@@ -98,6 +98,7 @@ func TestValuesThatWouldBeDamagedAreRefused(t *testing.T) {
 		{func(e *event) { e.Headers = "{}" }, "event_headers", "not a valid JSON object"},
 		{func(e *event) { e.Version = waybill.Int(math.MaxInt) }, "event_version", "the largest value"},
 		{func(e *event) { e.Delay, e.NotBefore = time.Hour, time.Now() }, "next_retry_time", "not both"},
+		{func(e *event) { e.No = "" }, "event_no", "is required"},
 		{func(e *event) { e.No = "\n" + strings.Repeat("x", 70) }, "event_no", "xx...': event_no is 71 characters"},
 	} {
 		changed := paid("E1")

@@ -29,7 +29,7 @@ type clock struct {
 }
 
 func (o *Outbox) readClock(ctx context.Context, db Executor) (clock, error) {
-	answer, err := o.clock.queryOne(ctx, db, 2)
+	answer, err := o.named["clock"].queryOne(ctx, db, 2)
 	if err != nil {
 		return clock{}, err
 	}

@@ -51,6 +51,15 @@ func keepSurrogates(text string) string {
 	})
 }
 
+func hasHalfAPair(text string) bool {
+	for _, escape := range escapes.FindAllString(text, -1) {
+		if len(escape) == len(`\u0000`) && escape != `\u0000` {
+			return true
+		}
+	}
+	return false
+}
+
 func sameValue(a, b any) bool {
 	switch a := a.(type) {
 	case json.Number:

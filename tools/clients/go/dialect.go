@@ -73,10 +73,29 @@ func (d Dialect) statements() map[string]statement {
 		if !strings.HasPrefix(name, prefix) {
 			continue
 		}
-		for n := 1; d == Postgres && strings.Contains(text, "?"); n++ {
-			text = strings.Replace(text, "?", "$"+strconv.Itoa(n), 1)
-		}
-		named[name[len(prefix):]] = statement{text: text}
+		named[name[len(prefix):]] = statement{template: text, text: d.expand(text, 1)}
 	}
 	return named
 }
+
+// expand writes a template out for that many event numbers.
+func (d Dialect) expand(template string, numbers int) string {
+	return d.withPlaceholders(strings.ReplaceAll(template, "{numbers}", repeated("?", numbers)), 1)
+}
+
+// withPlaceholders replaces each ? for PostgreSQL, beginning with the number first.
+func (d Dialect) withPlaceholders(rest string, first int) string {
+	if d != Postgres {
+		return rest
+	}
+	text := make([]byte, 0, len(rest)+4*strings.Count(rest, "?"))
+	for n := int64(first); ; n++ {
+		before, after, found := strings.Cut(rest, "?")
+		if text, rest = append(text, before...), after; !found {
+			return string(text)
+		}
+		text = strconv.AppendInt(append(text, '$'), n, 10)
+	}
+}
+
+func repeated(item string, count int) string { return item + strings.Repeat(","+item, count-1) }

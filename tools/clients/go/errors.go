@@ -11,6 +11,9 @@ var (
 	// ErrNoTransaction is returned for anything that cannot commit, such as a *sql.DB. An event that is stored apart
 	// from its data is what an outbox is there to prevent.
 	ErrNoTransaction = errors.New("waybill: no transaction is open; begin one, write your data, and pass it here")
+	// ErrUnsupportedTransaction matches, by [errors.Is], the error for a wrapped transaction that cannot run the
+	// statements. None was run.
+	ErrUnsupportedTransaction = errors.New("waybill: this transaction cannot be used")
 	// ErrNoTables matches, by [errors.Is], the error for a missing table. That error wraps the driver's.
 	ErrNoTables = errors.New(
 		"waybill: the database has no waybill tables; create them with `waybill init` or Dialect.CreateTables")
@@ -18,7 +21,7 @@ var (
 	ErrCharacterSet = errors.New("waybill: the connection's character set must be utf8mb4")
 )
 
-// InvalidEventError is the refusal of an event. Nothing was written, and the transaction is still usable.
+// InvalidEventError is the refusal of an event. The event was not written, and the transaction is still usable.
 type InvalidEventError struct {
 	// EventNo is the number of the refused event.
 	EventNo string
@@ -67,7 +70,7 @@ func (e noTablesError) Error() string        { return fmt.Sprintf("%v (%v)", Err
 func (e noTablesError) Is(target error) bool { return target == ErrNoTables }
 func (e noTablesError) Unwrap() error        { return e.cause }
 
-// These are error numbers of MySQL and MariaDB.
+// Error numbers of MySQL and MariaDB.
 const (
 	mysqlDuplicateKey = 1062
 	mysqlNoSuchTable  = 1146
@@ -108,25 +111,33 @@ func explain(err error) error {
 }
 
 // explainInsert recognises JSON that is valid, but more than MySQL or MariaDB can store.
-func explainInsert(err error, r *row) error {
-	var inPayload, inHeaders bool
-	server := "MySQL"
-	switch mysqlNumber(err) {
-	case mysqlJSONTooDeep: // This error names no column.
-		inPayload = depthOf(r[colPayload]) >= depthOf(r[colHeaders])
-		inHeaders = !inPayload
-	case mariaCheckFailed:
+func explainInsert(err error, rows []*row) error {
+	server, number := "MySQL", mysqlNumber(err)
+	if number == mariaCheckFailed {
 		server = "MariaDB, which limits the depth to 31 levels"
-		fallthrough
-	case mysqlInvalidJSON:
-		inPayload = strings.Contains(err.Error(), "event_payload")
-		inHeaders = strings.Contains(err.Error(), "event_headers")
+	} else if number != mysqlInvalidJSON && number != mysqlJSONTooDeep {
+		return err
 	}
-	switch {
-	case inPayload:
-		return invalid("event_payload", "is not valid JSON for %s: %v", server, err).because(err).of(r[colNo])
-	case inHeaders:
-		return invalid("event_headers", "is not a valid JSON object for %s: %v", server, err).because(err).of(r[colNo])
+	// The server names no row, and for a depth that is too great MySQL names no column.
+	refusal, worst := err, -1
+	for col, kind := range [...]string{colPayload: "valid JSON", colHeaders: "a valid JSON object"} {
+		if kind == "" || number != mysqlJSONTooDeep && !strings.Contains(err.Error(), columns[col].name) {
+			continue
+		}
+		for _, r := range rows {
+			if rank := suspicion(r[col], number); rank > worst {
+				fault := invalid(columns[col].name, "is not %s for %s: %v", kind, server, err)
+				refusal, worst = fault.because(err).of(r[colNo]), rank
+			}
+		}
 	}
-	return err
+	return refusal
+}
+
+// suspicion ranks JSON by how likely it is to be what the server has refused with that error.
+func suspicion(text string, number uint64) int {
+	if hasHalfAPair(text) || number == mysqlInvalidJSON && hasNumber(text, isBeyondDoubles) {
+		return maxDepth + 1
+	}
+	return depthOf(text)
 }

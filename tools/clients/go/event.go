@@ -8,7 +8,8 @@ import (
 // Event is an event to append. No, AggregateType, AggregateID, Type and Payload are required, and the zero value of
 // any other field means its default. Lengths are in characters, and text must be valid UTF-8 without NUL.
 type Event struct {
-	// No is the event number, a case-sensitive idempotency key of at most 64 characters.
+	// No is the event number, a case-sensitive idempotency key of at most 64 characters. It may be empty only if
+	// the outbox's [Options] have NewNo.
 	No string
 	// AggregateType is the kind of entity that the event is about, such as "ORDER". It has at most 64 characters.
 	AggregateType string
@@ -42,6 +43,10 @@ type Event struct {
 	Delay time.Duration
 	// NotBefore is the earliest time of delivery. It cannot be combined with Delay.
 	NotBefore time.Time
+
+	// ID is the row's primary key, a positive number. The events of an aggregate are delivered in the order of their
+	// ids. It defaults to what NewID of the outbox's [Options] returns, or else to the database's next id.
+	ID int64
 }
 
 // Int returns a pointer to n, for the fields of [Event] in which 0 is a value of its own.
@@ -64,6 +69,8 @@ type Result struct {
 	Status Status
 	// Field is the first column that differs, such as "event_payload". It is empty unless Status is [Conflict].
 	Field string
+	// No is the number that NewNo of the [Options] made. It is empty if the event had its own.
+	No string
 }
 
 // StoredEvent is an event as [Outbox.Events] reads it. A column that is NULL gives the zero value.

@@ -1,5 +1,5 @@
-// Package waybill appends events to a Waybill outbox in the caller's transaction, and deduplicates them in a consumer.
-// It only writes: the command `waybill relay` delivers. It works with database/sql and with pgx, and imports no driver.
+// Package waybill appends events to a Waybill outbox in the caller's transaction, and verifies and deduplicates them in
+// a consumer. The command `waybill relay` delivers. The package works with database/sql and pgx, and imports no driver.
 //
 //	outbox := waybill.NewOutbox(waybill.Postgres, waybill.Options{Source: "shop"})
 //	result, err := outbox.Append(ctx, tx, waybill.Event{
@@ -11,9 +11,8 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"strconv"
+	"sync/atomic"
 )
 
 // Version is the release of Waybill that this package belongs to.
@@ -29,14 +28,20 @@ type Options struct {
 	//
 	//	func(ctx context.Context, c waybill.Carrier) { propagation.TraceContext{}.Inject(ctx, c) }
 	Trace func(ctx context.Context, carrier Carrier)
+	// NewID returns the id for an event that has none. Set it if other code writes ids of its own to the table, such as
+	// Snowflake ids. By default the database assigns ids.
+	NewID func() int64
+	// NewNo returns the number for an event that has none, as [UUIDv7] does. By default such an event is refused.
+	NewNo func() string
 }
 
 // Outbox appends events. Get one from [NewOutbox]; it is safe for concurrent use and holds no connection.
 type Outbox struct {
 	dialect Dialect
 	options Options
+	named   map[string]statement
 
-	clock, look, insert, find, findLatest, events statement
+	hasMetRounding *atomic.Bool
 }
 
 // NewOutbox returns an outbox for any database of that dialect.
@@ -45,11 +50,7 @@ func NewOutbox(dialect Dialect, options Options) *Outbox {
 	if options.MaxPayload <= 0 {
 		options.MaxPayload = 1 << 20
 	}
-	named := dialect.statements()
-	return &Outbox{
-		dialect: dialect, options: options, clock: named["clock"], look: named["look"], insert: named["insert"],
-		find: named["find"], findLatest: named["find_latest"], events: named["events"],
-	}
+	return &Outbox{dialect, options, dialect.statements(), new(atomic.Bool)}
 }
 
 // Prepare returns an outbox that reuses prepared statements, which is faster with drivers that keep none themselves:
@@ -57,15 +58,20 @@ func NewOutbox(dialect Dialect, options Options) *Outbox {
 // when the tables exist. The statements last until db is closed.
 func (o *Outbox) Prepare(ctx context.Context, db *sql.DB) (*Outbox, error) {
 	result := *o
-	var err error
-	if result.insert.prepared, err = db.PrepareContext(ctx, o.insert.text); err != nil {
-		return nil, explain(err)
-	}
-	if o.dialect.isMySQL() {
-		if result.look.prepared, err = db.PrepareContext(ctx, o.look.text); err != nil {
-			result.insert.prepared.Close()
+	result.named = o.dialect.statements()
+	for _, name := range [...]string{"insert", "look"} {
+		s, ok := result.named[name]
+		if !ok {
+			continue
+		}
+		var err error
+		if s.prepared, err = db.PrepareContext(ctx, s.text); err != nil {
+			if insert := result.named["insert"].prepared; insert != nil {
+				insert.Close()
+			}
 			return nil, explain(err)
 		}
+		result.named[name] = s
 	}
 	return &result, nil
 }
@@ -73,82 +79,95 @@ func (o *Outbox) Prepare(ctx context.Context, db *sql.DB) (*Outbox, error) {
 // Append writes the event in the transaction tx, which it neither commits nor rolls back. A [Duplicate] or a [Conflict]
 // is no error, and leaves the transaction usable.
 //
-// It returns an [*InvalidEventError] for an event that it refuses, [ErrNoTransaction], [ErrNoTables] or
-// [ErrCharacterSet]. Other errors of the driver, such as a deadlock, are returned unchanged.
+// It returns an [*InvalidEventError] for an event that it refuses, [ErrNoTransaction], [ErrUnsupportedTransaction],
+// [ErrNoTables] or [ErrCharacterSet]. Other errors of the driver, such as a deadlock or an id that another event has,
+// are returned unchanged.
 func (o *Outbox) Append(ctx context.Context, tx Executor, event Event) (Result, error) {
-	r, fault := newRow(&event, &o.options)
-	if fault != nil {
-		return Result{}, fault.of(event.No)
-	}
-	if !isTransaction(tx) {
-		return Result{}, ErrNoTransaction
-	}
-	if o.options.Trace != nil {
-		r.addTrace(ctx, o.options.Trace)
-	}
-	if event.Delay != 0 || !event.NotBefore.IsZero() {
-		clock, err := o.readClock(ctx, tx)
-		if err != nil {
-			return Result{}, err
-		}
-		r[colDue] = clock.due(&event)
-	}
-	// The row that holds the number can be purged before it is read, and then the number is free again.
-	for round := 0; round < 3; round++ {
-		inserted, stored, err := o.insertOrFind(ctx, tx, r)
-		switch {
-		case err != nil:
-			return Result{}, err
-		case inserted:
-			return Result{Status: Inserted}, nil
-		case len(stored) > 0:
-			return compare(r, &stored[0]), nil
-		}
-	}
-	return Result{}, errors.New("waybill: the table refuses the event as a duplicate, but has none with its number")
-}
-
-func (o *Outbox) insertOrFind(ctx context.Context, tx Executor, r *row) (inserted bool, stored []row, err error) {
-	no, parameters, free := r[colNo], r.parameters(), true
-	if o.dialect.isMySQL() {
-		parameters = parameters[:columnCount]
-		if free, err = o.isFree(ctx, tx, no); err != nil {
-			return false, nil, err
-		}
-	}
-	if free {
-		inserted, err = o.insert.exec(ctx, tx, parameters...)
-	}
-	switch {
-	case mysqlNumber(err) == mysqlDuplicateKey:
-		stored, err = o.findLatest.query(ctx, tx, colHeaders+1, no)
-	case err != nil:
-		err = explainInsert(err, r)
-	case !inserted:
-		stored, err = o.find.query(ctx, tx, colHeaders+1, no, no)
-	}
-	return inserted, stored, err
-}
-
-func (o *Outbox) isFree(ctx context.Context, tx Executor, no string) (bool, error) {
-	answer, err := o.look.queryOne(ctx, tx, 1, no, no)
+	results, err := o.AppendAll(ctx, tx, []Event{event})
 	if err != nil {
-		return false, err
+		return Result{}, err
 	}
-	if answer[0] != "free" && answer[0] != "taken" {
-		return false, fmt.Errorf("%w, not %s; add charset=utf8mb4 to the DSN", ErrCharacterSet, answer[0])
-	}
-	return answer[0] == "free", nil
+	return results[0], nil
 }
 
-// Events lists the outbox table, oldest first and without the archive. It is meant for tests, as it reads every row.
+// AppendAll appends the events in their order, and answers for each as [Outbox.Append] would. It writes up to 1,000
+// events or 1 MiB with one INSERT.
+//
+// It validates all events before it writes any. After an error from the database, roll back: a part may be written.
+func (o *Outbox) AppendAll(ctx context.Context, tx Executor, events []Event) ([]Result, error) {
+	rows := make([]row, len(events))
+	for i := range events {
+		if fault := rows[i].fill(&events[i], &o.options); fault != nil {
+			return nil, fault.of(rows[i][colNo])
+		}
+	}
+	if err := o.dialect.checkTransaction(tx); err != nil {
+		return nil, err
+	}
+	if err := checkQuerier(tx); err != nil {
+		return nil, err
+	}
+	if err := o.complete(ctx, tx, events, rows); err != nil {
+		return nil, err
+	}
+	w := writer{o, tx, make(map[string]*row, len(rows))}
+	if err := w.writeAll(ctx, rows); err != nil {
+		return nil, err
+	}
+	results := make([]Result, len(rows))
+	for i := range rows {
+		results[i].Status = Inserted
+		if holder := w.holders[rows[i][colNo]]; holder != &rows[i] {
+			results[i] = compare(&rows[i], holder)
+		}
+		if events[i].No == "" {
+			results[i].No = rows[i][colNo]
+		}
+	}
+	return results, nil
+}
+
+// complete adds to valid rows what depends on the moment of writing: ids, the trace and due times.
+func (o *Outbox) complete(ctx context.Context, tx Executor, events []Event, rows []row) (err error) {
+	for i := range rows {
+		if !rows[i].hasID() && o.options.NewID != nil {
+			if fault := rows[i].setID(o.options.NewID()); fault != nil {
+				return fault.of(rows[i][colNo])
+			}
+		}
+		if o.options.Trace != nil {
+			rows[i].addTrace(ctx, o.options.Trace)
+		}
+	}
+	var store clock
+	for i := range events {
+		if events[i].Delay == 0 && events[i].NotBefore.IsZero() {
+			continue
+		}
+		if store.zone == nil {
+			if store, err = o.readClock(ctx, tx); err != nil {
+				return err
+			}
+		}
+		rows[i][colDue] = store.due(&events[i])
+	}
+	if o.dialect.isMySQL() {
+		return o.warnOfRounding(ctx, tx, rows)
+	}
+	return nil
+}
+
+// Events lists the outbox table, by id and without the archive. It is meant for tests, as it reads every row.
 // To see events that are not committed yet, pass their transaction.
 func (o *Outbox) Events(ctx context.Context, db Executor) ([]StoredEvent, error) {
+	if err := checkQuerier(db); err != nil {
+		return nil, err
+	}
 	clock, err := o.readClock(ctx, db)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := o.events.query(ctx, db, columnCount)
+	rows, err := o.named["events"].query(ctx, db, columnCount)
 	if err != nil {
 		return nil, err
 	}

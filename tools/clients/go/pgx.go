@@ -11,7 +11,7 @@ import (
 type PgxTx[Tag, Rows any] interface {
 	Exec(ctx context.Context, query string, args ...any) (Tag, error)
 	Query(ctx context.Context, query string, args ...any) (Rows, error)
-	// Commit is never called. It keeps a pool or a bare connection from being passed.
+	// Commit is never called, but keeps a pool or a bare connection from being passed.
 	Commit(ctx context.Context) error
 }
 
@@ -27,12 +27,15 @@ type PgxRows interface {
 //
 // A module for Go before 1.21 must name the types: waybill.Pgx[pgconn.CommandTag, pgx.Rows](tx).
 func Pgx[Tag interface{ RowsAffected() int64 }, Rows PgxRows](tx PgxTx[Tag, Rows]) Executor {
+	if tx == nil {
+		return nil
+	}
 	return pgxAdapter[Tag, Rows]{tx}
 }
 
 type pgxExecutor interface {
 	Executor
-	query(ctx context.Context, query string, width int, args []any) ([]row, error)
+	each(ctx context.Context, query string, width int, args []any, visit func(*row)) error
 }
 
 type pgxAdapter[Tag interface{ RowsAffected() int64 }, Rows PgxRows] struct{ tx PgxTx[Tag, Rows] }
@@ -45,11 +48,11 @@ func (p pgxAdapter[Tag, Rows]) ExecContext(ctx context.Context, query string, ar
 	return driver.RowsAffected(tag.RowsAffected()), nil
 }
 
-func (p pgxAdapter[Tag, Rows]) query(ctx context.Context, query string, width int, args []any) ([]row, error) {
+func (p pgxAdapter[Tag, Rows]) each(ctx context.Context, query string, width int, args []any, visit func(*row)) error {
 	rows, err := p.tx.Query(ctx, query, args...)
 	if err != nil {
-		return nil, explain(err)
+		return explain(err)
 	}
 	defer rows.Close()
-	return readRows(rows, width)
+	return readRows(rows, width, visit)
 }

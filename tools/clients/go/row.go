@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// These are the positions of the columns in the statements insert, find and events. Find ends with colHeaders.
+// The positions of the columns in the statements. Find ends with colHeaders, insert with colDue, and events has all.
 const (
 	colNo = iota
 	colAggregateType
@@ -26,6 +26,7 @@ const (
 	colRemark
 	colMaxAttempts
 	colDue
+	colID
 	columnCount
 )
 
@@ -34,8 +35,14 @@ var columns = [columnCount]column{
 	{"event_no", 64, true}, {"aggregate_type", 64, true}, {"aggregate_id", 64, true}, {"event_type", 64, true},
 	{name: "event_version"}, {"event_source", 64, true}, {"publish_channel", 32, true}, {"topic", 128, false},
 	{"routing_key", 128, false}, {name: "event_payload"}, {name: "event_headers"}, {"trace_id", 128, false},
-	{"remark", 500, false}, {name: "max_retry_count"}, {name: "next_retry_time"},
+	{"remark", 500, false}, {name: "max_retry_count"}, {name: "next_retry_time"}, {name: "id"},
 }
+
+// The defaults that a statement can hold in place of a parameter, and their SQL. All other columns default to NULL.
+var (
+	defaults = row{colVersion: "1", colChannel: "MQ", colMaxAttempts: "5"}
+	literals = row{colVersion: "1", colChannel: "'MQ'", colMaxAttempts: "5"}
+)
 
 type column struct {
 	name     string
@@ -46,50 +53,69 @@ type column struct {
 // row is an event's columns as text, in which form every driver binds them alike. An empty one stands for NULL.
 type row [columnCount]string
 
-// newRow fills in the defaults and validates the event. It leaves out the due time, which needs the database.
-func newRow(event *Event, options *Options) (*row, *InvalidEventError) {
-	r := &row{
+// fill validates the event and applies the defaults. It leaves out the due time, which needs the database.
+func (r *row) fill(event *Event, options *Options) (fault *InvalidEventError) {
+	*r = row{
 		colNo: event.No, colAggregateType: event.AggregateType, colType: event.Type,
-		colSource: orElse(event.Source, options.Source), colChannel: orElse(event.Channel, "MQ"),
+		colSource: orElse(event.Source, options.Source), colChannel: orElse(event.Channel, defaults[colChannel]),
 		colTopic: event.Topic, colRoutingKey: event.RoutingKey, colTraceID: event.TraceID, colRemark: event.Remark,
 	}
-	var fault *InvalidEventError
-	if r[colAggregateID], fault = idText(event.AggregateID); fault != nil {
-		return nil, fault
+	if event.No == "" && options.NewNo != nil {
+		r[colNo] = options.NewNo()
 	}
-	for i, column := range columns {
-		if fault = column.check(r[i]); fault != nil {
-			return nil, fault
+	if r[colAggregateID], fault = idText(event.AggregateID); fault != nil {
+		return fault
+	}
+	for i := range columns {
+		if fault = columns[i].check(r[i]); fault != nil {
+			return fault
 		}
 	}
-	if r[colVersion], fault = numberText("event_version", event.Version, "1", math.MinInt32); fault != nil {
-		return nil, fault
+	if r[colVersion], fault = numberText(colVersion, event.Version, math.MinInt32); fault != nil {
+		return fault
 	}
-	if r[colMaxAttempts], fault = numberText("max_retry_count", event.MaxAttempts, "5", 0); fault != nil {
-		return nil, fault
+	if r[colMaxAttempts], fault = numberText(colMaxAttempts, event.MaxAttempts, 0); fault != nil {
+		return fault
 	}
 	if fault = checkDue(event); fault != nil {
-		return nil, fault
+		return fault
 	}
 	if r[colPayload], fault = payloadText(event.Payload, options.MaxPayload); fault != nil {
-		return nil, fault
+		return fault
 	}
-	if r[colHeaders], fault = headersText(event.Headers); fault != nil {
-		return nil, fault
+	if r[colHeaders], fault = headersText(event.Headers); fault != nil || event.ID == 0 {
+		return fault
 	}
-	return r, nil
+	return r.setID(event.ID)
 }
 
-// parameters returns those of the statement insert, of which MySQL's takes all but the last.
-func (r *row) parameters() []any {
-	values := make([]any, columnCount+1)
-	for i, text := range r {
-		if text != "" {
-			values[i] = text
-		}
+func (r *row) setID(id int64) *InvalidEventError {
+	if id < 1 {
+		return invalid("id", "is %d, the smallest value is 1", id)
 	}
-	values[columnCount] = values[colNo]
-	return values
+	r[colID] = strconv.FormatInt(id, 10)
+	return nil
+}
+
+func (r *row) hasID() bool { return r[colID] != "" }
+
+func (r *row) parameter(col int) any {
+	if r[col] == "" {
+		return nil
+	}
+	return r[col]
+}
+
+// parameters returns those of the statement insert.
+func (r *row) parameters(dialect Dialect) []any {
+	values := make([]any, colDue+1, colDue+2)
+	for col := range values {
+		values[col] = r.parameter(col)
+	}
+	if dialect.isMySQL() {
+		return values
+	}
+	return append(values, values[colNo])
 }
 
 func (c column) check(text string) *InvalidEventError {
@@ -130,10 +156,10 @@ func idText(id any) (string, *InvalidEventError) {
 	return string(text), nil
 }
 
-func numberText(field string, number *int, fallback string, smallest int) (string, *InvalidEventError) {
-	switch {
+func numberText(col int, number *int, smallest int) (string, *InvalidEventError) {
+	switch field := columns[col].name; {
 	case number == nil:
-		return fallback, nil
+		return defaults[col], nil
 	case *number < smallest:
 		return "", invalid(field, "is %d, the smallest value is %d", *number, smallest)
 	case *number > math.MaxInt32:

@@ -22,7 +22,7 @@ func OpenSQLite(driverName, dsn string) (*sql.DB, error) {
 	pragmas := []string{"journal_mode = WAL", "synchronous = FULL", "wal_autocheckpoint = 0"}
 	path, options, _ := strings.Cut(dsn, "?")
 	if !strings.Contains(options, "_timeout") {
-		// It comes first, because the change to WAL mode may have to wait for a lock.
+		// The timeout comes first, because the change to WAL mode may have to wait for a lock.
 		pragmas = append([]string{"busy_timeout = 5000"}, pragmas...)
 	}
 	if !strings.Contains(options, "_txlock=") {

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"strconv"
 	"strings"
 	"time"
 
@@ -10,7 +11,8 @@ import (
 )
 
 type event struct {
-	No              string          `json:"event_no"`
+	No              *string `json:"event_no"`
+	ID              string
 	AggregateType   string          `json:"aggregate_type"`
 	AggregateID     string          `json:"aggregate_id"`
 	AggregateNumber *int64          `json:"aggregate_number,string"`
@@ -30,9 +32,10 @@ type event struct {
 	NotBeforeMs     *int64          `json:"not_before_ms"`
 }
 
-func (e *event) native() waybill.Event {
+// native reports false for what an Event cannot tell from an absent value, or cannot hold.
+func (e *event) native() (waybill.Event, bool) {
 	native := waybill.Event{
-		No: broken(e.No), AggregateType: broken(e.AggregateType), AggregateID: broken(e.AggregateID),
+		AggregateType: broken(e.AggregateType), AggregateID: broken(e.AggregateID),
 		Type: broken(e.Type), Source: broken(e.Source), Channel: broken(e.Channel), Topic: broken(e.Topic),
 		RoutingKey: broken(e.RoutingKey), TraceID: broken(e.TraceID), Remark: broken(e.Remark),
 		Payload: json.RawMessage(broken(e.Payload)), Version: e.Version, MaxAttempts: e.MaxAttempts,
@@ -46,7 +49,7 @@ func (e *event) native() waybill.Event {
 		var value any
 		decoder := json.NewDecoder(bytes.NewReader(e.Data))
 		decoder.UseNumber()
-		_ = decoder.Decode(&value) // It was part of a valid request.
+		_ = decoder.Decode(&value) // The data was part of a valid request.
 		value = brokenValue(value)
 		native.Payload = &value
 	}
@@ -56,7 +59,12 @@ func (e *event) native() waybill.Event {
 	if e.NotBeforeMs != nil {
 		native.NotBefore = time.UnixMilli(*e.NotBeforeMs)
 	}
-	return native
+	if e.No != nil {
+		native.No = broken(*e.No)
+	}
+	id, err := strconv.ParseInt(e.ID, 10, 64)
+	native.ID = id
+	return native, e.ID == "" || err == nil && id != 0
 }
 
 // broken puts a byte that is not UTF-8 where the vectors ask for one.

@@ -1,8 +1,9 @@
-// The agent answers the requests of vectors_test.py and bench.py. The README of tests/clients has the protocol.
+// The agent answers the requests of the tests in tests/clients, whose README has the protocol.
 package main
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ type request struct {
 	Op, Driver, URL, Consumer, What, Prefix string
 	EventNo                                 string `json:"event_no"`
 	Event                                   event
+	Events                                  []event
+	FirstID                                 *int64 `json:"first_id,string"`
+	Serializable                            bool
 	Count                                   int
 	PerTransaction                          int `json:"per_transaction"`
 	webhook
@@ -32,6 +36,7 @@ type agent struct {
 	outbox    *waybill.Outbox
 	inbox     *waybill.Inbox
 	toPrepare bool
+	inserts   map[int]string
 }
 
 var ctx = context.Background()
@@ -61,7 +66,7 @@ func main() {
 }
 
 func (a *agent) handle(r *request) (answer, error) {
-	if a.tx == nil && (r.Op == "append" || r.Op == "consume_once") && a.store.Native != nil {
+	if a.tx == nil && (strings.HasPrefix(r.Op, "append") || r.Op == "consume_once") && a.store.Native != nil {
 		return answer{"cannot_tell": true}, nil // waybill.Pgx does not compile with a connection.
 	}
 	switch r.Op {
@@ -76,12 +81,13 @@ func (a *agent) handle(r *request) (answer, error) {
 	case "create_schema":
 		return answer{}, a.store.Dialect.CreateTables(ctx, a.executor())
 	case "begin":
-		return answer{}, a.begin()
+		return answer{}, a.begin(r.Serializable)
 	case "commit", "rollback":
 		return answer{}, a.end(r.Op == "commit")
 	case "append":
-		result, err := a.outbox.Append(ctx, a.executor(), r.Event.native())
-		return answer{"result": result.Status, "field": result.Field}, err
+		return a.append(r, []event{r.Event})
+	case "append_all":
+		return a.append(r, r.Events)
 	case "consume_once":
 		isNew, err := a.inbox.ConsumeOnce(ctx, a.executor(), broken(r.Consumer), broken(r.EventNo))
 		return answer{"result": isNew}, err
@@ -95,11 +101,44 @@ func (a *agent) handle(r *request) (answer, error) {
 	return nil, fmt.Errorf("unknown op %q", r.Op)
 }
 
+func (a *agent) append(r *request, events []event) (answer, error) {
+	outbox, options, natives := a.outbox, waybill.Options{}, make([]waybill.Event, len(events))
+	for i := range events {
+		var ok bool
+		if natives[i], ok = events[i].native(); !ok {
+			return answer{"cannot_tell": true}, nil
+		}
+		if events[i].No == nil {
+			options.NewNo = waybill.UUIDv7
+		}
+	}
+	if r.FirstID != nil {
+		options.NewID = func() int64 { *r.FirstID++; return *r.FirstID - 1 }
+	}
+	if options.NewNo != nil || options.NewID != nil {
+		outbox = waybill.NewOutbox(a.store.Dialect, options)
+	}
+	if r.Op == "append" {
+		result, err := outbox.Append(ctx, a.executor(), natives[0])
+		return answerOf(result), err
+	}
+	results, err := outbox.AppendAll(ctx, a.executor(), natives)
+	listed := []answer{}
+	for _, result := range results {
+		listed = append(listed, answerOf(result))
+	}
+	return answer{"result": listed}, err
+}
+
+func answerOf(r waybill.Result) answer {
+	return answer{"result": r.Status, "field": r.Field, "event_no": r.No}
+}
+
 func (a *agent) connect(driver, url string) (err error) {
 	if a.store != nil {
 		a.store.Close()
 	}
-	*a = agent{toPrepare: strings.Contains(driver, "prepared")}
+	*a = agent{toPrepare: strings.Contains(driver, "prepared"), inserts: map[int]string{}}
 	opened, err := store.Open(ctx, driver, url)
 	if err == nil {
 		a.store, a.inbox = opened, waybill.NewInbox(opened.Dialect)
@@ -108,7 +147,7 @@ func (a *agent) connect(driver, url string) (err error) {
 	return err
 }
 
-func (a *agent) begin() (err error) {
+func (a *agent) begin(serializable bool) (err error) {
 	// Preparing needs the tables, which may be created after the connection.
 	if a.toPrepare {
 		if prepared, err := a.outbox.Prepare(ctx, a.store.DB); err == nil {
@@ -117,7 +156,11 @@ func (a *agent) begin() (err error) {
 			return err
 		}
 	}
-	a.tx, err = a.store.Begin(ctx)
+	level := sql.LevelDefault
+	if serializable {
+		level = sql.LevelSerializable
+	}
+	a.tx, err = a.store.BeginAt(ctx, level)
 	return err
 }
 

@@ -19,23 +19,23 @@ type payment struct {
 
 var sample = payment{0, 5990, "Ada Lovelace", []string{"book", "pen", "ink"}, strings.Repeat("leave at the door ", 6)}
 
-const plainInsert = "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, " +
-	"publish_channel, topic, event_payload) VALUES "
+const plainColumns = 8
 
 func (a *agent) measure(r *request) (answer, error) {
-	write := a.appendOne
-	if r.What == "insert" {
-		write = a.insertOne
+	write, size := a.appendPayments, 1
+	if strings.HasPrefix(r.What, "insert") {
+		write = a.insertPayments
+	}
+	if strings.HasSuffix(r.What, "_all") {
+		size = r.PerTransaction
 	}
 	start := time.Now()
 	for done := 0; done < r.Count; {
-		if err := a.begin(); err != nil {
+		if err := a.begin(false); err != nil {
 			return nil, err
 		}
-		for end := done + r.PerTransaction; done < end && done < r.Count; done++ {
-			paid := sample
-			paid.Order = done
-			if err := write(r.Prefix+strconv.Itoa(done), paid); err != nil {
+		for end := done + r.PerTransaction; done < end && done < r.Count; done += size {
+			if err := write(r.Prefix, done, size); err != nil {
 				return nil, err
 			}
 		}
@@ -46,24 +46,53 @@ func (a *agent) measure(r *request) (answer, error) {
 	return answer{"seconds": time.Since(start).Seconds()}, nil
 }
 
-func (a *agent) appendOne(no string, paid payment) error {
-	_, err := a.outbox.Append(ctx, a.tx.Executor, waybill.Event{
-		No: no, AggregateType: "ORDER", AggregateID: paid.Order, Type: "ORDER_PAID", Source: "shop",
-		Topic: "order.paid", Payload: paid,
-	})
+func paymentOf(order int) payment {
+	paid := sample
+	paid.Order = order
+	return paid
+}
+
+func (a *agent) appendPayments(prefix string, first, count int) error {
+	events := make([]waybill.Event, count)
+	for i := range events {
+		events[i] = waybill.Event{
+			No: prefix + strconv.Itoa(first+i), AggregateType: "ORDER", AggregateID: first + i, Type: "ORDER_PAID",
+			Source: "shop", Topic: "order.paid", Payload: paymentOf(first + i),
+		}
+	}
+	_, err := a.outbox.AppendAll(ctx, a.tx.Executor, events)
 	return err
 }
 
-// insertOne prepares nothing itself for any driver, as is usual in Go. Only pgx keeps statements of its own accord.
-func (a *agent) insertOne(no string, paid payment) error {
-	query := plainInsert + "(?, ?, ?, ?, ?, ?, ?, ?)"
-	if a.store.Dialect == waybill.Postgres {
-		query = plainInsert + "($1, $2, $3, $4, $5, $6, $7, $8)"
+// insertPayments prepares nothing itself, as is usual in Go. Only pgx keeps statements of its own accord.
+func (a *agent) insertPayments(prefix string, first, count int) error {
+	values := make([]any, 0, plainColumns*count)
+	for order := first; order < first+count; order++ {
+		payload, err := json.Marshal(paymentOf(order))
+		if err != nil {
+			return err
+		}
+		id := strconv.Itoa(order)
+		values = append(values, prefix+id, "ORDER", id, "ORDER_PAID", "shop", "MQ", "order.paid", string(payload))
 	}
-	payload, err := json.Marshal(paid)
-	if err == nil {
-		_, err = a.tx.Executor.ExecContext(ctx, query,
-			no, "ORDER", strconv.Itoa(paid.Order), "ORDER_PAID", "shop", "MQ", "order.paid", string(payload))
-	}
+	_, err := a.tx.Executor.ExecContext(ctx, a.plainInsert(count), values...)
 	return err
+}
+
+// plainInsert builds each text once, so that the bare INSERT is measured at its best.
+func (a *agent) plainInsert(count int) string {
+	if a.inserts[count] == "" {
+		rows, marks := make([]string, count), make([]string, plainColumns)
+		for i := range rows {
+			for j := range marks {
+				if marks[j] = "?"; a.store.Dialect == waybill.Postgres {
+					marks[j] = "$" + strconv.Itoa(i*plainColumns+j+1)
+				}
+			}
+			rows[i] = "(" + strings.Join(marks, ", ") + ")"
+		}
+		a.inserts[count] = "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, " +
+			"event_source, publish_channel, topic, event_payload) VALUES " + strings.Join(rows, ", ")
+	}
+	return a.inserts[count]
 }

@@ -85,9 +85,12 @@ type Tx struct {
 }
 
 // Begin starts a transaction.
-func (s *Store) Begin(ctx context.Context) (*Tx, error) {
+func (s *Store) Begin(ctx context.Context) (*Tx, error) { return s.BeginAt(ctx, sql.LevelDefault) }
+
+// BeginAt starts a transaction, whose level holds for all drivers but "pgx".
+func (s *Store) BeginAt(ctx context.Context, level sql.IsolationLevel) (*Tx, error) {
 	if s.Native == nil {
-		tx, err := s.DB.BeginTx(ctx, nil)
+		tx, err := s.DB.BeginTx(ctx, &sql.TxOptions{Isolation: level})
 		return &Tx{tx, tx.Commit, tx.Rollback}, err
 	}
 	tx, err := s.Native.Begin(ctx)
