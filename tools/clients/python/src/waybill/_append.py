@@ -20,7 +20,7 @@ Holders = dict[str, Row]
 _INSERTED = AppendResult(Status.INSERTED)
 _MYSQL = ("mysql", "mariadb")
 _ROUNDS, _BATCH_ROWS, _BATCH_CHARACTERS = 5, 1000, 2**20
-_LITERALS = {"event_version": "1", "max_retry_count": "5"}
+_LITERALS = {"event_version": "1", "publish_channel": "MQ", "max_retry_count": "5"}
 _DUPLICATE_KEY, _INVALID_JSON, _JSON_TOO_DEEP, _CHECK_FAILED = 1062, 3140, 3157, 4025
 
 
@@ -139,7 +139,7 @@ def _insert_list(link: BaseLink, rows: list[Row]) -> tuple[str, Row]:
             columns.append((column, None))
             parameters.append(values)
         elif literal:
-            columns.append((column, literal))
+            columns.append((column, literal if literal.isdigit() else f"'{literal}'"))
     flat = list(chain.from_iterable(zip(*parameters, strict=True)))
     return link.sql("insert_list", len(rows), tuple(columns)), flat
 
