@@ -1,14 +1,15 @@
 // The program that vectors_test.py and bench.py talk to. tests/clients/README.md has the protocol.
 import { createInterface } from "node:readline";
-import { InvalidEventError, RawJson, schemaStatements } from "waybill";
-import { connect, dialectOf, kindOf, OUTBOXES } from "./connections.mjs";
+import { InvalidEventError, RawJson, receive, RefusedRequestError, schemaStatements } from "waybill";
+import { connect, dialectOf, DRIVERS, kindOf, OUTBOXES } from "./connections.mjs";
 
 let url, connection, outbox;
 
 const ifGiven = (value, convert) => (value === undefined ? undefined : convert(value));
 
 const eventOf = (given) => ({
-  no: given.event_no,
+  ...ifGiven(given.event_no, (no) => ({ no })),
+  id: ifGiven(given.id, BigInt),
   aggregate: [given.aggregate_type, ifGiven(given.aggregate_number, BigInt) ?? given.aggregate_id],
   type: given.event_type,
   data: "data" in given ? given.data : new RawJson(given.event_payload),
@@ -30,22 +31,48 @@ const orderOf = (id) => ({
   items: [{ sku: "A-1001", count: 2 }, { sku: "B-2002", count: 1 }], note: "at the door",
 });
 
-function writerFor(what) {
-  if (what === "append") {
-    return (no, id) => outbox.append(connection.handle, {
-      no, aggregate: ["ORDER", id], type: "ORDER_PAID", topic: "order.paid", data: orderOf(id),
-    });
+const orderPaid = (no, id) => ({ no, aggregate: ["ORDER", id], type: "ORDER_PAID", topic: "order.paid", data: orderOf(id) });
+
+/** Returns a function that writes `size` events, numbered from its argument on. */
+function writerFor(what, prefix, size) {
+  const each = (first, visit) => {
+    for (let id = first; id < first + size; id++) visit(prefix + id, id);
+  };
+  if (what === "append") return (id) => outbox.append(connection.handle, orderPaid(prefix + id, id));
+  if (what === "append_all") {
+    return (first) => {
+      const events = [];
+      each(first, (no, id) => events.push(orderPaid(no, id)));
+      return outbox.appendAll(connection.handle, events);
+    };
   }
-  const marks = [1, 2, 3, 4, 5, 6, 7, 8].map((number) => (dialectOf(url) === "postgres" ? `$${number}` : "?"));
+  let count = 0;
+  const rows = Array(size).fill("(?, ?, ?, ?, ?, ?, ?, ?)").join()
+    .replaceAll("?", (mark) => (dialectOf(url) === "postgres" ? `$${++count}` : mark));
   const insert = connection.prepare(`INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type,
-    event_source, publish_channel, topic, event_payload) VALUES (${marks.join(", ")})`);
-  return (no, id) =>
-    insert([no, "ORDER", String(id), "ORDER_PAID", "waybill", "MQ", "order.paid", JSON.stringify(orderOf(id))]);
+    event_source, publish_channel, topic, event_payload) VALUES ${rows}`);
+  return (first) => {
+    const values = [];
+    each(first, (no, id) =>
+      values.push(no, "ORDER", String(id), "ORDER_PAID", "waybill", "MQ", "order.paid", JSON.stringify(orderOf(id))));
+    return insert(values);
+  };
 }
 
+function outboxFrom(firstId) {
+  let next = ifGiven(firstId, BigInt);
+  return next === undefined ? outbox : OUTBOXES[dialectOf(url)]({ nextId: () => next++ });
+}
+
+const resultOf = ({ status, field, no }) => ({ result: status, field, event_no: no });
+
+const receivedOf = ({ no, type, source, aggregate, topic, contentType, body, attributes }) => ({
+  event_no: no, event_type: type, event_source: source, aggregate_type: aggregate[0], aggregate_id: aggregate[1], topic,
+  content_type: contentType, body_base64: body.toString("base64"), attributes,
+});
+
 const OPERATIONS = {
-  // databases.test.mjs has the other pairs of query builder and database.
-  drivers: () => ({ sqlite: ["better-sqlite3", "kysely"], mysql: ["mysql2", "knex"], postgres: ["pg", "kysely"] }),
+  drivers: () => DRIVERS,
   async connect(request) {
     await connection?.close();
     url = request.url;
@@ -55,17 +82,19 @@ const OPERATIONS = {
   async create_schema() {
     for (const statement of schemaStatements(await kindOf(url))) await connection.run(statement);
   },
-  begin: async () => void (await connection.begin()),
+  begin: async ({ serializable }) => void (await connection.begin(serializable)),
   commit: async () => void (await connection.commit()),
   rollback: async () => void (await connection.rollback()),
-  async append({ event }) {
-    if (connection.cannotTell?.()) return { cannot_tell: true };
-    const { status, field } = await outbox.append(connection.handle, eventOf(event));
-    return { result: status, field };
+  append: async ({ event, first_id }) => resultOf(await outboxFrom(first_id).append(connection.handle, eventOf(event))),
+  async append_all({ events, first_id }) {
+    return { result: (await outboxFrom(first_id).appendAll(connection.handle, events.map(eventOf))).map(resultOf) };
   },
   async consume_once({ consumer, event_no }) {
-    if (connection.cannotTell?.()) return { cannot_tell: true };
     return { result: await outbox.consumeOnce(connection.handle, consumer, event_no) };
+  },
+  receive({ headers, body_base64, secrets, now, tolerance, unverified }) {
+    const options = { secrets, now: () => now * 1000, toleranceMs: ifGiven(tolerance, (s) => s * 1000), unverified };
+    return { result: receive(headers, Buffer.from(body_base64, "base64"), options).map(receivedOf) };
   },
   async events() {
     const answerOf = ({ no, json, notBefore }) =>
@@ -73,11 +102,12 @@ const OPERATIONS = {
     return { result: (await outbox.events(connection.handle)).map(answerOf) };
   },
   async time({ what, prefix, count, per_transaction }) {
-    const write = writerFor(what);
+    const size = what.endsWith("_all") ? per_transaction : 1;
+    const write = writerFor(what, prefix, size);
     const start = performance.now();
     for (let id = 0; id < count;) {
       await connection.begin();
-      for (const end = Math.min(count, id + per_transaction); id < end; id++) await write(prefix + id, id);
+      for (const end = Math.min(count, id + per_transaction); id < end; id += size) await write(id);
       await connection.commit();
     }
     return { seconds: (performance.now() - start) / 1000 };
@@ -91,10 +121,10 @@ for await (const line of createInterface({ input: process.stdin })) {
   try {
     console.log(JSON.stringify((await OPERATIONS[request.op](request)) ?? {}));
   } catch (error) {
-    const { field, message } = error;
-    console.log(JSON.stringify(error instanceof InvalidEventError ? { invalid: field, message } : { error: message }));
+    const { field, reason, status, message } = error;
+    if (error instanceof InvalidEventError) console.log(JSON.stringify({ invalid: field, message }));
+    else if (error instanceof RefusedRequestError) console.log(JSON.stringify({ refused: reason, status, message }));
+    else console.log(JSON.stringify({ error: message }));
   }
 }
-// A query builder would wait for a transaction that a failed test left open.
-if (connection?.cannotTell?.() === false) await connection.rollback();
 await connection?.close();

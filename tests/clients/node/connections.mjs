@@ -1,44 +1,39 @@
-// One interface over each driver and query builder, for the agent and the tests.
-import Database from "better-sqlite3";
-import { configureSqlite, mysqlOutbox, postgresOutbox, sqliteOutbox } from "waybill";
+// One interface over each driver and ORM, for the agent and the tests.
+import { mysqlOutbox, postgresOutbox, sqliteOutbox } from "waybill";
+import { dialectOf, load, openPg, openSqlite } from "./drivers.mjs";
+import { ORMS } from "./orms.mjs";
 
+export { dialectOf };
 export const OUTBOXES = { sqlite: sqliteOutbox, mysql: mysqlOutbox, postgres: postgresOutbox };
 export const NATIVE = { sqlite: "better-sqlite3", mysql: "mysql2", postgres: "pg" };
 
-export const dialectOf = (url) => url.split(":")[0];
+const EVERYWHERE = ["prisma", "drizzle", "kysely", "knex", "typeorm", "sequelize"];
 
-// The drivers are loaded on demand, because most processes need only one.
-const load = async (name) => (await import(name)).default;
+/** The drivers that meet the shared vectors. orms.test.mjs has some more. */
+export const DRIVERS = {
+  sqlite: [NATIVE.sqlite, ...EVERYWHERE],
+  mysql: [NATIVE.mysql, ...EVERYWHERE],
+  postgres: [NATIVE.postgres, ...EVERYWHERE, "postgres.js"],
+};
 
-function openSqlite(url) {
-  const db = new Database(url.slice("sqlite:".length));
-  configureSqlite(db, { busyTimeoutMs: 60_000 });
-  return db;
-}
-
-// Dropping a database ends its idle connections, and pg reports that as an event that must have a listener.
-const ignoringIdleErrors = (emitter) => emitter.on("error", () => {});
-
-export const postgresPool = async (url) => ignoringIdleErrors(new (await load("pg")).Pool({ connectionString: url }));
-
-const withPlainTransactions = (connection, begin = "BEGIN") => ({
+const withPlainTransactions = (connection, begin = () => connection.run("BEGIN")) => ({
   ...connection,
-  begin: () => connection.run(begin),
+  begin,
   commit: () => connection.run("COMMIT"),
   rollback: () => connection.run("ROLLBACK"),
 });
 
-/** The query builders take a callback, which this holds open until the test ends the transaction. */
-function withCallbackTransactions(outside, transact, queryOn, close) {
+/** An ORM takes a callback, which is held open until the test ends the transaction. Outside it, `current` is the root. */
+function withCallbackTransactions(orm) {
   const rollback = new Error("rollback");
-  let current = outside;
+  let current = orm.root;
   let end;
-  const query = (sql, values = []) => queryOn(current)(sql, values);
+  const run = async (sql, values = []) => orm.query(current, sql, values);
   const begin = () => new Promise((begun, failed) => {
-    const done = transact((transaction) => new Promise((resolve, reject) => {
+    const done = orm.transact((transaction) => new Promise((resolve, reject) => {
       current = transaction;
       end = (commits) => {
-        current = outside;
+        current = orm.root;
         (commits ? resolve : reject)(rollback);
         return done;
       };
@@ -50,8 +45,18 @@ function withCallbackTransactions(outside, transact, queryOn, close) {
     });
   });
   return {
-    handle: query, run: query, prepare: (sql) => (values) => query(sql, values), begin, close,
-    commit: () => end(true), rollback: () => end(false), cannotTell: () => current === outside,
+    orm, run, prepare: (sql) => (values) => run(sql, values), begin, commit: () => end(true), rollback: () => end(false),
+    get current() {
+      return current;
+    },
+    get handle() {
+      return orm.via(current);
+    },
+    async close() {
+      // The ORM would wait for a transaction that a failed test left open.
+      if (current !== orm.root) await end(false);
+      await orm.close();
+    },
   };
 }
 
@@ -60,60 +65,37 @@ const OPENERS = {
     const db = openSqlite(url);
     const prepare = (sql) => {
       const statement = db.prepare(sql);
-      return (values) => (statement.reader ? statement.all(...values) : statement.run(...values));
+      return (values) => (statement.reader ? statement.all(values) : statement.run(values));
     };
     const run = (sql) => prepare(sql)([]);
-    return withPlainTransactions({ handle: db, run, prepare, close: () => db.close() }, "BEGIN IMMEDIATE");
+    return withPlainTransactions({ handle: db, run, prepare, close: () => db.close() }, () => run("BEGIN IMMEDIATE"));
   },
 
   async mysql2(url, options) {
     const connection = await (await load("mysql2/promise")).createConnection({ uri: url, ...options });
-    return withPlainTransactions({
-      handle: connection,
-      run: async (sql) => (await connection.query(sql))[0],
-      prepare: (sql) => (values) => connection.execute(sql, values),
-      close: () => connection.end(),
-    });
+    const run = async (sql) => (await connection.query(sql))[0];
+    const prepare = (sql) => (values) => connection.execute(sql, values);
+    async function begin(isSerializable) {
+      if (isSerializable) await run("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE");
+      await run("BEGIN");
+    }
+    return withPlainTransactions({ handle: connection, run, prepare, close: () => connection.end() }, begin);
   },
 
   async pg(url) {
-    const client = ignoringIdleErrors(new (await load("pg")).Client(url));
+    const client = await openPg("Client", url);
     await client.connect();
-    return withPlainTransactions({
-      handle: client,
-      run: async (sql) => (await client.query(sql)).rows,
-      prepare: (text) => (values) => client.query({ name: "bare", text, values }),
-      close: () => client.end(),
-    });
-  },
-
-  async knex(url) {
-    const client = NATIVE[dialectOf(url)];
-    const connection = client === "better-sqlite3" ? { filename: url.slice("sqlite:".length) } : url;
-    const afterCreate = (db, done) => {
-      if (client === "better-sqlite3") configureSqlite(db);
-      done();
-    };
-    const knex = (await load("knex"))({ client, connection, useNullAsDefault: true, pool: { min: 0, afterCreate } });
-    const queryOn = (trx) => (sql, values) => trx.raw(sql.replace(/\$\d+/g, "?"), values);
-    return withCallbackTransactions(knex, (work) => knex.transaction(work), queryOn, () => knex.destroy());
-  },
-
-  async kysely(url) {
-    const { CompiledQuery, Kysely, MysqlDialect, PostgresDialect, SqliteDialect } = await import("kysely");
-    const dialect = await {
-      sqlite: () => new SqliteDialect({ database: openSqlite(url) }),
-      mysql: async () => new MysqlDialect({ pool: (await load("mysql2")).createPool(url) }),
-      postgres: async () => new PostgresDialect({ pool: await postgresPool(url) }),
-    }[dialectOf(url)]();
-    const db = new Kysely({ dialect });
-    const queryOn = (trx) => (sql, values) => trx.executeQuery(CompiledQuery.raw(sql, values));
-    return withCallbackTransactions(db, (work) => db.transaction().execute(work), queryOn, () => db.destroy());
+    const run = async (sql) => (await client.query(sql)).rows;
+    const prepare = (text) => (values) => client.query({ name: `bare_${values.length}`, text, values });
+    const begin = (isSerializable) => run(isSerializable ? "BEGIN ISOLATION LEVEL SERIALIZABLE" : "BEGIN");
+    return withPlainTransactions({ handle: client, run, prepare, close: () => client.end() }, begin);
   },
 };
 
 /** `handle` is what a user passes to the package. */
-export const connect = (driver, url, options) => OPENERS[driver](url, options);
+export async function connect(driver, url, options) {
+  return driver in ORMS ? withCallbackTransactions(await ORMS[driver](url)) : OPENERS[driver](url, options);
+}
 
 /** Returns the name that schemaStatements() takes. */
 export async function kindOf(url) {

@@ -1,29 +1,11 @@
-// Query builders, pools and races, on every database.
+// The drivers' pools, settings and races, on every server.
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import mysql from "mysql2/promise";
 import pg from "pg";
-import { postgresOutbox, RawJson } from "waybill";
-import { postgresPool } from "./connections.mjs";
-import { paid, required, withDatabase } from "./support.mjs";
-
-async function queryBuilder(driver, { open, outbox }) {
-  const db = await open(driver);
-  const event = paid({ no: `${driver} ? $1`, data: { text: "'\\?$1😀" }, delayMs: 60_000 });
-  const listed = async () => (await outbox.events(db.handle)).filter(({ no }) => no === event.no);
-  for (const end of [db.rollback, db.commit]) {
-    assert.deepEqual(await listed(), []);
-    await db.begin();
-    assert.deepEqual(await outbox.append(db.handle, event), { status: "inserted" });
-    assert.deepEqual(await outbox.append(db.handle, event), { status: "duplicate" });
-    assert.deepEqual(await outbox.append(db.handle, { ...event, topic: "" }), { status: "conflict", field: "topic" });
-    assert.equal(await outbox.consumeOnce(db.handle, "billing", event.no), true);
-    assert.equal(await outbox.consumeOnce(db.handle, "billing", event.no), false);
-    await end();
-  }
-  assert.deepEqual((await listed()).map(({ data }) => data), [event.data]);
-}
+import { mysqlOutbox, postgresOutbox, RawJson } from "waybill";
+import { openPg } from "./drivers.mjs";
+import { onEachDatabase, paid } from "./support.mjs";
 
 async function isInserting(observer, dialect) {
   if (dialect === "postgres") {
@@ -69,7 +51,7 @@ async function races(isolation, { open, outbox, dialect }) {
 }
 
 async function pools({ url, dialect, outbox }) {
-  const pool = dialect === "mysql" ? mysql.createPool(url) : await postgresPool(url);
+  const pool = dialect === "mysql" ? mysql.createPool(url) : await openPg("Pool", url);
   const connection = await (dialect === "mysql" ? pool.getConnection() : pool.connect());
   const event = paid({ no: "pool" });
   try {
@@ -130,22 +112,54 @@ async function postgresUnprepared({ open, outbox }) {
   await db.rollback();
 }
 
-const servers = ["sqlite:", ...required("WAYBILL_TEST_MYSQL").trim().split(/\s+/), required("WAYBILL_TEST_POSTGRES")];
-
-for (const [index, server] of servers.entries()) {
-  test(`database ${index + 1} of ${servers.length}`, (t) => withDatabase(server, async (database) => {
-    const check = (name, work) => t.test(`${database.kind}: ${name}`, () => work(database));
-    for (const driver of ["knex", "kysely"]) {
-      await check(`${driver} commits and rolls back`, () => queryBuilder(driver, database));
-    }
-    if (database.dialect === "sqlite") return;
-    for (const isolation of ["READ COMMITTED", "REPEATABLE READ"]) {
-      await check(`two writers race under ${isolation}`, () => races(isolation, database));
-    }
-    await check("a pool is refused, and its connections work", pools);
-    if (database.dialect === "postgres") return check("prepared statements can be turned off", postgresUnprepared);
-    await check("the connection's settings do no harm", mysqlSettings);
-    await check("a driver that keeps no status is asked", mysqlWithoutStatus);
-    await check("headers that the server refuses are named, also through an ORM's error", mysqlRefusal);
-  }));
+async function postgresWithoutStatus({ open, outbox }) {
+  const db = await open();
+  db.handle.getTransactionStatus = undefined;
+  await assert.rejects(outbox.append(db.handle, paid()), { code: "no_transaction" });
+  await db.begin();
+  assert.equal((await outbox.append(db.handle, paid())).status, "inserted");
+  await db.rollback();
+  await assert.rejects(outbox.consumeOnce(db.handle, "billing", "E1"), { code: "no_transaction" });
 }
+
+async function mysqlRounding({ open, kind }) {
+  const db = await open();
+  const outbox = mysqlOutbox();
+  const warnings = [];
+  const listener = ({ name, message }) => warnings.push(`${name}: ${message}`);
+  process.on("warning", listener);
+  await db.begin();
+  const kept = ['"12345678901234567.89"', "[18446744073709551615,0.30000000000000004]", "1.50000000000000000000e10"];
+  const texts = [...kept, "[1,12345678901234567.89]", "123456789012345678901234567890"];
+  for (const [place, text] of texts.entries()) {
+    await outbox.append(db.handle, paid({ no: `long-${place}`, data: new RawJson(text) }));
+  }
+  await db.rollback();
+  process.off("warning", listener);
+  const starts = warnings.map((warning) => warning.split(" (")[0]);
+  assert.deepEqual(starts, kind === "mysql" ? ["WaybillWarning: event 'long-3': a number in it loses digits"] : []);
+}
+
+async function roundTrips({ open, outbox, dialect }) {
+  const db = await open();
+  let count = 0;
+  const counting = (sql, values) => (count++, db.handle[dialect === "mysql" ? "execute" : "query"](sql, values));
+  await db.begin();
+  await outbox.appendAll(counting, Array.from({ length: 100 }, (_, place) => paid({ no: `trip-${place}` })));
+  assert.equal(count, dialect === "mysql" ? 2 : 1);
+  await db.rollback();
+}
+
+onEachDatabase(async ({ dialect }, check) => {
+  if (dialect === "sqlite") return;
+  for (const isolation of ["READ COMMITTED", "REPEATABLE READ"]) {
+    await check(`two writers race under ${isolation}`, (database) => races(isolation, database));
+  }
+  await check("a pool is refused, and its connections work", pools);
+  await check("a list takes as few statements as one event", roundTrips);
+  await check("a driver that keeps no status is asked", dialect === "mysql" ? mysqlWithoutStatus : postgresWithoutStatus);
+  if (dialect === "postgres") return check("prepared statements can be turned off", postgresUnprepared);
+  await check("the connection's settings do no harm", mysqlSettings);
+  await check("headers that the server refuses are named, also through an ORM's error", mysqlRefusal);
+  await check("the first number that loses digits gets a warning", mysqlRounding);
+});

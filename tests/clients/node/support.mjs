@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { test } from "node:test";
 import Database from "better-sqlite3";
 import { schemaStatements } from "waybill";
 import { connect, dialectOf, kindOf, NATIVE, OUTBOXES } from "./connections.mjs";
@@ -44,15 +45,12 @@ async function withTables(url, work) {
     for (const statement of schemaStatements(kind)) await first.run(statement);
     await work({ url, dialect, kind, open, outbox: OUTBOXES[dialect]() });
   } finally {
-    for (const connection of opened) {
-      if (connection.cannotTell?.() === false) await connection.rollback();
-      await connection.close();
-    }
+    for (const connection of opened) await connection.close();
   }
 }
 
 /** Runs `work` on a new database with Waybill's tables. `server` is a URL, or `sqlite:` for a file. */
-export async function withDatabase(server, work) {
+async function withDatabase(server, work) {
   if (server === "sqlite:") return inFolder((folder) => withTables(`sqlite:${folder}/orders.db`, work));
   const name = `waybill_node_${randomUUID().slice(0, 8)}`;
   const admin = await connect(NATIVE[dialectOf(server)], server);
@@ -62,5 +60,14 @@ export async function withDatabase(server, work) {
   } finally {
     await admin.run(`DROP DATABASE IF EXISTS ${name}${dialectOf(server) === "postgres" ? " WITH (FORCE)" : ""}`);
     await admin.close();
+  }
+}
+
+/** Makes a test for each database. `define` gets that database, and a function that runs one named check. */
+export function onEachDatabase(define) {
+  const servers = ["sqlite:", ...required("WAYBILL_TEST_MYSQL").trim().split(/\s+/), required("WAYBILL_TEST_POSTGRES")];
+  for (const [index, server] of servers.entries()) {
+    test(`database ${index + 1} of ${servers.length}`, (t) => withDatabase(server, (database) =>
+      define(database, (name, work) => t.test(`${database.kind}: ${name}`, () => work(database)))));
   }
 }

@@ -9,7 +9,7 @@ import knex from "knex";
 import * as waybill from "waybill";
 import { inFolder, inMemory, paid } from "./support.mjs";
 
-const { configureSqlite, isWaybillTable, RawJson, schemaStatements, sqliteOutbox } = waybill;
+const { configureSqlite, isWaybillTable, newEvent, RawJson, schemaStatements, sqliteOutbox } = waybill;
 const outbox = sqliteOutbox();
 
 function stored(members) {
@@ -60,6 +60,7 @@ test("what would be stored as something else is refused, and nothing is written"
     aggregate_id: [1.5, 2 ** 53, NaN, null, {}, true].map((id) => ({ aggregate: ["ORDER", id] })),
     aggregate_type: [{ aggregate: undefined }, { aggregate: "ab" }],
     event_no: [{ no: 17 }, { no: undefined }],
+    id: [0, -1n, 1.5, 2 ** 53, 2n ** 63n, "", " 1", "0x1", "1e3", true, Promise.resolve(1)].map((id) => ({ id })),
     event_version: [{ version: 1.5 }, { version: 2 ** 31 }, { version: "1" }],
     event_headers: [[], "{}", new Map(), { a: NaN }].map((headers) => ({ headers })),
     next_retry_time: [
@@ -76,6 +77,33 @@ test("what would be stored as something else is refused, and nothing is written"
     }
   }
   assert.deepEqual(outbox.events(db), []);
+});
+
+test("an id is a bigint, digits or a safe integer, and the generator is asked only for valid lists", () => {
+  const db = inMemory();
+  let last = 100n;
+  const own = sqliteOutbox({ nextId: () => ++last });
+  assert.throws(() => own.appendAll(db, [paid(), paid({ type: "" })]), { field: "event_type" });
+  const ids = [7, "8", null, 2n ** 63n - 1n];
+  own.appendAll(db, new Set(ids.map((id) => paid({ no: String(id), id }))));
+  const found = db.prepare("SELECT id FROM biz_outbox_event ORDER BY id").pluck().safeIntegers().all();
+  assert.deepEqual(found, [7n, 8n, 101n, 2n ** 63n - 1n]);
+  assert.throws(() => sqliteOutbox({ nextId: async () => 1 }).append(db, paid()), { field: "id", message: /paid-1/ });
+  assert.throws(() => outbox.appendAll(db, paid()), TypeError);
+});
+
+test("newEvent makes the number once, and append makes one each time", () => {
+  const db = inMemory();
+  const draft = Object.freeze({ aggregate: ["ORDER", 1], type: "ORDER_PAID", data: {} });
+  const event = newEvent(draft);
+  assert.deepEqual(outbox.appendAll(db, [event, newEvent(event)]), [{ status: "inserted" }, { status: "duplicate" }]);
+  const made = outbox.appendAll(db, [draft, draft]).map(({ no }) => no);
+  assert.deepEqual(outbox.events(db).map(({ no }) => no), [event.no, ...made]);
+});
+
+test("a result that something has changed is an error, not a conflict", async () => {
+  const answers = [0, [{ event_no: { parsed: true } }]];
+  await assert.rejects(outbox.append(() => answers.shift(), paid()), /has changed the value of event_no/);
 });
 
 test("a refusal does not quote the payload", () => {

@@ -2,7 +2,8 @@
 import js from "@eslint/js";
 import typescript from "typescript-eslint";
 
-const readonly = (...names) => Object.fromEntries(names.map((name) => [name, "readonly"]));
+const names = ["Buffer", "console", "performance", "process", "Request", "URL"];
+const globals = Object.fromEntries(names.map((name) => [name, "readonly"]));
 
 export default [
   { ignores: ["**/dist/", "**/sql.generated.ts"] },
@@ -10,6 +11,6 @@ export default [
   ...typescript.configs.recommended,
   ...typescript.configs.recommendedTypeChecked.map((config) => ({ ...config, files: ["**/*.{ts,mts}"] })),
   { files: ["**/*.{ts,mts}"], languageOptions: { parserOptions: { project: "tsconfig.json" } } },
-  { files: ["**/*.mjs"], languageOptions: { globals: readonly("process", "console", "performance", "URL") } },
+  { files: ["**/*.mjs"], languageOptions: { globals } },
   { rules: { "max-len": ["error", 120], "max-lines": ["error", 500], "max-lines-per-function": ["error", 60] } },
 ];

@@ -1,5 +1,6 @@
 // Tells a duplicate from a conflict, as content_difference() does in C++.
 import type { Content } from "./event";
+import { numbersOf } from "./json";
 
 const TEXT_COLUMNS = [
   "aggregate_type", "aggregate_id", "event_type", "event_version", "event_source", "publish_channel", "topic",
@@ -58,6 +59,14 @@ function isContainer(value: unknown): value is Record<string, unknown> {
 function sameNumber(a: string, b: string): boolean {
   if (fits64Bits(a) && fits64Bits(b)) return BigInt(a) === BigInt(b);
   return Number.isFinite(Number(a)) && Number(a) === Number(b);
+}
+
+/** Tells whether MySQL's JSON type would drop digits of a number, as is_rounded() does in C++. */
+export function losesDigits(json: string): boolean {
+  const digitsOf = (number: string) => /[1-9](?:\d*[1-9])?/.exec(number.replace(/\.|e.*/gi, ""))?.[0];
+  // Any 15 digits fit into a double.
+  return /[\d.]{16}/.test(json) && numbersOf(json).some((number) =>
+    number.length > 15 && !fits64Bits(number) && digitsOf(String(Number(number))) !== digitsOf(number));
 }
 
 function fits64Bits(literal: string): boolean {

@@ -1,8 +1,9 @@
 // Runs the steps on each driver. The types name only what is used, so that they need none of the drivers' own.
+import { createHash } from "node:crypto";
 import { explained, WaybillError } from "./errors";
-import { IN_TRANSACTION, type Statement, type Steps } from "./steps";
-
-type Values = (string | null)[];
+import { kept, type Link } from "./link";
+import { type Statement, unmarked, type Values } from "./sql";
+import { IN_TRANSACTION, type Steps } from "./steps";
 
 interface SqliteStatement {
   run(...values: unknown[]): { changes: number };
@@ -33,25 +34,15 @@ export interface PostgresClient {
 
 /**
  * Runs a statement in an ORM's transaction. Placeholders are `?`, or `$1` onwards on PostgreSQL; each occurs once, in
- * order. It returns the result of the driver, Knex or Kysely as it is. Otherwise it returns the rows of a SELECT as an
- * array of objects, and the number of rows that an INSERT changed.
+ * order. Returns the result of the driver, Knex or Kysely as it is; or else the rows of a SELECT or a RETURNING as an
+ * array of objects, and the number of rows that another INSERT changed.
  */
 export type Query = (sql: string, values: Values) => unknown;
 
-/** What one call of the package needs of an asynchronous driver. */
-export interface Session {
-  run(statement: Statement): unknown;
-  inTransaction(): boolean | Promise<boolean>;
-}
-
-const prepared = new WeakMap<SqliteDatabase, Map<string, SqliteStatement>>();
-
-function runOnSqlite(db: SqliteDatabase, { sql, values, writes }: Statement): unknown {
-  let statements = prepared.get(db);
-  if (!statements) prepared.set(db, (statements = new Map<string, SqliteStatement>()));
-  let statement = statements.get(sql);
-  if (!statement) statements.set(sql, (statement = db.prepare(sql)));
-  return writes ? statement.run(...values).changes : statement.all(...values);
+function runOnSqlite(db: SqliteDatabase, statement: Statement): unknown {
+  const { sql, values, columns } = statement;
+  const prepared = kept(db, statement, () => db.prepare(sql)) ?? db.prepare(sql);
+  return columns.length === 0 ? prepared.run(values).changes : unmarked(statement, prepared.all(values));
 }
 
 export function runSync<Result>(db: SqliteDatabase, steps: Steps<Result>): Result {
@@ -62,21 +53,6 @@ export function runSync<Result>(db: SqliteDatabase, steps: Steps<Result>): Resul
     try {
       answer = step.value === IN_TRANSACTION ? db.inTransaction : runOnSqlite(db, step.value);
     } catch (error) {
-      throw explained(error);
-    }
-    step = steps.next(answer);
-  }
-  return step.value;
-}
-
-export async function runAsync<Result>(session: Session, steps: Steps<Result>): Promise<Result> {
-  let step = steps.next();
-  while (!step.done) {
-    const { value } = step;
-    let answer: unknown;
-    try {
-      answer = value === IN_TRANSACTION ? await session.inTransaction() : answerOf(value, await session.run(value));
-    } catch (error) {
       step = steps.throw(explained(error));
       continue;
     }
@@ -85,85 +61,53 @@ export async function runAsync<Result>(session: Session, steps: Steps<Result>): 
   return step.value;
 }
 
-/** Takes the rows or the count from a result. A guess here could make a consumer skip an event, so it makes none. */
-function answerOf({ writes }: Statement, result: unknown): unknown {
-  const first: unknown = Array.isArray(result) ? result[0] : undefined;
-  const isMysqlPair = Array.isArray(first) || (first as { affectedRows?: number } | null)?.affectedRows !== undefined;
-  const inner = isMysqlPair ? first : result;
-  const members = (inner ?? {}) as Record<string, unknown>;
-  if (writes) {
-    const count = members.rowCount ?? members.affectedRows ?? members.changes ?? members.numAffectedRows ?? inner;
-    if (typeof count === "number" || typeof count === "bigint") return Number(count);
-    throw new TypeError("the query function must return the number of rows that an INSERT changed");
-  }
-  const rows = members.rows ?? inner;
-  if (Array.isArray(rows) && !Array.isArray(rows[0])) return rows;
-  throw new TypeError("the query function must return the rows of a SELECT as an array of objects");
-}
-
 function wrongConnection(wanted: string): TypeError {
-  return new TypeError(`expected ${wanted}, or a function (sql, values) that runs a statement in the transaction`);
+  return new TypeError(`expected ${wanted}; for an ORM's transaction, wrap it in its adapter, such as viaKnex()`);
 }
 
 function poolRefused(call: string): WaybillError {
   return new WaybillError("no_transaction", `a pool is no transaction; begin one on the connection of pool.${call}()`);
 }
 
-export function functionSession(query: Query): Session {
+export function functionLink(query: Query): Link {
   return {
     run({ sql, values }) {
-      // Knex's objects are functions too, and would take the statement for the name of a table.
-      if ("raw" in query) throw new TypeError("this is a query builder; wrap it in a function (sql, values)");
+      // The objects of Knex and postgres.js are functions too, and would take the statement for a name.
+      if ("raw" in query || "unsafe" in query) throw wrongConnection("a function (sql, values)");
       return query(sql, values);
     },
-    inTransaction: () => true,
   };
 }
 
-const MYSQL_IN_TRANSACTION = 1;
-const MYSQL_AUTOCOMMIT = 2;
-
-export function mysqlSession(connection: MysqlConnection): Session {
+export function mysqlLink(connection: MysqlConnection): Link {
   if ("getConnection" in connection) throw poolRefused("getConnection");
-  if (typeof connection.execute !== "function" || "promise" in connection) {
+  if (typeof connection.execute !== "function" || "promise" in connection || "transaction" in connection) {
     throw wrongConnection("a connection of mysql2/promise");
   }
-  type Status = { serverStatus?: number } | undefined;
   const { config } = connection as { config?: { rowsAsArray?: unknown; nestTables?: unknown } };
-  let hasRun = false;
   return {
-    run({ sql, values }) {
-      hasRun = true;
+    connection: () => connection,
+    run({ sql, values, columns }) {
+      if (columns.length === 0) return values.length === 0 ? connection.query(sql) : connection.execute(sql, values);
       // The form with options is slower, so it serves only connections that would shape the rows differently.
       if (!config?.rowsAsArray && !config?.nestTables) return connection.execute(sql, values);
       return connection.execute({ sql, values, rowsAsArray: false, nestTables: false });
     },
-    async inTransaction() {
-      // Recent versions keep the status of the last answer. One from before this call may predate a deadlock.
-      const kept = hasRun ? (connection as { connection?: Status }).connection?.serverStatus : undefined;
-      const status = kept ?? ((await connection.query("DO 0"))[0] as Status)?.serverStatus ?? 0;
-      return (status & MYSQL_IN_TRANSACTION) !== 0 || (status & MYSQL_AUTOCOMMIT) === 0;
-    },
   };
 }
 
-const statementNames = new Map<string, string>();
-
-/** The name comes from the text, so that two versions of the package can share a client. */
-function statementName(sql: string): string {
-  let name = statementNames.get(sql);
-  if (!name) {
-    const hash = [...sql].reduce((sum, character) => (Math.imul(sum, 31) + character.charCodeAt(0)) >>> 0, 0);
-    statementNames.set(sql, (name = `waybill_${hash}`));
-  }
-  return name;
-}
-
-export function postgresSession(client: PostgresClient, prepare: boolean): Session {
+export function postgresLink(client: PostgresClient): Link {
   if ("idleCount" in client) throw poolRefused("connect");
-  if (typeof client.query !== "function") throw wrongConnection("a client of pg");
+  // The objects of ORMs have a `query` too.
+  const isOrm = "transaction" in client || "startTransaction" in client;
+  if (typeof client.query !== "function" || isOrm) throw wrongConnection("a client of pg");
   return {
-    run: ({ sql, values }) => client.query({ text: sql, values, name: prepare ? statementName(sql) : undefined }),
-    inTransaction: () => client.getTransactionStatus?.() !== "I",
+    connection: () => client,
+    run(statement, prepare) {
+      // The name comes from the text, so that two versions of the package can share a client.
+      const nameOf = () => `waybill_${createHash("sha256").update(statement.sql).digest("hex").slice(0, 16)}`;
+      const name = prepare ? kept(client, statement, nameOf) : undefined;
+      return client.query({ text: statement.sql, values: statement.values, name });
+    },
   };
 }

@@ -9,12 +9,26 @@ export class WaybillError extends Error {
   }
 }
 
-/** Input that was refused. Nothing was written, and the transaction is still usable. `field` names the column. */
+/** Input that was refused and not written. The transaction is still usable. `field` names the column. */
 export class InvalidEventError extends WaybillError {
   override name = "InvalidEventError";
 
   constructor(readonly field: string, message: string, options?: { cause: unknown }) {
     super("invalid", message, options);
+  }
+}
+
+export type Refusal = "unsigned" | "bad_signature" | "bad_time" | "malformed";
+
+/** A request that `receive` has refused. The message quotes neither the request nor a secret. */
+export class RefusedRequestError extends Error {
+  override name = "RefusedRequestError";
+  /** The HTTP status to answer with: 400 for `malformed`, and else 401, at which a relay waits and loses no event. */
+  readonly status: 400 | 401;
+
+  constructor(readonly reason: Refusal, message: string) {
+    super(message);
+    this.status = reason === "malformed" ? 400 : 401;
   }
 }
 
@@ -28,24 +42,50 @@ export function aboutEvent(no: unknown): string {
   return `event '${characters.slice(0, 64).join("")}${characters.length > 64 ? "..." : ""}': `;
 }
 
-interface DriverError {
-  message?: string;
-  sqlMessage?: string;
-  code?: unknown;
-  errno?: unknown;
-  cause?: unknown;
+export function ofEvent(no: unknown, { field, message }: InvalidEventError): InvalidEventError {
+  return new InvalidEventError(field, aboutEvent(no) + message);
 }
 
-/** Returns the driver's own error, which some ORMs wrap in one of theirs. */
-export function driverError(error: unknown): DriverError {
-  const outer: DriverError = error ?? {};
-  return outer.errno === undefined && outer.cause instanceof Error ? outer.cause : outer;
+export function noTransaction(options?: { cause: unknown }): WaybillError {
+  const advice = "begin one, write your data and the event on its connection, and commit";
+  return new WaybillError("no_transaction", `no transaction is open on this connection; ${advice}`, options);
+}
+
+interface Failure {
+  message?: unknown;
+  sqlMessage?: unknown;
+  code?: unknown;
+  errno?: unknown;
+  cause?: Failure;
+  /** Sequelize's and TypeORM's names for the cause. */
+  parent?: Failure;
+  driverError?: Failure;
+  /** Prisma's, with its own engine or with a driver adapter. */
+  meta?: Failure & { driverAdapterError?: Failure };
+  originalCode?: unknown;
+  originalMessage?: unknown;
+}
+
+/** Returns what the database said, whichever ORM has wrapped it. The code is MySQL's number or PostgreSQL's state. */
+export function driverError(error: unknown): { code: string; message: string } {
+  let failure: Failure = error ?? {};
+  for (let level = 0; level < 5 && failure.errno === undefined; level++) {
+    const { meta, driverError, parent, cause } = failure;
+    const inner = meta?.driverAdapterError ?? meta ?? driverError ?? parent ?? cause;
+    if (typeof inner !== "object" || inner === null) break;
+    failure = inner;
+  }
+  const textOf = (value: unknown) => (typeof value === "string" || typeof value === "number" ? String(value) : "");
+  return {
+    code: textOf(failure.originalCode ?? failure.errno ?? failure.code),
+    message: textOf(failure.originalMessage ?? failure.sqlMessage ?? failure.message),
+  };
 }
 
 /** Returns an error that names the remedy if the tables are missing, and otherwise the same error. */
 export function explained(error: unknown): unknown {
-  const { code, errno, message = "" } = driverError(error);
-  const isMissing = errno === 1146 || code === "42P01" || message.includes("no such table");
+  const { code, message } = driverError(error);
+  const isMissing = code === "1146" || code === "42P01" || /no such table: \S+$/.test(message);
   if (!isMissing || !/biz_outbox_event|biz_event_inbox|waybill_note/.test(message)) return error;
   const advice = "create them with `waybill init`, or run schemaStatements()";
   return new WaybillError("no_tables", `this database has no waybill tables; ${advice}`, { cause: error });

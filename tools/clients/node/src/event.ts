@@ -1,9 +1,15 @@
+import { randomUUID } from "node:crypto";
 import type { RawJson } from "./json";
+
+/** A row's id, from 1 to 2^63 - 1: a bigint, its decimal digits, or a safe integer. */
+export type EventId = bigint | string | number;
 
 /** An event to append. Lengths count Unicode code points. */
 export interface NewEvent {
   /** `event_no`: the unique, case-sensitive idempotency key, of 1 to 64 characters. */
   no: string;
+  /** The row's id, which decides the order of delivery. The default comes from the outbox's `nextId` or the table. */
+  id?: EventId | null | undefined;
   /** The type and id of the entity that the event is about. A numeric id must be a safe integer or a bigint. */
   aggregate: readonly [type: string, id: string | number | bigint];
   /** `event_type`: what happened, in 1 to 64 characters. */
@@ -25,14 +31,28 @@ export interface NewEvent {
   remark?: string | null | undefined;
   /** `max_retry_count`: the failed attempts after which the event is dead. The default is 5. */
   maxAttempts?: number | undefined;
-  /** Delays delivery by this many milliseconds, on the database's clock. It excludes `notBefore`. */
+  /** Delays delivery by this many milliseconds, on the database's clock. Excludes `notBefore`. */
   delayMs?: number | null | undefined;
-  /** The earliest time of delivery. It excludes `delayMs`. */
+  /** The earliest time of delivery. Excludes `delayMs`. */
   notBefore?: Date | null | undefined;
 }
 
-/** After `duplicate` and `conflict` the stored event is unchanged. `field` is the first column that differs. */
-export type AppendResult = { status: "inserted" | "duplicate" } | { status: "conflict"; field: string };
+/** An event that may leave out `no`. A `no` that is `undefined` is refused: it is more often a bug than a wish. */
+export type EventDraft = Omit<NewEvent, "no"> & { no?: string };
+
+/** Returns a copy of the event with a UUIDv7 as its number, unless it has one. Appending that twice is a duplicate. */
+export function newEvent(draft: EventDraft): NewEvent {
+  if ("no" in draft) return { ...draft } as NewEvent;
+  const time = Date.now().toString(16).padStart(12, "0");
+  return { ...draft, no: `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}` };
+}
+
+/**
+ * After `duplicate` and `conflict` the stored event is unchanged. `field` is the first column that differs, and `no`
+ * the number that was made for an event without one.
+ */
+export type AppendResult = { status: "inserted" | "duplicate"; no?: string } |
+  { status: "conflict"; field: string; no?: string };
 
 /** An event as the outbox table holds it. */
 export interface StoredEvent {
@@ -74,6 +94,8 @@ export interface Row extends Content {
   trace_id: string | null;
   remark: string | null;
   max_retry_count: string;
+  next_retry_time: string | null;
+  id: string | null;
 }
 
 export function storedEvent(row: Row, notBefore: Date | null): StoredEvent {

@@ -1,7 +1,10 @@
 export type { MysqlConnection, PostgresClient, Query, SqliteDatabase } from "./drivers";
-export { InvalidEventError, WaybillError, type WaybillErrorCode } from "./errors";
-export type { AppendResult, NewEvent, StoredEvent } from "./event";
+export { InvalidEventError, type Refusal, RefusedRequestError, WaybillError, type WaybillErrorCode } from "./errors";
+export { type AppendResult, type EventDraft, type EventId, type NewEvent, newEvent, type StoredEvent } from "./event";
 export { RawJson } from "./json";
+export type { Adapter } from "./link";
+export { viaDrizzle, viaKnex, viaKysely, viaPostgresJs, viaPrisma, viaSequelize, viaTypeOrm } from "./orms";
 export { mysqlOutbox, postgresOutbox, sqliteOutbox } from "./outbox";
-export type { Outbox, OutboxOptions, PostgresOptions, SqliteOutbox } from "./outbox";
+export type { ListOutbox, Outbox, OutboxOptions, PostgresOptions, SqliteListOutbox, SqliteOutbox } from "./outbox";
+export { receive, type ReceivedEvent, type ReceiveOptions, type RequestHeaders } from "./receive";
 export { configureSqlite, isWaybillTable, schemaStatements, TABLE_PATTERNS } from "./setup";

@@ -3,10 +3,10 @@ import { refuse } from "./errors";
 const MAX_DEPTH = 100;
 const TOO_DEEP = `deeper than ${MAX_DEPTH} levels`;
 
-/** With the `u` flag, this matches only a surrogate that lacks its other half. */
+/** With the `u` flag, the class matches only a surrogate that lacks its other half. */
 export const LONE_SURROGATE = /\p{Cs}/u;
 
-/** JSON that is text already. It is checked, and stored as it is. A plain string would become a JSON string. */
+/** JSON that is text already, which is checked and stored as it is. A plain string would become a JSON string. */
 export class RawJson {
   constructor(readonly text: string) {
     if (typeof text !== "string") throw new TypeError("RawJson takes JSON as a string");
@@ -20,19 +20,42 @@ function refuseJson(column: JsonColumn, why: string): never {
   return refuse(column, `is not ${column === "event_payload" ? "valid JSON" : "a valid JSON object"}: ${why}`);
 }
 
-/** Returns the depth of valid JSON, and the number of commas in its outermost array or object. */
-export function shapeOf(json: string): { depth: number; commas: number } {
-  const shape = { depth: 0, commas: 0 };
+/** Calls `visit` for each character of valid JSON outside its strings, with the number of brackets around it. */
+function scan(json: string, visit: (at: number, level: number) => void): void {
   for (let at = 0, level = 0, inString = false; at < json.length; at++) {
     const character = json[at];
     if (character === "\\") at++;
     else if (character === '"') inString = !inString;
     else if (inString) continue;
-    else if (character === "[" || character === "{") shape.depth = Math.max(shape.depth, ++level);
-    else if (character === "]" || character === "}") level--;
-    else if (character === "," && level === 1) shape.commas++;
+    else if (character === "[" || character === "{") visit(at, ++level);
+    else visit(at, character === "]" || character === "}" ? level-- : level);
   }
-  return shape;
+}
+
+export function depthOf(json: string): number {
+  let depth = 0;
+  scan(json, (_, level) => (depth = Math.max(depth, level)));
+  return depth;
+}
+
+/** Returns the texts of a valid array's elements, or of an object's names and values in turn. */
+export function partsOf(json: string): string[] {
+  const parts: string[] = [];
+  let start = 0;
+  scan(json, (at, level) => {
+    if (level !== 1 || !"[{,:}]".includes(json.charAt(at))) return;
+    const part = json.slice(start, at).trim();
+    if (part) parts.push(part);
+    start = at + 1;
+  });
+  return parts;
+}
+
+/** Returns the texts of the numbers in valid JSON. */
+export function numbersOf(json: string): string[] {
+  let outside = "";
+  scan(json, (at) => (outside += json.charAt(at)));
+  return outside.match(/-?\d[\d.eE+-]*/g) ?? [];
 }
 
 /** Refuses text that is not JSON, or that is too deep when it stands within `level` brackets. */
@@ -46,7 +69,7 @@ export function checkJson(column: JsonColumn, text: string, level = 0): string {
     refuseJson(column, position ? `a syntax error at position ${position}` : "a syntax error");
   }
   const levelsLeft = MAX_DEPTH - level;
-  if (text.length > 2 * levelsLeft && shapeOf(text).depth > levelsLeft) refuseJson(column, TOO_DEEP);
+  if (text.length > 2 * levelsLeft && depthOf(text) > levelsLeft) refuseJson(column, TOO_DEEP);
   return text;
 }
 

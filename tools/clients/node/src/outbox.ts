@@ -1,7 +1,11 @@
-import { functionSession, mysqlSession, postgresSession, runAsync, runSync } from "./drivers";
-import type { MysqlConnection, PostgresClient, Query, Session, SqliteDatabase } from "./drivers";
-import type { AppendResult, NewEvent, StoredEvent } from "./event";
-import { append, consumeOnce, type Dialect, events, type Steps } from "./steps";
+import { appendAll } from "./append";
+import { functionLink, mysqlLink, postgresLink, runSync } from "./drivers";
+import type { MysqlConnection, PostgresClient, Query, SqliteDatabase } from "./drivers";
+import { noTransaction } from "./errors";
+import type { AppendResult, EventDraft, EventId, StoredEvent } from "./event";
+import { Adapter, type Link, runAsync } from "./link";
+import type { Dialect } from "./sql";
+import { consumeOnce, events, type Steps } from "./steps";
 import { requiredText, type Settings } from "./validate";
 
 export interface OutboxOptions {
@@ -9,12 +13,17 @@ export interface OutboxOptions {
   source?: string | undefined;
   /** The size of the largest payload, in bytes. The default is 1 MiB. */
   maxPayload?: number | undefined;
+  /** Makes the id of each event that has none, such as a Snowflake id. By default the table makes them. */
+  nextId?: (() => EventId) | undefined;
 }
 
 export interface PostgresOptions extends OutboxOptions {
-  /** Whether pg keeps statements prepared, as it does by default. Turn it off behind a pooler that loses them. */
+  /** Whether statements stay prepared, as they do by default. Turn it off behind a pooler that loses them. */
   prepare?: boolean | undefined;
 }
+
+/** An ORM's transaction: the result of an adapter such as `viaKnex`, or a function of your own. */
+type Orm = Adapter | Query;
 
 /** Writes on the connection that each call is given, and never begins or ends a transaction. One serves a process. */
 export interface Outbox<Connection> {
@@ -23,61 +32,83 @@ export interface Outbox<Connection> {
    * @throws InvalidEventError before anything is written.
    * @throws WaybillError if the tables are missing, or if the driver knows that no transaction is open.
    */
-  append(transaction: Connection | Query, event: NewEvent): Promise<AppendResult>;
+  append(transaction: Connection | Orm, event: EventDraft): Promise<AppendResult>;
   /** Records an event in the inbox, in the open transaction. Returns true the first time: do the work only then. */
-  consumeOnce(transaction: Connection | Query, consumer: string, eventNo: string): Promise<boolean>;
-  /** Lists the whole outbox table in order, without the archive. It is meant for tests. */
-  events(connection: Connection | Query): Promise<StoredEvent[]>;
+  consumeOnce(transaction: Connection | Orm, consumer: string, eventNo: string): Promise<boolean>;
+  /** Lists the whole outbox table in order, without the archive, for tests. */
+  events(connection: Connection | Orm): Promise<StoredEvent[]>;
 }
 
-/** An {@link Outbox} that is synchronous on a database of better-sqlite3, and asynchronous on a function. */
+/** An {@link Outbox} that also takes lists. */
+export interface ListOutbox<Connection> extends Outbox<Connection> {
+  /**
+   * Validates all events, appends them in order, and answers for each as `append` would. Roll back after an error: a
+   * list may take several statements, and the earlier ones have written their events.
+   */
+  appendAll(transaction: Connection | Orm, events: Iterable<EventDraft>): Promise<AppendResult[]>;
+}
+
+/** An {@link Outbox} that is synchronous on a database of better-sqlite3, and asynchronous on an ORM. */
 export interface SqliteOutbox {
-  append(db: SqliteDatabase, event: NewEvent): AppendResult;
-  append(transaction: Query, event: NewEvent): Promise<AppendResult>;
+  append(db: SqliteDatabase, event: EventDraft): AppendResult;
+  append(transaction: Orm, event: EventDraft): Promise<AppendResult>;
   consumeOnce(db: SqliteDatabase, consumer: string, eventNo: string): boolean;
-  consumeOnce(transaction: Query, consumer: string, eventNo: string): Promise<boolean>;
+  consumeOnce(transaction: Orm, consumer: string, eventNo: string): Promise<boolean>;
   events(db: SqliteDatabase): StoredEvent[];
-  events(connection: Query): Promise<StoredEvent[]>;
+  events(connection: Orm): Promise<StoredEvent[]>;
 }
 
-function settingsOf({ source = "waybill", maxPayload = 1024 * 1024 }: OutboxOptions): Settings {
-  if (!Number.isSafeInteger(maxPayload) || maxPayload < 1) {
-    throw new RangeError("maxPayload must be a positive integer");
-  }
-  return { source: requiredText("event_source", source), maxPayload };
+/** A {@link SqliteOutbox} that also takes lists, as a {@link ListOutbox} does. */
+export interface SqliteListOutbox extends SqliteOutbox {
+  appendAll(db: SqliteDatabase, events: Iterable<EventDraft>): AppendResult[];
+  appendAll(transaction: Orm, events: Iterable<EventDraft>): Promise<AppendResult[]>;
 }
 
-export function sqliteOutbox(options: OutboxOptions = {}): SqliteOutbox {
-  const settings = settingsOf(options);
-  const run = <Result>(db: SqliteDatabase | Query, steps: Steps<Result>) =>
-    typeof db === "function" ? runAsync(functionSession(db), steps) : runSync(db, steps);
-  return {
-    append: (db: SqliteDatabase | Query, event: NewEvent) => run(db, append("sqlite", event, settings)),
-    consumeOnce: (db: SqliteDatabase | Query, consumer: string, eventNo: string) =>
-      run(db, consumeOnce("sqlite", consumer, eventNo)),
-    events: (db: SqliteDatabase | Query) => run(db, events("sqlite")),
-  } as SqliteOutbox;
+export function sqliteOutbox(options: OutboxOptions = {}): SqliteListOutbox {
+  return outbox<SqliteDatabase>("sqlite", options, false, runSync) as SqliteListOutbox;
 }
 
 /** Returns an outbox for MySQL and MariaDB. */
-export function mysqlOutbox(options: OutboxOptions = {}): Outbox<MysqlConnection> {
-  return asyncOutbox("mysql", settingsOf(options), mysqlSession);
+export function mysqlOutbox(options: OutboxOptions = {}): ListOutbox<MysqlConnection> {
+  const onDriver = async (on: MysqlConnection, steps: Steps<unknown>) => runAsync(mysqlLink(on), "mysql", true, steps);
+  return outbox("mysql", options, true, onDriver) as ListOutbox<MysqlConnection>;
 }
 
-export function postgresOutbox({ prepare = true, ...options }: PostgresOptions = {}): Outbox<PostgresClient> {
-  return asyncOutbox("postgres", settingsOf(options), (client: PostgresClient) => postgresSession(client, prepare));
+export function postgresOutbox({ prepare = true, ...options }: PostgresOptions = {}): ListOutbox<PostgresClient> {
+  const onDriver = async (on: PostgresClient, steps: Steps<unknown>) =>
+    runAsync(postgresLink(on), "postgres", prepare, steps);
+  return outbox("postgres", options, prepare, onDriver) as ListOutbox<PostgresClient>;
 }
 
-function asyncOutbox<Connection extends object>(
+function settingsOf({ source = "waybill", maxPayload = 1024 * 1024, nextId }: OutboxOptions): Settings {
+  if (!Number.isSafeInteger(maxPayload) || maxPayload < 1) {
+    throw new RangeError("maxPayload must be a positive integer");
+  }
+  if (nextId !== undefined && typeof nextId !== "function") throw new TypeError("nextId must be a function");
+  return { source: requiredText("event_source", source), maxPayload, nextId, hasMetRounding: false };
+}
+
+function outbox<Connection>(
   dialect: Dialect,
-  settings: Settings,
-  sessionOn: (connection: Connection) => Session,
-): Outbox<Connection> {
-  const run = async <Result>(on: Connection | Query, steps: Steps<Result>) =>
-    runAsync(typeof on === "function" ? functionSession(on) : sessionOn(on), steps);
+  options: OutboxOptions,
+  prepare: boolean,
+  onDriver: (connection: Connection, steps: Steps<unknown>) => unknown,
+) {
+  const settings = settingsOf(options);
+  function run(on: Connection | Orm, steps: Steps<unknown>, writes = true): unknown {
+    if (!(on instanceof Adapter) && typeof on !== "function") return onDriver(on, steps);
+    const link: Link = on instanceof Adapter ? on.link : functionLink(on as Query);
+    // No statement may go to the root client, which could wait for the very connection that the caller holds.
+    if (writes && link.isTransaction?.() === false) return Promise.reject(noTransaction());
+    return runAsync(link, dialect, prepare, steps);
+  }
+  function* append(event: EventDraft): Steps<unknown> {
+    return (yield* appendAll(dialect, [event], settings))[0];
+  }
   return {
-    append: (transaction, event) => run(transaction, append(dialect, event, settings)),
-    consumeOnce: (transaction, consumer, eventNo) => run(transaction, consumeOnce(dialect, consumer, eventNo)),
-    events: (connection) => run(connection, events(dialect)),
+    append: (on: Connection | Orm, event: EventDraft) => run(on, append(event)),
+    appendAll: (on: Connection | Orm, list: Iterable<EventDraft>) => run(on, appendAll(dialect, list, settings)),
+    consumeOnce: (on: Connection | Orm, consumer: string, no: string) => run(on, consumeOnce(dialect, consumer, no)),
+    events: (on: Connection | Orm) => run(on, events(dialect), false),
   };
 }

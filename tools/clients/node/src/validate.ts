@@ -1,22 +1,22 @@
 // The rules and messages are those of core/src/limits.cpp and core/src/binary_body.cpp.
-import { aboutEvent, InvalidEventError, refuse } from "./errors";
-import type { NewEvent, Row } from "./event";
-import { checkJson, type JsonColumn, LONE_SURROGATE, RawJson, serialise, shapeOf } from "./json";
+import { InvalidEventError, ofEvent, refuse } from "./errors";
+import type { EventId, NewEvent, Row } from "./event";
+import { checkJson, type JsonColumn, LONE_SURROGATE, partsOf, RawJson, serialise } from "./json";
 import { checkTime } from "./time";
 import { addTrace } from "./trace";
-
-// This is all that the package needs of Node's types.
-declare const Buffer: { byteLength(text: string): number };
 
 export interface Settings {
   source: string;
   maxPayload: number;
+  nextId: (() => EventId) | undefined;
+  /** Whether an event with a number that MySQL rounds was met, which is reported only once. */
+  hasMetRounding: boolean;
 }
 
 const MAX_HEADERS = 65536;
 const MEMBERS = new Set<string>([
   "no", "aggregate", "type", "data", "source", "channel", "topic", "routingKey", "version", "headers", "traceId",
-  "remark", "maxAttempts", "delayMs", "notBefore",
+  "remark", "maxAttempts", "delayMs", "notBefore", "id",
 ] satisfies (keyof NewEvent)[]);
 
 /** Returns the columns of an event, with defaults and the trace context. */
@@ -39,6 +39,8 @@ export function toRow(event: NewEvent, settings: Settings): Row {
       trace_id: text("trace_id", event.traceId, 128),
       remark: text("remark", event.remark, 500),
       max_retry_count: int32("max_retry_count", event.maxAttempts ?? 5, 0),
+      next_retry_time: null,
+      id: event.id == null ? null : eventId(event.id),
       event_payload: json("event_payload", event.data, settings.maxPayload),
       event_headers: event.headers == null ? null : json("event_headers", event.headers, MAX_HEADERS),
     };
@@ -46,9 +48,17 @@ export function toRow(event: NewEvent, settings: Settings): Row {
     addTrace(row, (headers) => Buffer.byteLength(headers) <= MAX_HEADERS);
     return row;
   } catch (error) {
-    if (!(error instanceof InvalidEventError)) throw error;
-    throw new InvalidEventError(error.field, aboutEvent(event.no) + error.message);
+    throw error instanceof InvalidEventError ? ofEvent(event.no, error) : error;
   }
+}
+
+export function eventId(id: unknown): string {
+  const isInteger = typeof id === "string" ? /^\d{1,19}$/.test(id) : typeof id === "bigint" || Number.isSafeInteger(id);
+  const value = isInteger ? BigInt(id as EventId) : 0n;
+  if (value < 1n || value >= 2n ** 63n) {
+    refuse("id", "must be from 1 to 2^63 - 1, as a bigint, a string of digits or a safe integer");
+  }
+  return String(value);
 }
 
 export function requiredText(column: string, value: unknown, limit = 64): string {
@@ -87,7 +97,7 @@ function checkDue({ delayMs, notBefore }: NewEvent): void {
     if (!Number.isFinite(delayMs)) refuse("next_retry_time", "needs a finite number as delayMs");
     checkTime(Date.now() + delayMs);
   } else if (notBefore != null) {
-    // Unlike `instanceof`, this knows a Date from outside Jest's sandbox.
+    // Unlike `instanceof`, the tag knows a Date from outside Jest's sandbox.
     const isDate = Object.prototype.toString.call(notBefore) === "[object Date]";
     if (!isDate || Number.isNaN(notBefore.getTime())) refuse("next_retry_time", "needs a valid Date as notBefore");
     checkTime(notBefore.getTime());
@@ -106,20 +116,24 @@ function json(column: JsonColumn, value: unknown, limit: number): string {
 }
 
 const BINARY_START = /^\s*\{\s*"(waybill:datacontenttype|data_base64)/;
-const BASE64 = /^([A-Za-z\d+/]*)=*$/;
 const MEDIA_TYPE = /^(?!application\/cloudevents)(?=[ -~]{1,255}$)[a-z\d][^;/]*\/[^;].*(?<! )$/i;
+
+/** Buffer.from() would skip whatever is not base64. */
+export function isBase64(text: string): boolean {
+  const digits = /^([A-Za-z\d+/]*)=*$/.exec(text.replace(/[\r\n]/g, ""))?.[1];
+  return digits !== undefined && digits.length % 4 !== 1;
+}
 
 /** The relay delivers an object of exactly these two members as bytes, so it must be able to decode them. */
 function checkBinaryBody(payload: string): void {
-  if (!BINARY_START.test(payload) || shapeOf(payload).commas !== 1) return;
+  if (!BINARY_START.test(payload) || partsOf(payload).length !== 4) return;
   const { "waybill:datacontenttype": type, data_base64: base64 } = JSON.parse(payload) as Record<string, unknown>;
   if (type === undefined || base64 === undefined) return;
   if (typeof type !== "string" || !MEDIA_TYPE.test(type)) {
     const what = "waybill:datacontenttype must be a media type such as application/x-protobuf";
     throw new InvalidEventError("event_payload", `event_payload: ${what}`);
   }
-  const digits = typeof base64 === "string" ? BASE64.exec(base64.replace(/[\r\n]/g, ""))?.[1] : undefined;
-  if (digits === undefined || digits.length % 4 === 1) {
+  if (typeof base64 !== "string" || !isBase64(base64)) {
     throw new InvalidEventError("event_payload", "event_payload: data_base64 is not base64");
   }
 }

@@ -1,0 +1,97 @@
+// Makes statements of the shared SQL, and reads their rows.
+import type { Row } from "./event";
+import { STATEMENTS } from "./sql.generated";
+
+export type Dialect = keyof typeof STATEMENTS;
+export type Values = (string | null)[];
+export type Name = keyof typeof STATEMENTS.mysql;
+
+/** A statement. Its answer is its rows, or the number of changed rows if it has no columns. */
+export interface Statement {
+  sql: string;
+  values: Values;
+  columns: readonly string[];
+  /** Whether the text depends on the length of a list. */
+  varies: boolean;
+}
+
+type Template = Pick<Statement, "sql" | "columns">;
+const TEMPLATES: Record<Dialect, Partial<Record<string, Template>>> = STATEMENTS;
+
+const COLUMNS = [
+  "event_no", "aggregate_type", "aggregate_id", "event_type", "event_version", "event_source", "publish_channel",
+  "topic", "routing_key", "event_payload", "event_headers", "trace_id", "remark", "max_retry_count", "next_retry_time",
+  "id",
+] as const satisfies readonly (keyof Row)[];
+
+/** A column that has this value in all rows of a list needs no parameters, which are most of what a list costs. */
+const USUAL: Partial<Row> = { event_version: "1", max_retry_count: "5" };
+
+const MAX_TEXTS = 64;
+const texts = new Map<string, string>();
+
+/** `size` counts the numbers or rows of a list, and `given` names the columns of its rows that have parameters. */
+function statement(dialect: Dialect, name: Name, values: Values, size = 1, given: (keyof Row)[] = []): Statement {
+  const { sql: template, columns } = TEMPLATES[dialect][name] as Template;
+  const key = `${dialect} ${name} ${size} ${given.join()}`;
+  let sql = texts.get(key);
+  if (sql === undefined) {
+    const names = COLUMNS.filter((column) => given.includes(column) || column in USUAL);
+    const row = names.map((one) => (given.includes(one) ? TEMPLATES[dialect][`value_${one}`]?.sql ?? "?" : USUAL[one]));
+    const repeated = (text: string) => Array<string>(size).fill(text).join();
+    sql = template.replaceAll("{numbers}", repeated("?")).replace("{columns}", names.join(", "))
+      .replace("{rows}", repeated(`(${row.join()})`));
+    let count = 0;
+    if (dialect === "postgres") sql = sql.replaceAll("?", () => `$${++count}`);
+    if (texts.size === MAX_TEXTS) texts.clear();
+    texts.set(key, sql);
+  }
+  return { sql, values, columns, varies: size > 1 };
+}
+
+export function fixed(dialect: Dialect, name: Name, values: Values = []): Statement {
+  return { ...(TEMPLATES[dialect][name] as Template), values, varies: false };
+}
+
+/** Returns a statement that is asked about the numbers of some events. */
+export function aboutNumbers(dialect: Dialect, name: Name, rows: Row[]): Statement {
+  const numbers = rows.map((row) => row.event_no);
+  return statement(dialect, name, name === "find" ? numbers.concat(numbers) : numbers, rows.length);
+}
+
+/** Returns the INSERT of one event without an id. */
+export function insertOne(dialect: Dialect, row: Row): Statement {
+  const values = [
+    row.event_no, row.aggregate_type, row.aggregate_id, row.event_type, row.event_version, row.event_source,
+    row.publish_channel, row.topic, row.routing_key, row.event_payload, row.event_headers, row.trace_id, row.remark,
+    row.max_retry_count, row.next_retry_time,
+  ];
+  if (dialect !== "mysql") values.push(row.event_no);
+  return fixed(dialect, "insert", values);
+}
+
+export function insertList(dialect: Dialect, rows: Row[]): Statement {
+  const given = COLUMNS.filter((column) => {
+    const usual = USUAL[column] ?? null;
+    return rows.some((row) => row[column] !== usual);
+  });
+  const values: Values = [];
+  for (const row of rows) for (const column of given) values.push(row[column]);
+  return statement(dialect, "insert_list", values, rows.length, given);
+}
+
+/** Reads the columns by position, since an ORM may rename them, and removes the mark that build.mjs gives a value. */
+export function unmarked({ columns }: Statement, rows: unknown[]): object[] {
+  return rows.map((row) => {
+    const values: unknown[] = Object.values(row as object);
+    const result: Record<string, string | null> = {};
+    columns.forEach((column, place) => {
+      const value = values[place];
+      const text = value instanceof Uint8Array ? Buffer.from(value).toString() : value;
+      if (text === null) result[column] = null;
+      else if (typeof text === "string" && text.startsWith("=")) result[column] = text.slice(1);
+      else throw new TypeError(`the driver or the query function has changed the value of ${column} in a result`);
+    });
+    return result;
+  });
+}
