@@ -46,7 +46,7 @@ class FromGit(unittest.TestCase):
             self.run_here(*shop, "order", "17", cents, status=status)
         orders = f"sqlite:{self.folder}/orders.db"
         for _ in range(2):
-            # This is the state that a relay leaves when it dies between a delivery and its record.
+            # A relay leaves this state when it dies between a delivery and its record.
             stores.run_sql(orders, "UPDATE biz_outbox_event SET publish_status = 0")
             self.run_here(os.environ["WAYBILL_COMMAND"], "relay", "--store", orders, "--drain",
                           "--to", "exec:python -S shop.py bill")

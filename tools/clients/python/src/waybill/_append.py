@@ -11,6 +11,7 @@ from ._drivers import BaseLink
 from ._errors import InvalidEventError, WaybillError, of_event, refusal
 from ._options import OutboxOptions
 from ._row import COLUMNS, DUE, HEADERS, ID, PAYLOAD, Row, difference, event_id
+from ._sql import Columns
 from ._steps import Steps, native_error, require_transaction
 from ._types import AppendResult, Status
 
@@ -20,7 +21,7 @@ Holders = dict[str, Row]
 _INSERTED = AppendResult(Status.INSERTED)
 _MYSQL = ("mysql", "mariadb")
 _ROUNDS, _BATCH_ROWS, _BATCH_CHARACTERS = 5, 1000, 2**20
-_LITERALS = {"event_version": "1", "publish_channel": "MQ", "max_retry_count": "5"}
+_DEFAULTS = {"event_version": "1", "publish_channel": "MQ", "max_retry_count": "5"}
 _DUPLICATE_KEY, _INVALID_JSON, _JSON_TOO_DEEP, _CHECK_FAILED = 1062, 3140, 3157, 4025
 
 
@@ -131,17 +132,25 @@ def _find(link: BaseLink, name: str, rows: list[Row], holders: Holders) -> Steps
 
 
 def _insert_list(link: BaseLink, rows: list[Row]) -> tuple[str, Row]:
-    columns: list[tuple[str, str | None]] = []
-    parameters = []
+    """Returns the statement with as few parameters as the rows allow, since each costs time."""
+    columns: Columns = ()
+    shared: Columns = ()
+    in_each_row, once = [], []
     for column, values in zip(COLUMNS, zip(*rows, strict=True), strict=True):
-        literal = _LITERALS.get(column)
-        if values[0] != literal or values.count(literal) < len(rows):
-            columns.append((column, None))
-            parameters.append(values)
-        elif literal:
-            columns.append((column, literal if literal.isdigit() else f"'{literal}'"))
-    flat = list(chain.from_iterable(zip(*parameters, strict=True)))
-    return link.sql("insert_list", len(rows), tuple(columns)), flat
+        value = values[0]
+        is_same = column not in ("event_no", "event_payload") and values.count(value) == len(rows)
+        if is_same and value is None:
+            continue
+        if is_same and value == _DEFAULTS.get(column):
+            columns += ((column, value if value.isdigit() else f"'{value}'"),)
+        elif is_same and link.dialect == "postgres":
+            shared += ((column, None),)
+            once.append(value)
+        else:
+            columns += ((column, None),)
+            in_each_row.append(values)
+    parameters = [*once, *chain.from_iterable(zip(*in_each_row, strict=True))]
+    return link.sql("insert_list", len(rows), columns, shared), parameters
 
 
 def _insert(link: BaseLink, rows: list[Row], holders: Holders) -> Steps[Exception | None]:

@@ -45,8 +45,8 @@ class BaseLink:
     def __init__(self, connection: Any) -> None:
         self.connection = connection
 
-    def sql(self, name: str, size: int = 1, columns: Columns = ()) -> str:
-        return statement(self.dialect, self.placeholder, name, size, columns)
+    def sql(self, name: str, size: int = 1, columns: Columns = (), shared: Columns = ()) -> str:
+        return statement(self.dialect, self.placeholder, name, size, columns, shared)
 
     def in_transaction(self) -> bool:
         """Tells whether a write would wait for the caller's commit, in an open transaction or one that it begins."""

@@ -25,13 +25,19 @@ def _templates(dialect: Dialect) -> dict[str, str]:
 
 
 @lru_cache(maxsize=256)
-def statement(dialect: Dialect, placeholder: str, name: str, size: int = 1, columns: Columns = ()) -> str:
-    """Returns a statement for `size` numbers or rows. In the placeholder, {} stands for the parameter's position."""
+def statement(dialect: Dialect, placeholder: str, name: str, size: int, columns: Columns, shared: Columns) -> str:
+    """Returns a statement for `size` numbers or rows. In the placeholder, {} stands for the parameter's position.
+
+    Each row has `columns`. On PostgreSQL, the `shared` ones are written once for all rows, and their parameters first.
+    """
     templates, positions = _templates(dialect), count(1)
-    row = ",".join(literal or templates.get(f"value_{column}", "?") for column, literal in columns)
-    sql = templates[name].format(
-        numbers=",".join("?" * size), columns=", ".join(dict(columns)), rows=",".join([f"({row})"] * size)
-    )
+
+    def values(some: Columns) -> list[str]:
+        return [literal or templates.get(f"value_{column}", "?") for column, literal in some]
+
+    rows = ",".join([f"({','.join(values(columns))})"] * size)
+    sql = templates[name].format(numbers=",".join("?" * size), columns=", ".join(dict(columns + shared)), rows=rows)
+    sql = sql.replace("SELECT *", ", ".join(["SELECT *", *values(shared)]))
     if "{}" not in placeholder:
         return sql.replace("?", placeholder)
     return re.sub(r"\?", lambda _: placeholder.format(next(positions)), sql)
