@@ -1,5 +1,6 @@
 module waybilltests
 
+// The library of Standard Webhooks needs Go 1.21. The tests that do not use it also run on Go 1.19.
 go 1.22
 
 require (

@@ -1,10 +1,16 @@
+//go:build go1.21
+
 package waybilltests
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -16,9 +22,11 @@ import (
 	"waybill"
 )
 
+var secret = "whsec_" + base64.StdEncoding.EncodeToString(make([]byte, 32))
+
 // The vectors and a real relay are in receiving_test.py. Here the sender is made of the standards' own libraries.
 func TestReceivingFromTheSDKs(t *testing.T) {
-	secret, sent := "whsec_"+base64.StdEncoding.EncodeToString(make([]byte, 32)), event.New()
+	sent := event.New()
 	sent.SetID("E1")
 	sent.SetSource("/shop")
 	sent.SetType("ORDER_PAID")
@@ -44,5 +52,27 @@ func TestReceivingFromTheSDKs(t *testing.T) {
 		var refused *waybill.RefusedError
 		_, err := waybill.Receive(request.Header, append(body, ' '), options)
 		equal(t, errors.As(err, &refused) && refused.Reason == waybill.BadSignature, true)
+	}
+}
+
+// The handler is that of docs/go.md, which warns of what binary mode does to the id.
+func TestTheSDKsReceiveFromARelay(t *testing.T) {
+	for mode, wanted := range map[string]string{"structured": "paid 1", "binary": "paid%201"} {
+		s, folder, ids := newSQLite(t), t.TempDir(), make(chan string, 10)
+		tx := begin(t, s)
+		must(waybill.NewOutbox(s.Dialect, waybill.Options{}).Append(ctx, tx.Executor, paid("paid 1")))
+		check(t, tx.Commit())
+		server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			body := must(io.ReadAll(r.Body))
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			must(0, must(standardwebhooks.NewWebhook(secret)).Verify(body, r.Header))
+			ids <- must(cehttp.NewEventFromHTTPRequest(r)).ID()
+		}))
+		check(t, os.WriteFile(filepath.Join(folder, "secret"), []byte(secret), 0o600))
+		run(t, folder, variable(t, "WAYBILL_COMMAND"), "relay", "--store", s.URL, "--drain",
+			"--to", server.URL+"?sign_secret_file=secret&mode="+mode)
+		server.Close()
+		close(ids)
+		equal(t, <-ids, wanted)
 	}
 }
