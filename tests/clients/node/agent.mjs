@@ -31,7 +31,8 @@ const orderOf = (id) => ({
   items: [{ sku: "A-1001", count: 2 }, { sku: "B-2002", count: 1 }], note: "at the door",
 });
 
-const orderPaid = (no, id) => ({ no, aggregate: ["ORDER", id], type: "ORDER_PAID", topic: "order.paid", data: orderOf(id) });
+const orderPaid = (no, id) =>
+  ({ no, aggregate: ["ORDER", id], type: "ORDER_PAID", topic: "order.paid", data: orderOf(id) });
 
 /** Returns a function that writes `size` events, numbered from its argument on. */
 function writerFor(what, prefix, size) {

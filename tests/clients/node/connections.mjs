@@ -23,7 +23,7 @@ const withPlainTransactions = (connection, begin = () => connection.run("BEGIN")
   rollback: () => connection.run("ROLLBACK"),
 });
 
-/** An ORM takes a callback, which is held open until the test ends the transaction. Outside it, `current` is the root. */
+/** Holds an ORM's callback open until the test ends the transaction. Outside it, `current` is the root. */
 function withCallbackTransactions(orm) {
   const rollback = new Error("rollback");
   let current = orm.root;
@@ -45,7 +45,8 @@ function withCallbackTransactions(orm) {
     });
   });
   return {
-    orm, run, prepare: (sql) => (values) => run(sql, values), begin, commit: () => end(true), rollback: () => end(false),
+    orm, run, prepare: (sql) => (values) => run(sql, values), begin,
+    commit: () => end(true), rollback: () => end(false),
     get current() {
       return current;
     },

@@ -157,7 +157,7 @@ onEachDatabase(async ({ dialect }, check) => {
   }
   await check("a pool is refused, and its connections work", pools);
   await check("a list takes as few statements as one event", roundTrips);
-  await check("a driver that keeps no status is asked", dialect === "mysql" ? mysqlWithoutStatus : postgresWithoutStatus);
+  await check("a driver without a status is asked", dialect === "mysql" ? mysqlWithoutStatus : postgresWithoutStatus);
   if (dialect === "postgres") return check("prepared statements can be turned off", postgresUnprepared);
   await check("the connection's settings do no harm", mysqlSettings);
   await check("headers that the server refuses are named, also through an ORM's error", mysqlRefusal);

@@ -15,4 +15,5 @@ export function openSqlite(url) {
 }
 
 /** Dropping a database ends its idle connections, and pg reports that as an event that must have a listener. */
-export const openPg = async (kind, url) => new (await load("pg"))[kind]({ connectionString: url }).on("error", () => {});
+export const openPg = async (kind, url) =>
+  new (await load("pg"))[kind]({ connectionString: url }).on("error", () => {});

@@ -108,7 +108,8 @@ async function sequelize(url, options) {
     const transaction = on === root ? undefined : on;
     return root.query(sql.replaceAll("?", () => `$${++count}`), { transaction, bind, nest: false });
   }
-  return { root, via: viaSequelize, nest, transact: (work) => root.transaction(work), query, close: () => root.close() };
+  const transact = (work) => root.transaction(work);
+  return { root, via: viaSequelize, nest, transact, query, close: () => root.close() };
 }
 
 async function postgresClient(url, name) {

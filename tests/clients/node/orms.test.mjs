@@ -131,7 +131,8 @@ async function checkOrm(name, db, { outbox, dialect, open }, check) {
 async function checkPostgres({ url, outbox, open }, check) {
   await check("postgres.js as a function encodes the payload once", async () => {
     const sql = (await import("postgres3")).default(url);
-    const recipe = (tx) => (text, values) => tx.unsafe(text, values).then((r) => (text.startsWith("SELECT") ? r : r.count));
+    const recipe = (tx) => (text, values) =>
+      tx.unsafe(text, values).then((result) => (text.startsWith("SELECT") ? result : result.count));
     const stored = await sql.begin(async (tx) => {
       await outbox.append(recipe(tx), paid({ no: "once" }));
       await outbox.appendAll(recipe(tx), [paid({ no: "once a" }), paid({ no: "once b" })]);

@@ -81,7 +81,8 @@ export function functionLink(query: Query): Link {
 
 export function mysqlLink(connection: MysqlConnection): Link {
   if ("getConnection" in connection) throw poolRefused("getConnection");
-  if (typeof connection.execute !== "function" || "promise" in connection || "transaction" in connection) {
+  const isDrizzle = "selectDistinct" in connection;
+  if (typeof connection.execute !== "function" || "promise" in connection || isDrizzle) {
     throw wrongConnection("a connection of mysql2/promise");
   }
   const { config } = connection as { config?: { rowsAsArray?: unknown; nestTables?: unknown } };
@@ -98,8 +99,8 @@ export function mysqlLink(connection: MysqlConnection): Link {
 
 export function postgresLink(client: PostgresClient): Link {
   if ("idleCount" in client) throw poolRefused("connect");
-  // The objects of ORMs have a `query` too.
-  const isOrm = "transaction" in client || "startTransaction" in client;
+  // The objects of TypeORM and Sequelize have a `query` too, and would write before their result is refused.
+  const isOrm = "@instanceof" in client || "getQueryInterface" in client;
   if (typeof client.query !== "function" || isOrm) throw wrongConnection("a client of pg");
   return {
     connection: () => client,

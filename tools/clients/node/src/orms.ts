@@ -1,5 +1,5 @@
-// An adapter for each ORM. The statements go through the ORM, so its logs show them, and the database's errors are
-// of its own types. The types name only what is used, so that the package needs none of the ORMs.
+// An adapter for each ORM. The statements go through the ORM where they can, so that the database's errors are of its
+// own types. The types name only what is used, so that the package needs none of the ORMs.
 import type { SqliteDatabase } from "./drivers";
 import { driverError, noTransaction } from "./errors";
 import { Adapter, command } from "./link";
@@ -80,18 +80,19 @@ export function viaKysely(transaction: { isTransaction: boolean; withoutPlugins(
   const trx = given<Kysely>(transaction).withoutPlugins();
   return new Adapter({
     isTransaction: () => trx.isTransaction,
-    hasEnded: ({ message }) => /^Transaction is already (committed|rolled back)/.test(String(message)),
+    hasEnded: ({ message }) => String(message).startsWith("Transaction is already "),
     // Holding the connection keeps the caller's other statements from coming between the two of the question.
     askServer: (dialect) => trx.getExecutor().provideConnection((connection) => askUnderKysely(connection, dialect)),
     run: (statement) => trx.executeQuery(compiled(statement)),
   });
 }
 
-/** Kysely hides the driver, and its transactions go on working after their end. */
+/** Kysely hides the driver, and the transactions of its older versions go on working after their end. */
 async function askUnderKysely(connection: KyselyConnection, dialect: Dialect): Promise<boolean> {
   // The class's own method lacks Kysely's log, where SQLite's answer "yes" would appear as an error.
   const original = Object.getPrototypeOf(connection) as Partial<KyselyConnection>;
-  const run = (sql: string) => (original.executeQuery ?? connection.executeQuery).call(connection, compiled(command(sql)));
+  const run = (sql: string) =>
+    (original.executeQuery ?? connection.executeQuery).call(connection, compiled(command(sql)));
   try {
     await run(dialect === "sqlite" ? "BEGIN" : SAVEPOINT);
     await run(dialect === "sqlite" ? "ROLLBACK" : `RELEASE ${SAVEPOINT}`);
@@ -112,7 +113,8 @@ interface KnexClient {
 /** Adapts the `trx` of `knex.transaction((trx) => …)`. */
 export function viaKnex(transaction: { client: unknown; raw: unknown }): Adapter {
   const trx = given<{ client: KnexClient; isTransaction?: boolean; isCompleted(): boolean }>(transaction);
-  const client = Object.create(trx.client, { postProcessResponse: { value: (result: unknown) => result } }) as KnexClient;
+  const postProcessResponse = { value: (result: unknown) => result };
+  const client = Object.create(trx.client, { postProcessResponse }) as KnexClient;
   return new Adapter({
     isTransaction: () => trx.isTransaction === true && !trx.isCompleted(),
     connection: () => (trx.isTransaction ? trx.client.acquireConnection() : undefined),
@@ -130,7 +132,7 @@ interface QueryRunner {
   isTransactionActive?: boolean;
   isReleased?: boolean;
   connect(): Promise<unknown>;
-  query(sql: string, values: Values, isStructured: true): Promise<{ records: unknown; affected: unknown; raw: unknown }>;
+  query(sql: string, values: Values, isStructured: true): Promise<Record<"records" | "affected" | "raw", unknown>>;
 }
 
 /** Adapts the `manager` of `dataSource.transaction((manager) => …)`, or a `QueryRunner` with a transaction. */

@@ -15,6 +15,7 @@ export interface Statement {
   varies: boolean;
 }
 
+type Column = keyof Row;
 type Template = Pick<Statement, "sql" | "columns">;
 const TEMPLATES: Record<Dialect, Partial<Record<string, Template>>> = STATEMENTS;
 
@@ -22,25 +23,33 @@ const COLUMNS = [
   "event_no", "aggregate_type", "aggregate_id", "event_type", "event_version", "event_source", "publish_channel",
   "topic", "routing_key", "event_payload", "event_headers", "trace_id", "remark", "max_retry_count", "next_retry_time",
   "id",
-] as const satisfies readonly (keyof Row)[];
+] as const satisfies readonly Column[];
 
 /** A column that has this value in all rows of a list needs no parameters, which are most of what a list costs. */
-const USUAL: Partial<Row> = { event_version: "1", max_retry_count: "5" };
+const USUAL: Partial<Record<Column, string>> = { event_version: "1", publish_channel: "MQ", max_retry_count: "5" };
+
+/** Where the INSERT has a SELECT, one of these columns needs only one parameter if all rows of a list agree. */
+const OFTEN_SHARED = new Set<Column>(["aggregate_type", "event_type", "event_source", "publish_channel", "topic"]);
+const SELECT_ALL = "SELECT *";
 
 const MAX_TEXTS = 64;
 const texts = new Map<string, string>();
 
-/** `size` counts the numbers or rows of a list, and `given` names the columns of its rows that have parameters. */
-function statement(dialect: Dialect, name: Name, values: Values, size = 1, given: (keyof Row)[] = []): Statement {
+/** `size` counts the numbers or rows of a list. `each` has a parameter in each row, and `once` one for all rows. */
+function statement(dialect: Dialect, name: Name, values: Values, size: number, each: Column[], once: Column[]) {
   const { sql: template, columns } = TEMPLATES[dialect][name] as Template;
-  const key = `${dialect} ${name} ${size} ${given.join()}`;
+  const key = `${dialect} ${name} ${size} ${each.join()} ${once.join()}`;
   let sql = texts.get(key);
   if (sql === undefined) {
-    const names = COLUMNS.filter((column) => given.includes(column) || column in USUAL);
-    const row = names.map((one) => (given.includes(one) ? TEMPLATES[dialect][`value_${one}`]?.sql ?? "?" : USUAL[one]));
+    const usual = Object.entries(USUAL).filter(([column]) => ![...each, ...once].includes(column as Column));
+    const row = [
+      ...each.map((column) => TEMPLATES[dialect][`value_${column}`]?.sql ?? "?"),
+      ...usual.map(([, value]) => (/^\d+$/.test(value) ? value : `'${value}'`)),
+    ];
     const repeated = (text: string) => Array<string>(size).fill(text).join();
-    sql = template.replaceAll("{numbers}", repeated("?")).replace("{columns}", names.join(", "))
-      .replace("{rows}", repeated(`(${row.join()})`));
+    sql = template.replaceAll("{numbers}", repeated("?")).replace("{rows}", repeated(`(${row.join()})`))
+      .replace("{columns}", [...once, ...each, ...usual.map(([column]) => column)].join(", "))
+      .replace(SELECT_ALL, `SELECT ${"?, ".repeat(once.length)}*`);
     let count = 0;
     if (dialect === "postgres") sql = sql.replaceAll("?", () => `$${++count}`);
     if (texts.size === MAX_TEXTS) texts.clear();
@@ -56,7 +65,7 @@ export function fixed(dialect: Dialect, name: Name, values: Values = []): Statem
 /** Returns a statement that is asked about the numbers of some events. */
 export function aboutNumbers(dialect: Dialect, name: Name, rows: Row[]): Statement {
   const numbers = rows.map((row) => row.event_no);
-  return statement(dialect, name, name === "find" ? numbers.concat(numbers) : numbers, rows.length);
+  return statement(dialect, name, name === "find" ? numbers.concat(numbers) : numbers, rows.length, [], []);
 }
 
 /** Returns the INSERT of one event without an id. */
@@ -71,13 +80,19 @@ export function insertOne(dialect: Dialect, row: Row): Statement {
 }
 
 export function insertList(dialect: Dialect, rows: Row[]): Statement {
-  const given = COLUMNS.filter((column) => {
-    const usual = USUAL[column] ?? null;
-    return rows.some((row) => row[column] !== usual);
-  });
-  const values: Values = [];
-  for (const row of rows) for (const column of given) values.push(row[column]);
-  return statement(dialect, "insert_list", values, rows.length, given);
+  const canShare = STATEMENTS[dialect].insert_list.sql.includes(SELECT_ALL);
+  const [first] = rows as [Row];
+  const each: Column[] = [];
+  const once: Column[] = [];
+  for (const column of COLUMNS) {
+    const value = first[column];
+    const isSame = rows.every((row) => row[column] === value);
+    if (isSame && value === (USUAL[column] ?? null)) continue;
+    (isSame && canShare && OFTEN_SHARED.has(column) ? once : each).push(column);
+  }
+  const values = once.map((column) => first[column]);
+  for (const row of rows) for (const column of each) values.push(row[column]);
+  return statement(dialect, "insert_list", values, rows.length, each, once);
 }
 
 /** Reads the columns by position, since an ORM may rename them, and removes the mark that build.mjs gives a value. */
