@@ -30,8 +30,8 @@ MOST_LINES = 20
 NOT_COUNTED = re.compile(r"""\s*( [][(){};,\s]* | (//|\#|/\*|\*\ |\*/).* | \"\"\".*\"\"\"
                                 | (package|import|from|using)\ [^;]*;? | ([\w.]+\ )?"[\w./-]+" )""", re.VERBOSE)
 UNTIDY = ('{"id":12345678901234567890123,"price":0.10000000000000000000001,"zero":-0.0,"e":1E+2}', "null", "17.50",
-          '{ "b" : 1,  "a" : [ ] , "b":2 }', r'"\u00e9\/ \"}],\\"', '{"text":"订单 😀 \u2028 <&>"}', r'["\ud83d",1e400]',
-          '{"specversion":"1.0","id":"inner","data":{"data_base64":"AA=="}}', "[" * 90 + "]" * 90,
+          '{ "b" : 1,  "a" : [ ] , "b":2 }', r'"\u00e9\/ \"}],\\"', '{"text":"订单 😀 \u2028 <&>"}',
+          '{"specversion":"1.0","id":"inner","data":{"data_base64":"AA=="}}', "[" * 90 + "]" * 90, r'["\ud83d",1e400]',
           json.dumps({"lines": ["é" * 50] * 600}, ensure_ascii=False),
           '{"waybill:datacontenttype":"application/x-protobuf","data_base64":"CJYBAP/+DQo="}',
           '{"waybill:datacontenttype":"text/plain; charset=iso-8859-1","data_base64":"5Pb8"}')
