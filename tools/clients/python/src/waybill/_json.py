@@ -3,7 +3,7 @@
 import dataclasses
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from enum import Enum
@@ -18,6 +18,9 @@ MAX_DEPTH = 100
 BLANKS = " \t\n\r"
 _TOO_DEEP = f"deeper than {MAX_DEPTH} levels"
 _STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"')
+_VALUE_START = re.compile(r"[^ \t\n\r,:]")
+_NUMBER = re.compile(r"-?[\d.]+(?:[eE][-+]?\d+)?")
+_DIGITS_AS_ZEROS = bytes.maketrans(b"123456789.", b"0" * 10)
 _BINARY_START = re.compile(r'\s*\{\s*"(?:waybill:datacontenttype|data_base64)')
 _MEDIA_TYPE = re.compile(r"(?=[ -~]{1,255}(?<! )\Z)(?!application/cloudevents)[a-z0-9][^;/]*/[^;]", re.I | re.A)
 
@@ -40,7 +43,7 @@ def _portable(value: object) -> object:
         return dict(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type | RawJSON):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    raise TypeError(f"a value of type {type(value).__name__} can't be serialised")
+    raise TypeError(f"a value of type {type(value).__name__} can't be serialised without an encoder")
 
 
 def _no_constant(name: str) -> NoReturn:
@@ -52,12 +55,44 @@ def _integer(literal: str) -> int | float:
     return int(literal) if len(literal) <= 20 and -(2**63) <= int(literal) < 2**64 else float(literal)
 
 
-# A circular value needs no check of its own: it ends as one that is too deep.
-serialise = json.JSONEncoder(
-    ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"), default=_portable
-).encode
+def _serialiser() -> Callable[[object], str]:
+    # A circular value needs no check of its own: it ends as one that is too deep.
+    try:
+        # JSONEncoder builds this object anew for every value, which is a quarter of the cost of a small one.
+        chunks = vars(json.encoder)["c_make_encoder"](
+            None, _portable, json.encoder.encode_basestring, None, ":", ",", False, False, False
+        )
+    except (KeyError, TypeError):
+        return json.JSONEncoder(
+            ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"), default=_portable
+        ).encode
+    return lambda value: "".join(chunks(value, 0))
+
+
+serialise = _serialiser()
 parse = json.JSONDecoder(parse_int=_integer, parse_constant=_no_constant).decode
-_validate = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant).decode
+_checker = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant)
+
+
+def _parts(text: str, opening: str) -> Iterator[str]:
+    """Yields the exact texts of an array's values, or of an object's names and values. Raises ValueError."""
+    _checker.decode(text)
+    text = text.strip(BLANKS)
+    if text[0] != opening:
+        raise ValueError(f"the JSON does not begin with {opening}")
+    end = 1
+    while (start := _VALUE_START.search(text, end)) and start.start() < len(text) - 1:
+        end = _checker.raw_decode(text, start.start())[1]
+        yield text[start.start() : end]
+
+
+def elements(text: str) -> list[str]:
+    return list(_parts(text, "["))
+
+
+def members(text: str) -> dict[str, str]:
+    parts = _parts(text, "{")
+    return {json.loads(name): next(parts) for name in parts}
 
 
 def depth(text: str) -> int:
@@ -76,7 +111,7 @@ def to_text(column: str, value: object, max_bytes: int, kind: str) -> str:
         size = len(text) if text.isascii() else len(text.encode())
         if size <= max_bytes:
             if isinstance(value, RawJSON):
-                _validate(text)
+                _checker.decode(text)
             # Counting brackets rules out nearly every text, at a fraction of the cost of finding its depth.
             if text.count("{") + text.count("[") > MAX_DEPTH and depth(text) > MAX_DEPTH:
                 raise ValueError(_TOO_DEEP)
@@ -104,6 +139,30 @@ def check_binary_body(payload: str) -> None:
     digits = re.sub("[\r\n]", "", base64).rstrip("=") if isinstance(base64, str) else "?"
     if len(digits) % 4 == 1 or re.search("[^A-Za-z0-9+/]", digits):
         raise refusal("event_payload", "data_base64 is not base64", ": ")
+
+
+def has_half_a_pair(text: str) -> bool:
+    """Tells whether valid JSON escapes a surrogate without its partner."""
+    return any(re.search("[\ud800-\udfff]", json.loads(string)) for string in _STRING.findall(text))
+
+
+def has_long_digits(text: str) -> bool:
+    """A quick test that rules out most texts for `is_rounded`. Any 15 digits fit into a float."""
+    return b"0" * 16 in text.encode().translate(_DIGITS_AS_ZEROS)
+
+
+def is_rounded(text: str) -> bool:
+    """Tells whether valid JSON has a number that is neither a 64-bit integer nor the shortest spelling of a float."""
+    for number in _NUMBER.findall(_STRING.sub("", text)):
+        if len(number) > 15:
+            kept = _integer(number) if number.lstrip("-").isdigit() else float(number)
+            if _significant_digits(repr(kept)) != _significant_digits(number):
+                return True
+    return False
+
+
+def _significant_digits(number: str) -> str:
+    return number.lower().partition("e")[0].replace(".", "").strip("-0")
 
 
 def _same_value(a: Any, b: Any) -> bool:

@@ -1,12 +1,14 @@
 """Reads the SQL that all of Waybill's client packages share."""
 
 import re
-from functools import cache
+from functools import cache, lru_cache
 from itertools import count
 from pathlib import Path
 from typing import Literal, get_args
 
 Dialect = Literal["sqlite", "mysql", "mariadb", "postgres"]
+Columns = tuple[tuple[str, str | None], ...]
+"""The names of an INSERT's columns, each with the literal that stands for its parameter in all rows, if any."""
 
 
 def _read(name: str) -> str:
@@ -17,16 +19,28 @@ def _read(name: str) -> str:
 
 
 @cache
-def statements(dialect: Dialect, placeholder: str) -> dict[str, str]:
-    """Returns a dialect's statements by name. In the placeholder, {} stands for the parameter's position."""
-
-    def converted(sql: str) -> str:
-        positions = count(1)
-        return re.sub(r"\?", lambda _: placeholder.format(next(positions)), sql)
-
+def _templates(dialect: Dialect) -> dict[str, str]:
     prefix = "mysql" if dialect == "mariadb" else dialect
-    lines = re.findall(rf"^{prefix}\.(\w+)=(.*)$", _read("statements.txt"), re.MULTILINE)
-    return {name: converted(sql) for name, sql in lines}
+    return dict(re.findall(rf"^{prefix}\.(\w+)=(.*)$", _read("statements.txt"), re.MULTILINE))
+
+
+@lru_cache(maxsize=256)
+def statement(dialect: Dialect, placeholder: str, name: str, size: int, columns: Columns, shared: Columns) -> str:
+    """Returns a statement for `size` numbers or rows. In the placeholder, {} stands for the parameter's position.
+
+    Each row has `columns`. On PostgreSQL, the `shared` ones are written once for all rows, and their parameters first.
+    """
+    templates, positions = _templates(dialect), count(1)
+
+    def values(some: Columns) -> list[str]:
+        return [literal or templates.get(f"value_{column}", "?") for column, literal in some]
+
+    rows = ",".join([f"({','.join(values(columns))})"] * size)
+    sql = templates[name].format(numbers=",".join("?" * size), columns=", ".join(dict(columns + shared)), rows=rows)
+    sql = sql.replace("SELECT *", ", ".join(["SELECT *", *values(shared)]))
+    if "{}" not in placeholder:
+        return sql.replace("?", placeholder)
+    return re.sub(r"\?", lambda _: placeholder.format(next(positions)), sql)
 
 
 def schema_statements(dialect: Dialect) -> list[str]:
