@@ -116,7 +116,7 @@ json received(const json& request) {
   if (request.contains("tolerance")) options.tolerance = std::chrono::seconds{request["tolerance"].get<std::int64_t>()};
   const std::string body = base64_decode(request.at("body_base64").get<std::string>()).value_or("");
   json events = json::array();
-  for (const ReceivedEvent& event : receive(request.at("headers"), body, options))
+  for (const WebhookEvent& event : receive(request.at("headers"), body, options))
     events.push_back({{"event_no", event.event_no},
                       {"event_type", event.event_type},
                       {"event_source", event.event_source},

@@ -20,7 +20,7 @@ int main() {  // NOLINT(bugprone-exception-escape): a receiver that cannot start
   const waybill::test::HttpServer server([&](const waybill::test::HttpRequest& request) {
     try {
       SQLite::Transaction transaction(database);
-      for (const waybill::ReceivedEvent& event : waybill::receive(request.headers, request.body, options)) {
+      for (const waybill::WebhookEvent& event : waybill::receive(request.headers, request.body, options)) {
         if (!inbox.consume_once("billing", event.event_no)) continue;
         SQLite::Statement insert(database, "INSERT INTO received VALUES (?, ?, ?)");
         SQLite::bind(insert, event.event_no, event.event_type, event.body);

@@ -52,7 +52,7 @@ void verify(const Texts& headers, std::string_view body, const ReceiveOptions& o
                          "webhook-timestamp is not within " + format_duration(options.tolerance) + " of the clock");
 }
 
-ReceivedEvent event_of(Texts attributes, std::string content_type, std::string body) {
+WebhookEvent event_of(Texts attributes, std::string content_type, std::string body) {
   if (text_or(attributes, "specversion") != "1.0") malformed("the attribute specversion must be 1.0");
   for (const std::string name : {"id", "source", "type"})
     if (text_or(attributes, name).empty()) malformed("the attribute " + name + " is required and must not be empty");
@@ -75,12 +75,12 @@ std::string decoded_header(std::string_view header) {
   return std::move(*value);
 }
 
-ReceivedEvent from_headers(const Texts& headers, std::string_view body, bool is_verified) {
+WebhookEvent from_headers(const Texts& headers, std::string_view body, bool is_verified) {
   Texts attributes;
   for (const auto& [name, value] : headers)
     if (name.starts_with("ce-")) attributes[name.substr(3)] = decoded_header(value);
   std::string type = text_or(headers, "content-type", text_or(attributes, "datacontenttype", "application/json"));
-  ReceivedEvent event = event_of(std::move(attributes), std::move(type), std::string(body));
+  WebhookEvent event = event_of(std::move(attributes), std::move(type), std::string(body));
   if (!is_verified) return event;
   // The signature does not cover ce-id, so a request that is sent again could carry any.
   event.event_no = decoded_header(text_or(headers, "webhook-id"));
@@ -91,7 +91,7 @@ ReceivedEvent from_headers(const Texts& headers, std::string_view body, bool is_
 
 std::string value_of(std::string_view json) { return json.starts_with('"') ? json_unquote(json) : std::string(json); }
 
-ReceivedEvent from_object(std::string_view object) {
+WebhookEvent from_object(std::string_view object) {
   if (!detail::trim(object).starts_with('{')) malformed("an event is not a JSON object");
   Texts attributes;
   std::string_view data;
@@ -117,7 +117,7 @@ ReceivedEvent from_object(std::string_view object) {
   return event_of(std::move(attributes), std::move(type), is_json ? std::string(data) : value_of(data));
 }
 
-std::vector<ReceivedEvent> events_in(const Texts& headers, std::string_view body, bool is_verified) {
+std::vector<WebhookEvent> events_in(const Texts& headers, std::string_view body, bool is_verified) {
   const std::string mode = media_type(text_or(headers, "content-type"));
   if (!mode.starts_with("application/cloudevents")) return {from_headers(headers, body, is_verified)};
   const bool is_batch = mode == "application/cloudevents-batch+json";
@@ -126,7 +126,7 @@ std::vector<ReceivedEvent> events_in(const Texts& headers, std::string_view body
   if (!utf8_length(body) || json_fault(body)) malformed("the body is not JSON in UTF-8");
   if (!is_batch) return {from_object(body)};
   if (!detail::trim(body).starts_with('[')) malformed("a batch is not a JSON array");
-  std::vector<ReceivedEvent> events;
+  std::vector<WebhookEvent> events;
   for (const std::string_view object : split_array(body, kAll)) events.push_back(from_object(object));
   return events;
 }
@@ -136,8 +136,8 @@ std::vector<ReceivedEvent> events_in(const Texts& headers, std::string_view body
 
 namespace waybill {
 
-std::vector<ReceivedEvent> receive(const std::map<std::string, std::string>& headers, std::string_view body,
-                                   const ReceiveOptions& options) {
+std::vector<WebhookEvent> receive(const std::map<std::string, std::string>& headers, std::string_view body,
+                                  const ReceiveOptions& options) {
   webhook_request::Texts folded;
   for (const auto& [name, value] : headers) folded[detail::folded(name)] = detail::trim(value);
   if (!options.unverified) webhook_request::verify(folded, body, options);

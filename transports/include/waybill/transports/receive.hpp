@@ -21,7 +21,7 @@ struct ReceiveOptions {
   bool unverified{false};  ///< Accepts any request, for a receiver that authenticates its senders in another way.
 };
 
-struct ReceivedEvent {
+struct WebhookEvent {
   std::string event_no;  ///< The number for consume_once(). The signature covers it in every mode.
   std::string event_type;
   std::string event_source;
@@ -50,7 +50,7 @@ class RefusedRequest : public std::runtime_error {
 /// Verifies a request as Standard Webhooks describes, and returns its CloudEvents: one in binary and structured mode,
 /// any number in batch mode. Header names may have any letter case. Pass the body exactly as it came. Thread-safe.
 /// Throws RefusedRequest, and ConfigError for secrets that are missing or invalid. Needs WAYBILL_WITH_HTTP.
-[[nodiscard]] std::vector<ReceivedEvent> receive(const std::map<std::string, std::string>& headers,
-                                                 std::string_view body, const ReceiveOptions& options);
+[[nodiscard]] std::vector<WebhookEvent> receive(const std::map<std::string, std::string>& headers,
+                                                std::string_view body, const ReceiveOptions& options);
 
 }  // namespace waybill
