@@ -89,7 +89,24 @@ function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
  * Works like JSON.stringify, but writes a bigint's digits and a RawJson's text, and refuses what JSON.stringify
  * would silently turn into `null` or `{}`.
  */
-export function serialise(column: JsonColumn, value: unknown, level = 0, key: Key = ""): string | undefined {
+export function serialise(column: JsonColumn, value: unknown): string | undefined {
+  // JSON.stringify is faster, but escapes half a surrogate pair instead of refusing it.
+  const text = isPlain(value, 0) ? (JSON.stringify(value) as string | undefined) : undefined;
+  return text === undefined || text.includes("\\ud") ? serialiseValue(column, value, 0, "") : text;
+}
+
+/** Tells whether a value is made only of what JSON itself has. */
+function isPlain(value: unknown, level: number): boolean {
+  if (value === null || typeof value === "string" || typeof value === "boolean") return true;
+  if (typeof value !== "object") return Number.isFinite(value);
+  if (level === MAX_DEPTH || "toJSON" in value) return false;
+  if (Array.isArray(value)) return value.every((element) => isPlain(element, level + 1));
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const key in value) if (!isPlain((value as Record<string, unknown>)[key], level + 1)) return false;
+  return true;
+}
+
+function serialiseValue(column: JsonColumn, value: unknown, level: number, key: Key): string | undefined {
   if (hasToJson(value)) {
     if (value instanceof Date && Number.isNaN(value.getTime())) refuseJson(column, "it holds an invalid Date");
     value = value.toJSON(String(key));
@@ -115,19 +132,19 @@ function serialiseObject(column: JsonColumn, value: object, level: number): stri
   let text = "";
   if (Array.isArray(value)) {
     for (let index = 0; index < value.length; index++) {
-      text += (index > 0 ? "," : "") + (serialise(column, value[index], level + 1, index) ?? "null");
+      text += (index > 0 ? "," : "") + (serialiseValue(column, value[index], level + 1, index) ?? "null");
     }
     return `[${text}]`;
   }
   if (value.constructor !== Object) {
     const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
-    if (/^(String|Number|Boolean|BigInt)$/.test(kind)) return serialise(column, value.valueOf(), level);
+    if (/^(String|Number|Boolean|BigInt)$/.test(kind)) return serialiseValue(column, value.valueOf(), level, "");
     if (/^((Weak)?(Map|Set)|Promise|ArrayBuffer|\w+\d\w*Array)$/.test(kind)) {
       refuseJson(column, `JSON has no ${kind}; convert it first`);
     }
   }
   for (const key of Object.keys(value)) {
-    const member = serialise(column, (value as Record<string, unknown>)[key], level + 1, key);
+    const member = serialiseValue(column, (value as Record<string, unknown>)[key], level + 1, key);
     if (member !== undefined) text += `${text ? "," : ""}${quoted(column, key)}:${member}`;
   }
   return `{${text}}`;

@@ -23,19 +23,19 @@ export class Adapter {
   constructor(readonly link: Link) {}
 }
 
-export const command = (sql: string): Statement => ({ sql, values: [], columns: [], varies: false });
+export const command = (sql: string): Statement => ({ sql, values: [], columns: [], size: 1 });
 
 const MAX_VARYING = 8;
 const prepared = new WeakMap<object, { byText: Map<string, unknown>; varying: number }>();
 
 /** Returns what a connection keeps for a statement, or nothing if it keeps too many lists of other lengths already. */
-export function kept<Kept>(connection: object, { sql, varies }: Statement, make: () => Kept): Kept | undefined {
+export function kept<Kept>(connection: object, { sql, size }: Statement, make: () => Kept): Kept | undefined {
   let statements = prepared.get(connection);
   if (!statements) prepared.set(connection, (statements = { byText: new Map(), varying: 0 }));
   let found = statements.byText.get(sql) as Kept | undefined;
-  if (found === undefined && !(varies && statements.varying === MAX_VARYING)) {
+  if (found === undefined && !(size > 1 && statements.varying === MAX_VARYING)) {
     statements.byText.set(sql, (found = make()));
-    if (varies) statements.varying++;
+    if (size > 1) statements.varying++;
   }
   return found;
 }
@@ -62,7 +62,7 @@ export async function runAsync<Result>(link: Link, dialect: Dialect, prepare: bo
     let answer: unknown;
     try {
       if (value === IN_TRANSACTION) answer = await inTransaction(link, dialect, hasRun);
-      else if (dialect === "mysql" && value.varies) answer = answerOf(value, await runMysqlList(link, value));
+      else if (dialect === "mysql" && value.size > 1) answer = answerOf(value, await runMysqlList(link, value));
       else answer = answerOf(value, await link.run(value, prepare));
     } catch (error) {
       step = steps.throw(link.hasEnded?.(error ?? {}) ? noTransaction({ cause: error }) : explained(error));
@@ -126,10 +126,12 @@ function answerOf(statement: Statement, result: unknown): unknown {
   const inner = isMysqlPair ? first : result;
   const members = (inner ?? {}) as Record<string, unknown>;
   const rows = members.rows ?? inner;
-  if (statement.columns.length > 0 && Array.isArray(rows) && !Array.isArray(rows[0])) return unmarked(statement, rows);
-  if (!statement.sql.startsWith("INSERT")) {
-    throw new TypeError("the query function must return the rows of a SELECT as an array of objects");
+  const isInsert = statement.sql.startsWith("INSERT");
+  if (statement.columns.length > 0 && Array.isArray(rows) && !Array.isArray(rows[0])) {
+    // If a list was written whole, its rows say no more than their count.
+    return isInsert && rows.length === statement.size ? rows.length : unmarked(statement, rows);
   }
+  if (!isInsert) throw new TypeError("the query function must return the rows of a SELECT as an array of objects");
   const count = members.rowCount ?? members.affectedRows ?? members.changes ?? members.numAffectedRows ??
     members.rowsAffected ?? inner;
   if (typeof count === "number" || typeof count === "bigint") return Number(count);

@@ -2,7 +2,7 @@
 // own types. The types name only what is used, so that the package needs none of the ORMs.
 import type { SqliteDatabase } from "./drivers";
 import { driverError, noTransaction } from "./errors";
-import { Adapter, command } from "./link";
+import { Adapter, command, kept } from "./link";
 import type { Dialect, Statement, Values } from "./sql";
 
 /** ORMs hand `undefined` to a hook that runs outside a transaction. */
@@ -194,8 +194,10 @@ export function viaPostgresJs(transaction: PostgresJsTransaction): Adapter {
       return true;
     },
     async run(statement, prepare) {
+      // The connection is out of reach, so all connections keep the same few lists.
+      const options = { prepare: prepare && kept(viaPostgresJs, statement, () => true) === true };
       // Raw values are bytes, which no transform or parser has touched.
-      const query = sql.unsafe(statement.sql, statement.values, { prepare: prepare && !statement.varies }).raw();
+      const query = sql.unsafe(statement.sql, statement.values, options).raw();
       const result = (await query) as object[] & { count: number };
       return { rows: Array.from(result, (row) => ({ ...row })), rowCount: result.count };
     },

@@ -6,13 +6,13 @@ export type Dialect = keyof typeof STATEMENTS;
 export type Values = (string | null)[];
 export type Name = keyof typeof STATEMENTS.mysql;
 
-/** A statement. Its answer is its rows, or the number of changed rows if it has no columns. */
+/** A statement. Its answer is its rows, or for an INSERT perhaps the number of changed rows. */
 export interface Statement {
   sql: string;
   values: Values;
   columns: readonly string[];
-  /** Whether the text depends on the length of a list. */
-  varies: boolean;
+  /** The length of the list that the text was made for, or 1. */
+  size: number;
 }
 
 type Column = keyof Row;
@@ -55,11 +55,11 @@ function statement(dialect: Dialect, name: Name, values: Values, size: number, e
     if (texts.size === MAX_TEXTS) texts.clear();
     texts.set(key, sql);
   }
-  return { sql, values, columns, varies: size > 1 };
+  return { sql, values, columns, size };
 }
 
 export function fixed(dialect: Dialect, name: Name, values: Values = []): Statement {
-  return { ...(TEMPLATES[dialect][name] as Template), values, varies: false };
+  return { ...(TEMPLATES[dialect][name] as Template), values, size: 1 };
 }
 
 /** Returns a statement that is asked about the numbers of some events. */
