@@ -22,7 +22,8 @@ record RowWriter(Session session) {
     private static final int MOST_ROWS = 1000;
     private static final int MOST_CHARACTERS = 1 << 20;
     /** Parameters are most of what a list costs, so a value that all rows have by default is a part of the text. */
-    private static final Map<String, String> LITERALS = Map.of("event_version", "1", "max_retry_count", "5");
+    private static final Map<String, String> DEFAULTS =
+            Map.of("event_version", "1", "publish_channel", "MQ", "max_retry_count", "5");
 
     /** Gives every row its holder. */
     void writeAll(List<Row> rows) throws SQLException {
@@ -129,10 +130,10 @@ record RowWriter(Session session) {
         for (int at = 0; at < Row.COLUMNS.size(); at++) {
             if (isAlways(null, table, at)) continue;
             String column = Row.COLUMNS.get(at);
-            String literal = LITERALS.get(column);
-            boolean isLiteral = literal != null && isAlways(literal, table, at);
+            String usual = DEFAULTS.get(column);
+            boolean isLiteral = usual != null && isAlways(usual, table, at);
             columns.add(column);
-            tuple.add(isLiteral ? literal : session.dialect().parameter(column));
+            tuple.add(isLiteral ? literal(usual) : session.dialect().parameter(column));
             if (!isLiteral) bound.add(at);
         }
         String sql = session.dialect().sql("insert_list").replace("{columns}", columns.toString())
@@ -162,6 +163,10 @@ record RowWriter(Session session) {
                         + " for this server, which limits depth, numbers and escapes");
         refusal.initCause(error);
         throw refusal;
+    }
+
+    private static String literal(String usual) {
+        return Character.isDigit(usual.charAt(0)) ? usual : "'" + usual + "'";
     }
 
     private static boolean isAlways(String value, List<String[]> table, int column) {
