@@ -41,7 +41,7 @@ public record TraceContext(String traceparent, String tracestate) {
         }
     }
 
-    /** This class is loaded only if the application has OpenTelemetry. */
+    /** The current span. The class is loaded only if the application has OpenTelemetry. */
     private static final class OpenTelemetry implements Supplier<TraceContext> {
         @Override
         public TraceContext get() {
