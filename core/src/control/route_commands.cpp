@@ -201,11 +201,16 @@ bool CommandFollower::follow(IEventRepository& store) {
   const auto asked = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
   if (asked < fresh_until_) return false;
+  const auto replaced = fresh_until_;
   lock.unlock();  // A connection that hangs must not hold up the other workers.
   const nlohmann::json commands = commands_if_readable(store);
   const Timestamp now = commands.is_null() ? Timestamp{} : store.now();
   lock.lock();
-  if (asked + kCommandsHold < fresh_until_) return false;  // Another worker has newer news.
+  if (fresh_until_ != replaced) {
+    // Another worker has read meanwhile, and nobody can tell whose answer is the newer one.
+    lock.unlock();
+    return follow(store);
+  }
   fresh_until_ = asked + kCommandsHold;
   if (commands.is_null()) return false;  // A note that can't be read lifts no pause.
   bool changed = false;
