@@ -23,8 +23,9 @@ NewEvent full_event() {
 }
 
 TEST_CASE_METHOD(Contract, "an event keeps the id that it is given, which no other may have", "[append]") {
+  const std::int64_t ahead = append(make_event("first")).id + 1000;
   std::vector<NewEvent> events = make_events("e", 40);
-  for (std::size_t at = 20; at < 30; ++at) events[at].id = 9'000'000'000'000'000'000 - static_cast<std::int64_t>(at);
+  for (std::size_t at = 20; at < 30; ++at) events[at].id = ahead - static_cast<std::int64_t>(at);
   if (!has_archive()) {
     CHECK_THROWS_AS(store->append(events), InvalidEvent);
     return;
@@ -37,7 +38,7 @@ TEST_CASE_METHOD(Contract, "an event keeps the id that it is given, which no oth
   }
   CHECK(append(events[20]).status == AppendStatus::duplicate);
   std::vector<NewEvent> others = make_events("other", 2);
-  others.back().id = GENERATE(std::int64_t{9'000'000'000'000'000'000 - 20}, std::int64_t{0});
+  others.back().id = GENERATE(false, true) ? events[20].id : 0;
   CHECK_THROWS_AS(store->append(others), StorageError);
   CHECK_FALSE(store->find(others.front().event_no));
 }

@@ -12,7 +12,7 @@ class LateCommit : public Subscribed {
     subscribers.options.relay.stopwatch = [this] { return subscribers.stopwatch += each_reading; };
     database->set_stopwatch(subscribers.options.relay.stopwatch);
     reopen();
-    append({"late"});
+    last_id = append(make_event("late")).id + 20'000;
   }
   ~LateCommit() { database->set_stopwatch({}); }
 
@@ -26,7 +26,7 @@ class LateCommit : public Subscribed {
   void append_later(const std::string& prefix, int count) {
     std::vector<NewEvent> events = make_events(prefix, count);
     for (NewEvent& event : events)
-      if (has_archive()) event.id = ++last_id_;
+      if (has_archive()) event.id = ++last_id;
     (void)store->append(events);
   }
   bool delivers_late(const ClaimRequest& request) {
@@ -42,9 +42,7 @@ class LateCommit : public Subscribed {
   }
 
   Duration each_reading{0};  ///< With an hour, every scan seems to take hours.
-
- private:
-  std::int64_t last_id_{1'000'000};
+  std::int64_t last_id{0};
 };
 
 TEST_CASE_METHOD(LateCommit, "a claim finds a late commit within the longest pause", "[claim][late]") {
@@ -65,9 +63,11 @@ TEST_CASE_METHOD(LateCommit, "a subscription gets a late commit within the longe
   if (!hide()) return;
   subscribe(subscription_named("all"));
   append_later("e", 3);
-  each_reading = 1h;
   (void)drain();
   REQUIRE(subscribers["all"].taken.size() == 3);
+  database->open()->set_note("test", "On SQLite, only another connection's commit starts a scan.");
+  each_reading = 1h;
+  (void)drain();
   commit_late();
   for (int pages = 0; pages < 4; ++pages) {
     subscribers.stopwatch += 5s;
@@ -82,8 +82,8 @@ TEST_CASE_METHOD(LateCommit, "a subscription gets an event whose own id is below
   append_later("e", 1);
   (void)drain();
   NewEvent low = make_event("low");
-  low.id = 500;
-  append(low);
+  low.id = last_id - 100;
+  (void)database->open()->append({&low, 1});
   for (int pages = 0; pages < 4; ++pages) (void)drain();
   CHECK(subscribers["all"].taken.back() == "low");
 }

@@ -172,6 +172,7 @@ class SubscriptionHistory {
     // Recovering the last crash's lease may make a delivery dead, so the dead ones are requeued only after that.
     work_off();
     for (const auto& [name, account] : accounts_) (void)subscriptions_.requeue(name, {});
+    pass(1s);
     do work_off();
     while (is_busy());
     for (const SubscriptionStats& stats : subscriptions_.stats()) {

@@ -82,15 +82,18 @@ TEST_CASE_METHOD(Subscribing, "a relay asks what others have queued only after t
   CHECK(seen.calls["next_times"] == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a relay does not search for overlooked events while it has a backlog to queue") {
+TEST_CASE_METHOD(Subscribing, "with a backlog to queue, a relay takes the longest pause between its searches") {
   subscribe({.name = "a"});
   drain();
-  append_many(1001);
+  append_many(3001);
   REQUIRE(relay->step(0).result.more);
-  wait(10s);
+  wait(3s);
   seen.calls.clear();
   (void)relay->step(0);
   CHECK(seen.calls["marked"] == 0);
+  wait(2s);
+  REQUIRE(relay->step(0).result.more);
+  CHECK(seen.calls["marked"] == 1);
 }
 
 TEST_CASE_METHOD(Subscribing, "a subscription that is down claims nothing when the clock goes back a little") {

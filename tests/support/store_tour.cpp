@@ -54,6 +54,9 @@ void write_once_in_every_way(IEventRepository& store) {
   ClaimRequest request = claim_request();
   request.restriction = &restriction;
   (void)store.claim(request);
+  NewEvent with_id = make_event("with an id");
+  with_id.id = store.find("kept").value().id + 10;
+  append_one(store, with_id);
 }
 
 void subscribe_in_every_way(IEventRepository& store, ManualClock& clock) {

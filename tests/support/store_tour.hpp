@@ -16,7 +16,7 @@ std::vector<Settlement> fail_many(IEventRepository& store, const std::string& pr
 void ask_in_every_way(IEventRepository& store, ManualClock& clock);
 /// And purges. For an empty store.
 void subscribe_in_every_way(IEventRepository& store, ManualClock& clock);
-/// Uses each operation of write-once delivery. The store must be empty.
+/// Uses each operation of write-once delivery, and appends with an id. The store must be empty.
 void write_once_in_every_way(IEventRepository& store);
 /// And purges. Also for an adopted table.
 void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock);
