@@ -168,9 +168,9 @@ class Agent {
     json answers = json::array();
     for (const AppendResult& result : application_.append(events, next_id)) {
       constexpr std::array kResults{"inserted", "duplicate", "conflict"};
-      answers.push_back({{"result", kResults.at(static_cast<std::size_t>(result.status))},
-                         {"field", result.difference},
-                         {"event_no", events[answers.size()].event_no}});
+      json answer{{"result", kResults.at(static_cast<std::size_t>(result.status))}, {"field", result.difference}};
+      if (!given[answers.size()].contains("event_no")) answer["event_no"] = events[answers.size()].event_no;
+      answers.push_back(std::move(answer));
     }
     return answers;
   }
