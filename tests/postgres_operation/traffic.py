@@ -4,9 +4,11 @@ import contextlib
 import json
 import os
 import re
+import signal
 import subprocess
 import threading
 import time
+from pathlib import Path
 
 import psycopg2
 from servers import PATIENCE, Receiver, Session, eventually, run, sql
@@ -16,6 +18,12 @@ PADDING = "x" * 230  # A payload then has about 250 bytes.
 PAYLOAD = re.compile(rb'\{"n":(\d+),"padding":"%s"\}' % PADDING.encode())
 COLUMNS = "event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel, topic, event_payload"
 UNFINISHED = "SELECT id FROM biz_outbox_event WHERE publish_status IN (0, 1, 3) AND deleted = 0 LIMIT 1"
+
+
+def handles_sigterm(process):
+    """A relay blocks the signal for a thread of its own. All signals are blocked for a moment when a thread starts."""
+    blocked = int(re.search(r"SigBlk:\s*(\w+)", Path(f"/proc/{process.pid}/status").read_text())[1], 16)
+    return blocked >> (signal.SIGTERM - 1) & 1 and not blocked >> (signal.SIGWINCH - 1) & 1
 
 
 def waybill(verb, url, *words, **how):
@@ -132,6 +140,8 @@ class Relays:
     def stop(self):
         """Returns their exit statuses."""
         for process in self.processes:
+            # The other relays may have delivered the rest while a restarted one was still being loaded.
+            eventually(lambda one=process: one.poll() is not None or handles_sigterm(one), "a relay's start")
             process.terminate()
         statuses = [process.wait(PATIENCE) for process in self.processes]
         self.processes = []

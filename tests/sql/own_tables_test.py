@@ -202,6 +202,7 @@ class OnEachDatabase(RefusedRows):
         self.assertRegex(self.findings()["id-order"], "second of ORDER 1 was written after first.*Snowflake")
 
     def test_doctor_names_ids_that_the_database_gives_beside_snowflake_ids(self):
+        self.waybill("init")
         for number, own_id in (("first", 9 << 50), ("twin", (9 << 50) + 1), ("own", (9 << 50) + (1 << 22))):
             self.insert(number, id=own_id, create_time=self.time(0.1), publish_status=2)
         self.assertEqual(self.findings(), {})
