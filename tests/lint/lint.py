@@ -49,7 +49,7 @@ def flags_by_source() -> dict[str, tuple[str, ...]]:
         end = words.index("-o")
         own = [word for word in words[1:end] if not word.startswith(("-W", "-O"))]
         # Two test programs may have the same flags, and helpers of the same name.
-        if program := re.search(r"waybill_\w+_tests", words[end + 1]):
+        if program := re.search(r"waybill_(\w+_tests|client_[a-z]+)", words[end + 1]):
             own.append(f"-DWAYBILL_LINTED={program[0]}")
         for source in sources:
             flags[source] = tuple(own)

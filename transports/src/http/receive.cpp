@@ -58,15 +58,18 @@ WebhookEvent event_of(Texts attributes, std::string content_type, std::string bo
     if (text_or(attributes, name).empty()) malformed("the attribute " + name + " is required and must not be empty");
   const std::string number = text_or(attributes, "waybillno", attributes["id"]);
   attributes.erase("datacontenttype");
-  return {.event_no = utf8_length(number).value_or(kAll) > kWidthOfNumber ? transports::digest_of(number) : number,
-          .event_type = attributes["type"],
-          .event_source = text_or(attributes, "eventsource", attributes["source"]),
-          .aggregate_type = text_at(attributes, "aggregatetype"),
-          .aggregate_id = text_at(attributes, "aggregateid"),
-          .topic = text_at(attributes, "topic"),
-          .content_type = std::move(content_type),
-          .body = std::move(body),
-          .attributes = std::move(attributes)};
+  WebhookEvent event{
+      .event_no = utf8_length(number).value_or(kAll) > kWidthOfNumber ? transports::digest_of(number) : number,
+      .event_type = attributes["type"],
+      .event_source = text_or(attributes, "eventsource", attributes["source"]),
+      .aggregate_type = text_at(attributes, "aggregatetype"),
+      .aggregate_id = text_at(attributes, "aggregateid"),
+      .topic = text_at(attributes, "topic"),
+      .content_type = std::move(content_type),
+      .body = std::move(body),
+      .attributes = {}};
+  event.attributes = std::move(attributes);
+  return event;
 }
 
 std::string decoded_header(std::string_view header) {
