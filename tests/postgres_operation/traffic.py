@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import re
-import signal
 import subprocess
 import threading
 import time
@@ -21,9 +20,8 @@ UNFINISHED = "SELECT id FROM biz_outbox_event WHERE publish_status IN (0, 1, 3) 
 
 
 def handles_sigterm(process):
-    """A relay blocks the signal for a thread of its own. All signals are blocked for a moment when a thread starts."""
-    blocked = int(re.search(r"SigBlk:\s*(\w+)", Path(f"/proc/{process.pid}/status").read_text())[1], 16)
-    return blocked >> (signal.SIGTERM - 1) & 1 and not blocked >> (signal.SIGWINCH - 1) & 1
+    """A relay blocks the signal before it starts its first thread."""
+    return len(list(Path(f"/proc/{process.pid}/task").iterdir())) > 1
 
 
 def waybill(verb, url, *words, **how):
