@@ -105,31 +105,38 @@ void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
 constexpr std::uint64_t kSmallestOwnId = std::uint64_t{1} << 40U;
 constexpr std::uint64_t kSmallestGap = 4096;
 
+struct RowWithOwnId {
+  std::uint64_t id;
+  Timestamp time;
+  std::string aggregate;
+  std::string source;
+  std::string number;
+};
+
+/// Returns the newest rows, the highest id first, as far as their ids are large enough to contain a time.
+std::vector<RowWithOwnId> rows_with_own_ids(Statements& statements) {
+  constexpr std::string_view kWhat = "id, create_time, aggregate_type, aggregate_id, event_source, event_no";
+  std::vector<RowWithOwnId> rows;
+  Statement& newest = statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}});
+  for (const Query row(newest); row->next() && row->count(0) >= kSmallestOwnId;)
+    rows.push_back({row->count(0), row->time(1), std::string(row->text(2)) + " " + std::string(row->text(3)),
+                    std::string(row->text(4)), std::string(row->text(5))});
+  return rows;
+}
+
 /// Finds a writer that leaves its ids to the database beside writers that give Snowflake ids. Two of those follow each
 /// other only if one process made them in one millisecond.
-std::optional<Finding> mixed_ids_finding(Statements& statements) {
-  constexpr std::string_view kWhat = "id, create_time, event_source, event_no";
-  struct Row {
-    std::uint64_t id;
-    Timestamp time;
-    std::string source;
-    std::string number;
-  };
-  const std::vector<Row> rows = rows_of(
-      statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}}), [](const Statement& row) {
-        return Row{row.count(0), row.time(1), std::string(row.text(2)), std::string(row.text(3))};
-      });
-  const auto own = std::adjacent_find(rows.begin(), rows.end(), [](const Row& later, const Row& one) {
-    return one.id >= kSmallestOwnId && later.id - one.id >= kSmallestGap;
-  });
-  const auto given = std::adjacent_find(rows.begin(), rows.end(), [](const Row& later, const Row& one) {
-    return one.id >= kSmallestOwnId && later.id - one.id == 1 &&
-           (later.source != one.source || later.time - one.time > std::chrono::seconds{1});
+std::optional<Finding> mixed_ids_finding(const std::vector<RowWithOwnId>& rows) {
+  const auto own = std::adjacent_find(
+      rows.begin(), rows.end(), [](const auto& later, const auto& one) { return later.id - one.id >= kSmallestGap; });
+  const auto given = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
+    return later.id - one.id == 1 && (later.source != one.source || later.time - one.time > std::chrono::seconds{1});
   });
   if (own == rows.end() || given == rows.end()) return std::nullopt;
   return Finding{Finding::Level::warning, "mixed-ids",
                  "event " + own->number + " has an id of its writer's own, and the database gave the id of " +
-                     given->number + "; it gives the very ids that such a writer makes next, whose INSERT then fails",
+                     given->number +
+                     "; the database gives the ids that such a writer makes next, whose INSERT then fails",
                  "give all writers the same generator of ids (docs/events.md), or leave all ids to the database"};
 }
 
@@ -176,22 +183,14 @@ std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRule
 // Only ids that contain a time are checked, which are huge and far apart; beside the database's own ids, `put` may have
 // set any create_time. Times that differ by much were set explicitly, or are in different zones.
 Finding id_order_finding(Statements& statements) {
-  if (auto mixed = mixed_ids_finding(statements)) return std::move(*mixed);
   constexpr std::chrono::minutes kLargestSkew{1};
-  constexpr std::string_view kWhat = "aggregate_type, aggregate_id, id, create_time, event_no";
-  struct Row {
-    std::uint64_t id;
-    Timestamp time;
-    std::string number;
-  };
   // NOW() leaves the fraction out, so its time can't be compared with one that has it.
   const auto is_whole = [](Timestamp time) { return time == std::chrono::floor<std::chrono::seconds>(time); };
-  std::map<std::string, Row> next;  // For each aggregate, the event with the next higher id.
-  Statement& newest = statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}});
-  for (const Query row(newest); row->next() && row->count(2) >= kSmallestOwnId;) {
-    const Row one{row->count(2), row->time(3), std::string(row->text(4))};
-    const auto [place, is_first] = next.try_emplace(std::string(row->text(0)) + " " + std::string(row->text(1)), one);
-    const Row& later = place->second;
+  std::map<std::string, RowWithOwnId> next;  // For each aggregate, the event with the next higher id.
+  const std::vector<RowWithOwnId> rows = rows_with_own_ids(statements);
+  for (const RowWithOwnId& one : rows) {
+    const auto [place, is_first] = next.try_emplace(one.aggregate, one);
+    const RowWithOwnId& later = place->second;
     if (!is_first && later.id - one.id >= kSmallestGap && later.time < one.time &&
         one.time - later.time < kLargestSkew && is_whole(one.time) == is_whole(later.time))
       return {Finding::Level::warning, "id-order",
@@ -200,7 +199,8 @@ Finding id_order_finding(Statements& statements) {
               "leave the id to the database, and lock the aggregate's row before the INSERT (docs/delivery.md)"};
     place->second = one;
   }
-  return {Finding::Level::ok, "id-order", "the newest ids are in the order of their times", {}};
+  return mixed_ids_finding(rows).value_or(
+      Finding{Finding::Level::ok, "id-order", "the newest ids are in the order of their times", {}});
 }
 
 }  // namespace waybill::backends
