@@ -34,7 +34,8 @@ class DraftFile {
 
 /// Throws the StorageError that matches errno.
 [[noreturn]] void throw_file_error(const std::string& doing, const std::string& path);
-/// Returns the names of the delivery table, the user's table and, if there is one, the table of its copies.
+/// Returns the names of the delivery tables of all its filters, of the user's table, and of the tables of copies if it
+/// needs them. The last one has the model's events.
 [[nodiscard]] std::vector<std::string> tables_of(Statements& statements, const TableModel& model);
 /// Gives new event numbers to the keys that the backup lacks, since they may have been used after it was taken. This
 /// affects numbers that are made of keys. Call it in the transaction of a restore.

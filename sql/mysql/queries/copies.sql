@@ -45,6 +45,11 @@ SELECT {status}, {copied_values} FROM (SELECT * FROM {original} AS t WHERE {filt
 LEFT JOIN {copy} AS c ON {copy_of}
 WHERE c.waybill_id IS NULL ORDER BY {copy_order}{limit}
 
+-- name: copy_with_original
+-- ids… Those copies whose rows are still there. {locking} is nothing, or a clause that skips rows which others hold.
+SELECT c.waybill_id FROM {copy} AS c FORCE INDEX (PRIMARY) STRAIGHT_JOIN {original} AS t ON {original_of}
+WHERE c.waybill_id IN ({list}){locking}
+
 -- name: copy_remove_originals
 -- ids… The rows that these copies were made of. A newer copy with the same key is that of another row.
 DELETE t FROM {copy} AS c FORCE INDEX (PRIMARY) STRAIGHT_JOIN {original} AS t ON {original_of}

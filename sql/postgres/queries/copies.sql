@@ -67,6 +67,9 @@ INSERT INTO {copy} ({copied}) SELECT {copied_values} FROM (SELECT NEW.*) AS t WH
 INSERT INTO {copy} (waybill_status, {copied}) SELECT {status}, {copied_values} FROM {original} AS t
 WHERE {filter} AND NOT EXISTS (SELECT FROM {copy} AS c WHERE {copy_of}) ORDER BY {copy_order}{limit}
 
+-- name: copy_with_original
+SELECT c.waybill_id FROM {copy} AS c JOIN {original} AS t ON {original_of} WHERE c.waybill_id IN ({list}){locking}
+
 -- name: copy_remove_originals
 -- A newer copy with the same key is that of another row.
 DELETE FROM {original} AS t USING {copy} AS c WHERE c.waybill_id IN ({list}) AND {original_of}

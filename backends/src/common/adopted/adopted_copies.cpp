@@ -231,6 +231,23 @@ void RowCopies::catch_up() {
   statements_.get(catch_up_text_).run();
 }
 
+std::set<std::int64_t> RowCopies::try_lock_originals(std::span<const std::int64_t> ids) {
+  std::set<std::int64_t> locked;
+  if (statements_.driver().text("copy_with_original").empty()) return locked;  // The database has no row locks.
+  if (present_text_.empty()) {
+    present_text_ = render("copy_with_original", {{"locking", ""}});
+    lockable_text_ = render("copy_with_original", {{"locking", " FOR UPDATE SKIP LOCKED"}});
+  }
+  in_parts(ids, [&](std::span<const std::int64_t> part) {
+    const auto among = [&](const std::string& text) {
+      return integers(statements_.get_list(text, part.size()).add_list(part));
+    };
+    for (const std::int64_t id : among(present_text_)) locked.insert(id);
+    for (const std::int64_t id : among(lockable_text_)) locked.erase(id);
+  });
+  return locked;
+}
+
 void RowCopies::remove_originals(std::span<const std::int64_t> ids) {
   if (remove_text_.empty()) remove_text_ = render("copy_remove_originals");
   statements_.run_for(remove_text_, ids);

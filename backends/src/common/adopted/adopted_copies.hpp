@@ -2,6 +2,8 @@
 // A table without a status column can't record which rows were delivered, and its writers may delete a row in the
 // transaction that inserts it. So a trigger copies each new row to a second table, and waybill adopts that one.
 
+#include <set>
+
 #include "common/adopted/adopted_columns.hpp"
 #include "common/dialect.hpp"
 #include "waybill/finding.hpp"
@@ -41,6 +43,8 @@ class RowCopies {
   [[nodiscard]] Finding finding(std::int64_t among);
   /// Copies new rows unless the trigger exists. Call it in a transaction, on one connection at a time.
   void catch_up();
+  /// Locks the originals of these copies without waiting, and returns the copies whose originals others have locked.
+  [[nodiscard]] std::set<std::int64_t> try_lock_originals(std::span<const std::int64_t> ids);
   /// Deletes the originals before their copies are deleted, since a row without a copy would be delivered again.
   void remove_originals(std::span<const std::int64_t> ids);
 
@@ -95,6 +99,8 @@ class RowCopies {
   std::string triggers_text_;
   std::string catch_up_text_;
   std::string remove_text_;
+  std::string present_text_;
+  std::string lockable_text_;
   bool was_triggered_{false};
   std::chrono::steady_clock::time_point ask_again_{};
 };

@@ -83,6 +83,14 @@ FilterState state_of_filter(Statements& statements, const TableModel& model) {
   return state;
 }
 
+std::vector<std::string> delivery_tables_of_filters(Statements& statements, const TableModel& model) {
+  std::vector<std::string> tables;
+  for (const KnownFilter& one :
+       filters_in(first_text(statements.named("note").add(filters_note(statements.driver(), model))).value_or("")))
+    tables.push_back(one.delivery_table);
+  return tables;
+}
+
 FilterState decide_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
   const bool has_notes = has_table(statements, "waybill_note");
   FilterState state = has_notes ? state_of_filter(statements, model) : FilterState{model.delivery_table, model.table};

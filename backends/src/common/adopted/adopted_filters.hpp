@@ -19,6 +19,8 @@ struct FilterState {
 
 /// Returns the state that `init` assigned to the model's filter. A note lists all filters that `init` has seen.
 [[nodiscard]] FilterState state_of_filter(Statements& statements, const TableModel& model);
+/// Returns the delivery tables of all filters that `init` has seen on the model's table.
+[[nodiscard]] std::vector<std::string> delivery_tables_of_filters(Statements& statements, const TableModel& model);
 /// Assigns a state to the filter; the caller writes the note. A new filter that shares a row with a known one counts as
 /// an edit of it and continues with its state. Any other filter gets a state of its own.
 [[nodiscard]] FilterState decide_filter(Statements& statements, const TableModel& model, const TableFacts& facts);

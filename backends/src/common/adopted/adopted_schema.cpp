@@ -163,8 +163,17 @@ std::vector<std::string> tables_of(Statements& statements, const TableModel& giv
   Described found = describe(statements, given);
   follow_rename(statements, found, false);
   const std::string delivery = state_of_filter(statements, found.model).delivery_table;
-  if (!RowCopies::are_needed(found.model)) return {delivery, found.facts.name};
-  return {delivery, found.facts.name, RowCopies::name_beside(delivery)};
+  // The rows of all filters are in one table, and their subscriptions in others, so their states belong together.
+  std::vector<std::string> tables{delivery};
+  for (const std::string& other : delivery_tables_of_filters(statements, found.model))
+    if (!is_among(tables, other) && has_table(statements, other)) tables.insert(tables.begin(), other);
+  const std::vector<std::string> deliveries = tables;
+  tables.push_back(found.facts.name);
+  for (const std::string& one : deliveries)
+    if (const std::string copies = RowCopies::name_beside(one);
+        RowCopies::are_needed(found.model) && (one == delivery || has_table(statements, copies)))
+      tables.push_back(copies);
+  return tables;
 }
 
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,

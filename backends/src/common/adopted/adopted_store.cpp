@@ -114,15 +114,18 @@ std::size_t AdoptedStore::count_finished(Timestamp before, std::size_t most) {
 std::size_t AdoptedStore::remove_finished(Timestamp before, std::size_t limit) {
   table_.require_finished_time();
   if (has_subscriptions(rows_, traits().name)) lock_subscriptions(*this);  // No replay may queue a row meanwhile.
-  const std::vector<std::vector<KeyValue>> keys =
-      rows_of(finished_rows("adopted_finished").add(before, limit), read_key);
-  std::vector<std::string> firsts;
-  for (const std::vector<KeyValue>& key : keys) firsts.push_back(key.front().text);
+  std::vector<std::vector<KeyValue>> keys = rows_of(finished_rows("adopted_finished").add(before, limit), read_key);
   if (copies_) {
     std::vector<std::int64_t> ids;
-    for (const std::string& id : firsts) ids.push_back(std::stoll(id));
+    for (const std::vector<KeyValue>& key : keys) ids.push_back(std::stoll(key.front().text));
+    // Waiting for a row that the application holds would hold up all subscriptions, whose lock this transaction has.
+    const std::set<std::int64_t> locked = copies_->try_lock_originals(ids);
+    std::erase_if(ids, [&](std::int64_t id) { return locked.contains(id); });
+    std::erase_if(keys, [&](const auto& key) { return locked.contains(std::stoll(key.front().text)); });
     copies_->remove_originals(ids);
   }
+  std::vector<std::string> firsts;
+  for (const std::vector<KeyValue>& key : keys) firsts.push_back(key.front().text);
   if (rows_.driver().list_places && table_.key().size() == 1) {
     rows_.remove(text("adopted_delete"), firsts);
     return keys.size();
