@@ -37,6 +37,8 @@ class Connection final : public remote::Connection {
   void shorten_lock_wait() override;
   void restore_lock_wait() override;
   void follow_clock() override;
+  /// The server times a session's statement from the clock that follow_clock() has set, so any commit would seem old.
+  [[nodiscard]] bool can_time_commits() const noexcept override { return clock() == nullptr; }
   void write_nothing() override;
   bool claim_index_has_tries(Statements& rows) override;
   std::vector<AppendResult> append(backends::Batch& batch) override {

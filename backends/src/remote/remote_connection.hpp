@@ -94,6 +94,8 @@ class Connection {
   void forget_time() noexcept { measured_ = {}; }
   /// With a clock of its own (tests), makes the time in statements that of the clock.
   virtual void follow_clock() {}
+  /// Returns whether the server's list of sessions tells how long a commit has really waited.
+  [[nodiscard]] virtual bool can_time_commits() const noexcept { return true; }
 
   /// Whether the server or this session is set read-only. An administrator may be allowed to write all the same.
   [[nodiscard]] bool is_read_only() { return statements().integer(statements().text("write_settings")) != 0; }

@@ -48,8 +48,7 @@ void naming_lock_holders(const std::function<void()>& migrate,
 }
 
 void require_no_stuck_commit(Connection& connection, Duration timeout) {
-  // A server may time a session's statement from the clock that the store has set, so that any commit seems old.
-  if (connection.clock() != nullptr) return;
+  if (!connection.can_time_commits()) return;
   const std::string stuck = sessions_by(connection, "stuck_commits", timeout.count());
   if (stuck.empty()) return;
   throw StorageError(ErrorCode::unavailable, "an earlier commit still waits in " + stuck +
