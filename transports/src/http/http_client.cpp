@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "http/answer_text.hpp"
+#include "http/html_text.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
@@ -209,7 +210,8 @@ class HttpClient::Transfer {
 
   [[nodiscard]] std::string shown_body() const {
     const bool is_cut = received_ > head_.size();
-    return masked(answer_in_utf8(head_, header("Content-Type"), is_cut), is_cut);
+    const std::string text = answer_in_utf8(head_, header("Content-Type"), is_cut);
+    return masked(is_html(text) ? words_of_html(text) : text, is_cut);
   }
 
   [[nodiscard]] bool is_own(std::size_t header) const {
@@ -287,7 +289,9 @@ class HttpClient::Transfer {
   static std::size_t take_body(char* bytes, std::size_t, std::size_t count, void* self) {
     Transfer& transfer = *static_cast<Transfer*>(self);
     const std::size_t limit = transfer.options_.response_limit;
-    transfer.head_.append(bytes, std::min(count, std::min(kHead, limit) - transfer.head_.size()));
+    const std::size_t most = std::min(
+        is_html(transfer.head_.empty() ? std::string_view{bytes, count} : transfer.head_) ? kHeadOfPage : kHead, limit);
+    transfer.head_.append(bytes, std::min(count, most - std::min(most, transfer.head_.size())));
     transfer.received_ += count;
     return transfer.received_ <= limit ? count : 0;
   }
