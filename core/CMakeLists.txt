@@ -9,12 +9,13 @@ waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope
   quick_json)
 waybill_sources_in(waybill_core src/relay batch_scheduler blame breaker death_runs dispatcher endpoint_breakers gate
   lease outage_note outage_watch partition_lease rate_limit relay relay_runner relay_runner_leases stop_on_signals)
-waybill_sources_in(waybill_core src/admin cause cures failure_groups health manual_change search)
+waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
+  manual_change search)
 waybill_sources_in(waybill_core src/control json_note relay_list route_commands route_history route_state source_notes)
 waybill_sources_in(waybill_core src/service background_maintenance periodic_task predecessors relay_service
   route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
-waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history queue records scans
-  subscription subscription_relay subscription_runner subscriptions transaction worker)
+waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue records
+  scans subscription subscription_relay subscription_runner subscriptions transaction worker)
 waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
   write_once)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
@@ -29,6 +30,6 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
   # some of which take a timespec.
   target_compile_definitions(waybill_core PUBLIC _FILE_OFFSET_BITS=64 _TIME_BITS=64)
 endif()
-waybill_cold_sources(waybill_core control/ service/ cures health manual_change delivery_policy janitor memory_budget
-  options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
+waybill_cold_sources(waybill_core control/ service/ activity counts cures explain_event health holdups inspection losses
+  manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
   wording writer_findings /subscriptions.cpp subscription_runner database_url)

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "queries.hpp"
-#include "waybill/backlog_age.hpp"
 
 namespace waybill {
 
@@ -26,22 +25,14 @@ bool IEventQueries::replace_note(std::string_view name, std::string_view expecte
   return true;
 }
 
-Backlog aged_backlog(IEventQueries& store) {
-  constexpr std::size_t kLookedAt = 1000;
-  Backlog backlog = store.backlog();
-  if (backlog.depth() < 2) return backlog;
-  const std::vector<Event> events = store.query(unfinished_events(), {kLookedAt, false, std::nullopt, false});
-  // A store that finds its writers west of the zone in which it reads them has moved the first event's time by that.
-  Duration moved{};
-  if (!events.empty() && backlog.oldest > events.front().create_time && events.front().create_time > Timestamp{})
-    moved = *backlog.oldest - events.front().create_time;
-  if (moved % std::chrono::minutes{15} != Duration{0}) moved = {};
-  for (const Event& event : events) {
-    const Timestamp created =
-        event.create_time < Timestamp::max() - moved ? event.create_time + moved : event.create_time;
-    backlog.oldest = std::min(created, backlog.oldest.value_or(created));
-  }
-  return backlog;
+EventCounts IEventQueries::count_all() { return {stats({}), backlog(), backlog_by_channel()}; }
+
+std::vector<Event> IEventQueries::sample_backlog(std::size_t limit) {
+  return query(unfinished_events(), {limit, false, std::nullopt, false});
+}
+
+std::size_t IEventUpkeep::make_due(const EventFilter& /*filter*/, std::size_t /*limit*/) {
+  throw StorageError(ErrorCode::invalid, "this store can't make events due by hand");
 }
 
 ClaimShares claim_shares(std::size_t limit, unsigned retry_percent, std::uint64_t turn) noexcept {

@@ -83,6 +83,15 @@ bool apply(DeliveryState& state, const CommandInput& input) {
   return true;
 }
 
+bool reschedule(DeliveryState& state, Timestamp now) {
+  if (state.publish_status == Status::in_progress) return false;
+  state.publish_status = Status::pending;
+  state.retry_count = 0;
+  state.next_retry_time = now;
+  state.published_time.reset();
+  return true;
+}
+
 std::string clip_reason(std::string_view reason) {
   return utf8::clip(reason, kMaxReason, [](char c) { return c == '\0'; });
 }

@@ -15,6 +15,17 @@ namespace waybill {
   return filter;
 }
 
+/// Returns whether the event's first attempt has a time of its own, and has not ended. An attempt overwrites that time.
+[[nodiscard]] inline bool is_scheduled(const Event& event) {
+  const bool is_first = event.publish_status == Status::in_progress ? event.version == 1 : !event.last_publish_time;
+  return is_first && event.retry_count == 0 && event.next_retry_time > event.create_time;
+}
+
+/// Returns the time from which an unfinished event's age runs.
+[[nodiscard]] inline Timestamp waiting_since(const Event& event) {
+  return is_scheduled(event) ? event.next_retry_time.value_or(event.create_time) : event.create_time;
+}
+
 /// Works like IEventQueries::scan(), with `query(page)` for the events of each page.
 template <class Query>
 void scan_by_pages(Page page, const GlanceVisitor& visit, Query query) {

@@ -14,3 +14,15 @@ WHERE event_id = ? AND event_table = ? ORDER BY id
 
 -- name: create_time_of
 SELECT create_time FROM biz_outbox_event WHERE id = ?
+
+-- name: recent_attempts
+-- ? event table, ? limit.
+SELECT attempt_time, outcome, route, took, reason, event_id FROM waybill_attempt
+WHERE event_table = ? ORDER BY id DESC LIMIT ?
+
+-- name: count_in_one_pass
+-- For a table without the usual indexes. Status, channel, topic, events, dead ones, the first id that is not dead.
+SELECT /* report */ publish_status, CASE WHEN publish_status IN (0, 1, 3) THEN publish_channel END,
+    CASE WHEN publish_status IN (0, 1, 3) THEN topic END, COUNT(*), COUNT(CASE WHEN {dead} THEN 1 END),
+    MIN(CASE WHEN NOT {dead} THEN id END)
+FROM biz_outbox_event WHERE deleted = 0 GROUP BY 1, 2, 3

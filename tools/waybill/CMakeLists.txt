@@ -12,6 +12,7 @@ add_executable(waybill_command
   config/store_list.cpp
   config/time_spellings.cpp
   config/toml_text.cpp
+  config/variables.cpp
   config/warnings.cpp
   daemon/daemon.cpp
   daemon/listen_check.cpp

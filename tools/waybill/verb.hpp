@@ -59,6 +59,7 @@ Action define_show(CLI::App& app, Session& session);
 Action define_stats(CLI::App& app, Session& session);
 Action define_retry(CLI::App& app, Session& session);
 Action define_cancel(CLI::App& app, Session& session);
+Action define_send(CLI::App& app, Session& session);
 Action define_archive(CLI::App& app, Session& session);
 Action define_purge(CLI::App& app, Session& session);
 Action define_rollup(CLI::App& app, Session& session);

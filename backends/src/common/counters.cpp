@@ -28,6 +28,10 @@ void add_to_counter(Statements& statements, std::string_view name, std::int64_t 
   statements.named("add_to_counter").add(counter_name(statements, name), by).run();
 }
 
+void set_counter_to_now(Statements& statements, std::string_view name) {
+  statements.named("set_counter").add(counter_name(statements, name)).add_now().run();
+}
+
 std::optional<std::string> read_note(OpenStore& store, std::string_view name) {
   return store.read("note", [&] { return first_text(store.rows().named("note").add(note_name(store.table(), name))); });
 }

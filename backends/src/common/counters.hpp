@@ -5,9 +5,14 @@
 
 namespace waybill::backends {
 
+/// The counter holds a time in microseconds. It shares its page with `dropped`, so it costs a full buffer no write.
+inline constexpr std::string_view kLastDropCounter = "last_drop";
+
 /// Returns a counter of the table that the statements work on, or 0 if it was never raised.
 [[nodiscard]] std::int64_t counter(Statements& statements, std::string_view name);
 void add_to_counter(Statements& statements, std::string_view name, std::int64_t by);
+/// Only SQLite supports it.
+void set_counter_to_now(Statements& statements, std::string_view name);
 
 /// Returns the name under which a note of this table is stored.
 [[nodiscard]] std::string note_name(Table& table, std::string_view name);

@@ -9,6 +9,23 @@
 #include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
+namespace {
+
+Attempt read_attempt(const Statement& row) {
+  Attempt attempt;
+  attempt.time = row.time(0);
+  for (const Command command : {Command::fail, Command::reject, Command::expire})
+    if (row.text(1) == to_string(command)) attempt.outcome = command;
+  attempt.route = row.text(2);
+  attempt.took = Duration{row.integer(3)};
+  attempt.reason = row.text(4);
+  return attempt;
+}
+
+/// Rows with no status, or with an unknown one, are in no count. Writer findings name them.
+bool has_known_status(const Statement& row) { return !row.is_null(0) && row.count(0) < kAllStatuses.size(); }
+
+}  // namespace
 
 // The archive is searched last, so that an event that is being moved there is not missed.
 std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbers) {
@@ -24,16 +41,23 @@ std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbe
 }
 
 std::vector<Attempt> attempts_of(Table& table, std::int64_t event_id) {
-  return rows_of(table.rows().named("attempts").add_id(event_id).add(table.traits().name), [](const Statement& row) {
-    Attempt attempt;
-    attempt.time = row.time(0);
-    for (const Command command : {Command::fail, Command::reject, Command::expire})
-      if (row.text(1) == to_string(command)) attempt.outcome = command;
-    attempt.route = row.text(2);
-    attempt.took = Duration{row.integer(3)};
-    attempt.reason = row.text(4);
-    return attempt;
+  return rows_of(table.rows().named("attempts").add_id(event_id).add(table.traits().name), read_attempt);
+}
+
+std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit) {
+  return rows_of(table.rows().named("recent_attempts").add(table.traits().name, limit), [](const Statement& row) {
+    return AttemptOfEvent{row.integer(5), read_attempt(row)};
   });
+}
+
+std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
+  const std::string columns = view.texts().listed_columns(false);
+  Statement& parts = view.get(view.text("sample_backlog"), nullptr, {{"columns", columns}});
+  std::vector<Event> events = rows_of(parts.add(limit, limit, limit, limit), read_event);
+  std::erase_if(events, [](const Event& event) { return is_dead(event); });
+  const auto id_before = view.driver().id_before;
+  std::sort(events.begin(), events.end(), [&](const Event& a, const Event& b) { return id_before(a.id, b.id); });
+  return events;
 }
 
 std::vector<ChannelBacklog> count_by_channel(Table& table) {
@@ -53,7 +77,7 @@ Stats stats_of(Table& table, Statement& counts) {
   Stats stats;
   std::optional<std::int64_t> first_pending;
   for (const Query rows(counts); rows->next();) {
-    if (rows->count(0) >= stats.by_status.size()) continue;  // Skip an unknown status.
+    if (!has_known_status(*rows)) continue;
     stats.by_status[static_cast<std::size_t>(rows->count(0))] += rows->count(1);
     stats.dead += rows->count(2);
     if (!rows->is_null(3)) first_pending = rows->integer(3);
@@ -62,10 +86,44 @@ Stats stats_of(Table& table, Statement& counts) {
   return stats;
 }
 
-Stats with_gone(Table& table, Stats stats) {
+EventCounts counts_of(Table& table, Statement& groups) {
+  EventCounts counts;
+  Stats& stats = counts.stats;
+  std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t> by_channel;
+  std::optional<std::int64_t> first;
+  std::optional<std::int64_t> first_pending;
+  const auto keep_first = [&](std::optional<std::int64_t>& kept, std::int64_t id) {
+    if (!kept || (table.traits().signed_ids ? id < *kept : table.rows().driver().id_before(id, *kept))) kept = id;
+  };
+  for (const Query rows(groups); rows->next();) {
+    if (!has_known_status(*rows)) continue;
+    const auto status = static_cast<Status>(rows->integer(0));
+    stats.by_status[static_cast<std::size_t>(status)] += rows->count(3);
+    stats.dead += rows->count(4);
+    if (is_final(status) || rows->count(3) == rows->count(4)) continue;
+    by_channel[{std::string(rows->text(1)), rows->optional_text(2)}] += rows->count(3) - rows->count(4);
+    keep_first(first, rows->integer(5));
+    if (status == Status::pending) keep_first(first_pending, rows->integer(5));
+  }
+  stats.oldest_pending = create_time_of(table, first_pending);
+  counts.backlog = {stats.of(Status::pending), stats.of(Status::in_progress), stats.of(Status::failed) - stats.dead,
+                    create_time_of(table, first), stats.dead};
+  for (const auto& [place, depth] : by_channel) counts.by_channel.push_back({place.first, place.second, depth});
+  stats = with_gone(table, stats);
+  return counts;
+}
+
+void add_counters(Table& table, Stats& stats) {
   Statements& upkeep = table.upkeep();
   stats.purged = static_cast<std::uint64_t>(counter(upkeep, "purged"));
   stats.dropped = static_cast<std::uint64_t>(counter(upkeep, "dropped"));
+  if (const std::int64_t time = stats.dropped == 0 ? 0 : counter(upkeep, kLastDropCounter); time != 0)
+    stats.last_drop = Timestamp{Duration{time}};
+}
+
+Stats with_gone(Table& table, Stats stats) {
+  Statements& upkeep = table.upkeep();
+  add_counters(table, stats);
   if (table.traits().archive)
     stats.archived = static_cast<std::uint64_t>(upkeep.integer(upkeep.text("count_archived")));
   return stats;

@@ -7,11 +7,18 @@ namespace waybill::backends {
 
 [[nodiscard]] std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbers);
 [[nodiscard]] std::vector<Attempt> attempts_of(Table& table, std::int64_t event_id);
+[[nodiscard]] std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit);
+/// Implements IEventQueries::sample_backlog() for a table that has the usual indexes.
+[[nodiscard]] std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit);
 [[nodiscard]] std::vector<ChannelBacklog> count_by_channel(Table& table);
 /// Returns the create_time of an unfinished event.
 [[nodiscard]] std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id);
 /// Each row of `counts` has a status, its number of events, its number of dead ones and the first pending id.
 [[nodiscard]] Stats stats_of(Table& table, Statement& counts);
+/// Reads the rows of the statement `count_in_one_pass`, or of one like it.
+[[nodiscard]] EventCounts counts_of(Table& table, Statement& groups);
+/// Sets the numbers of purged and dropped events, and the time of the last drop.
+void add_counters(Table& table, Stats& stats);
 /// Adds the numbers of archived, purged and dropped events.
 [[nodiscard]] Stats with_gone(Table& table, Stats stats);
 

@@ -84,17 +84,22 @@ StatusSet possible_statuses(const EventFilter& filter) {
   return possible;
 }
 
+bool is_about_unsettled(const EventFilter& filter) {
+  const StatusSet possible = possible_statuses(filter);
+  return !possible.contains(Status::succeeded) && !possible.contains(Status::cancelled);
+}
+
 void make_page(std::vector<Event>& events, const Page& page) {
   std::sort(events.begin(), events.end(),
             [&](const Event& a, const Event& b) { return page.newest_first ? a.id > b.id : a.id < b.id; });
   cut_page(events, page);
 }
 
-std::optional<EventFilter> narrowed(EventFilter filter, Command command) {
+std::optional<EventFilter> narrowed(EventFilter filter, StatusSet from) {
   std::vector<Status> allowed;
   const StatusSet possible = possible_statuses(filter);
   for (const Status status : kAllStatuses)
-    if (possible.contains(status) && transition(command).from.contains(status)) allowed.push_back(status);
+    if (possible.contains(status) && from.contains(status)) allowed.push_back(status);
   if (allowed.empty()) return std::nullopt;
   filter.statuses = std::move(allowed);
   return filter;

@@ -41,6 +41,20 @@ void add_published(const PublishedRequest& request, Event event, PublishedPage& 
 /// Of the first events of each status the first of all, in the page's order.
 void make_page(std::vector<Event>& events, const Page& page);
 /// The filter, narrowed to what the command may change; nullopt: nothing can match.
-[[nodiscard]] std::optional<EventFilter> narrowed(EventFilter filter, Command command);
+[[nodiscard]] std::optional<EventFilter> narrowed(EventFilter filter, StatusSet from);
+
+/// Returns whether no event that the filter allows is succeeded or cancelled.
+[[nodiscard]] bool is_about_unsettled(const EventFilter& filter);
+
+/// An operator changes events in one of these ways.
+enum class Change { requeue, cancel, reschedule };
+[[nodiscard]] constexpr const char* name_of(Change change) noexcept {
+  return change == Change::requeue ? "requeue" : change == Change::cancel ? "cancel" : "send";
+}
+/// Returns the command as whose events Table::to_change() is to choose them.
+[[nodiscard]] constexpr Command command_like(Change change) noexcept {
+  return change == Change::cancel ? Command::cancel : Command::requeue;
+}
+inline constexpr StatusSet kReschedulable{Status::pending, Status::failed, Status::succeeded, Status::cancelled};
 
 }  // namespace waybill::backends

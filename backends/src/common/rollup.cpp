@@ -109,6 +109,13 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
 
 std::vector<DailyCount> daily_counts_of(Statement& statement) { return rows_of(statement, count_at); }
 
+void queue_days_of(Statements& statements, std::span<const std::int64_t> ids) {
+  in_parts(ids, [&](std::span<const std::int64_t> part) {
+    Statement& groups = statements.get_list(statements.text("purge_counts"), part.size(), kMainTable).add_list(part);
+    for (const Day day : days_of(groups)) statements.named("queue_day").add(day_number(day)).run();
+  });
+}
+
 void note_gone(Statements& statements, std::span<const std::int64_t> ids) {
   erase_marks(statements, ids);
   if (!statements.texts().is_outbox()) return;  // the only one that is replayed

@@ -89,6 +89,8 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan);
 /// Of the statement `daily_stats`.
 [[nodiscard]] std::vector<DailyCount> daily_counts_of(Statement& statement);
 
+/// Has the days of these events counted again, because finished ones among them have changed.
+void queue_days_of(Statements& statements, std::span<const std::int64_t> ids);
 /// Before finished events leave their table: a replay tells who asks for them, and subscriptions forget their ids.
 void note_gone(Statements& statements, std::span<const std::int64_t> ids);
 /// Removes finished events for good; they stay in their days' numbers. `cursor` is the rollup's.

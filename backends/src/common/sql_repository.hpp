@@ -103,6 +103,27 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   std::vector<ChannelBacklog> backlog_by_channel() override {
     return store_.read("backlog", [&] { return count_by_channel(store_.table()); });
   }
+  EventCounts count_all() override {
+    EventCounts counts = store_.read("stats", [&] {
+      Statements& all = store_.table().view(View::all);
+      return counts_of(store_.table(), all.named(counts_by_indexes(store_) ? "count_by_indexes" : "count_in_one_pass"));
+    });
+    counts.stats = with_true_oldest(counts.stats, {}, *this, true_time());
+    counts.backlog = with_true_oldest(counts.backlog, *this, true_time());
+    return counts;
+  }
+  std::vector<Event> sample_backlog(std::size_t limit) override {
+    const auto sample = [&]() -> std::optional<std::vector<Event>> {
+      Statements& view = store_.table().view(View::listed_unfinished);
+      if (!view.texts().has_indexes) return std::nullopt;
+      return in_units(sample_by_indexes(view, limit));
+    };
+    std::optional<std::vector<Event>> events = store_.read("backlog", sample);
+    return events ? *std::move(events) : IEventRepository::sample_backlog(limit);
+  }
+  std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override {
+    return store_.read("attempts", [&] { return recent_attempts_of(store_.table(), limit); });
+  }
   std::vector<Attempt> attempts(std::int64_t event_id) override {
     return store_.read("attempts", [&] { return attempts_of(store_.table(), event_id); });
   }
@@ -141,12 +162,21 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   }
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override {
-    return change(filter, Command::requeue, {}, limit);
+    return change(narrowed(filter, transition(Command::requeue).from), Change::requeue, {}, limit);
   }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     write_recorded(*this);  // An event that is delivered must not be cancelled.
     ages_.before_cancel();
-    return change(filter, Command::cancel, reason, limit);
+    return change(narrowed(filter, transition(Command::cancel).from), Change::cancel, reason, limit);
+  }
+  std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
+    const std::optional<EventFilter> allowed = narrowed(filter, kReschedulable);
+    if (allowed && store_.options().table && std::any_of(allowed->statuses.begin(), allowed->statuses.end(), is_final))
+      throw StorageError(ErrorCode::invalid,
+                         "a finished event of an existing table can't be sent again from here; set its row's status "
+                         "back to pending, or insert it anew");
+    write_recorded(*this);  // Otherwise the record of an earlier delivery would finish the event again.
+    return change(allowed, Change::reschedule, {}, limit);
   }
   std::size_t archive(Timestamp before, std::size_t limit) override {
     if (limit == 0) return 0;
@@ -179,6 +209,10 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
   }
   void work_in_background() override { priority_ = Priority::background; }
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
+  bool read_counters(Stats& stats) override {
+    store_.read("stats", [&] { add_counters(store_.table(), stats); });
+    return true;
+  }
   bool has_undated() override { return ages_.has_undated(); }
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = store_.guarded("doctor", [&] { return store_.table().writer_findings(); });
@@ -224,9 +258,9 @@ class SqlRepository final : public IEventRepository, public IOriginStore, public
     return batch.events.empty() ? std::vector<AppendResult>{} : append_events(store_, std::move(batch));
   }
 
-  std::size_t change(const EventFilter& filter, Command command, std::string_view reason, std::size_t limit) {
-    const std::optional<EventFilter> allowed = narrowed(filter, command);
-    const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, command, reason, limit) : 0;
+  std::size_t change(const std::optional<EventFilter>& allowed, Change how, std::string_view reason,
+                     std::size_t limit) {
+    const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, how, reason, limit) : 0;
     if (changed != 0) store_.start_over();
     return changed;
   }

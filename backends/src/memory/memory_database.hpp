@@ -53,6 +53,14 @@ class MemoryTable {
     return applied;
   }
 
+  /// Applies reschedule() to an event that is not in progress.
+  void make_due(std::int64_t id, Timestamp now) {
+    Event& event = rows_.at(id);
+    index(event, false);
+    if (reschedule(event, now)) event.update_time = now;
+    index(event, true);
+  }
+
   /// A new end for the lease, if the token still holds it.
   [[nodiscard]] bool extend(const Token& token, Timestamp now, Duration lease) {
     const auto row = rows_.find(token.id);
@@ -248,6 +256,7 @@ class MemoryDatabase {
   Timestamp last_claim{};
   bool replayed{false};
   std::uint64_t dropped{0};
+  std::optional<Timestamp> last_drop;
   MemoryStats stats;
   MemorySubscriptionRows subscriptions;
   std::map<std::string, std::string, std::less<>> notes;

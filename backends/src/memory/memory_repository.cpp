@@ -59,7 +59,9 @@ class MemoryRepository final : public IEventRepository {
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override;
   Backlog backlog() override;
   std::vector<ChannelBacklog> backlog_by_channel() override;
+  std::vector<Event> sample_backlog(std::size_t limit) override;
   std::vector<Attempt> attempts(std::int64_t event_id) override;
+  std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override;
   PublishedPage published(const PublishedRequest& request) override;
   std::vector<Finding> diagnose() override;
   std::size_t waits_ahead() override;
@@ -69,6 +71,7 @@ class MemoryRepository final : public IEventRepository {
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override;
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override;
+  std::size_t make_due(const EventFilter& filter, std::size_t limit) override;
   std::size_t archive(Timestamp before, std::size_t limit) override;
   std::size_t purge(Timestamp before, std::size_t limit) override;
   RollupResult rollup(std::size_t limit) override;
@@ -147,6 +150,7 @@ void MemoryRepository::insert(std::vector<Event> rows, bool may_drop) {
     table.erase(oldest);
     db_->subscriptions.note_changed(oldest);
     ++db_->dropped;
+    db_->last_drop = now();
   }
   db_->announce();
 }
@@ -225,6 +229,14 @@ std::vector<Attempt> MemoryRepository::attempts(std::int64_t event_id) {
   return found;
 }
 
+std::vector<AttemptOfEvent> MemoryRepository::recent_attempts(std::size_t limit) {
+  const std::lock_guard lock(db_->mutex);
+  std::vector<AttemptOfEvent> found;
+  for (auto one = db_->attempts.rbegin(); one != db_->attempts.rend() && found.size() < limit; ++one)
+    found.push_back({one->first, one->second});
+  return found;
+}
+
 /// The request is looked at first: a wrong one settles nothing.
 ExchangeResult MemoryRepository::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   backends::require_sensible(request);
@@ -294,6 +306,7 @@ Stats MemoryRepository::stats(const StatsRequest& request) {
   stats.archived = db_->archive.size();
   stats.purged = db_->purged;
   stats.dropped = db_->dropped;
+  stats.last_drop = db_->last_drop;
   lock.unlock();
   return backends::with_true_oldest(stats, request, *this);
 }
@@ -306,6 +319,7 @@ std::vector<DailyCount> MemoryRepository::daily_stats(const DailyStatsRequest& r
 Backlog MemoryRepository::backlog() {
   std::unique_lock lock(db_->mutex);
   Backlog backlog;
+  backlog.dead = db_->table.dead().size();
   for (const auto& [id, event] : db_->table.rows()) {
     if (is_final(event.publish_status) || is_dead(event)) continue;
     if (event.publish_status == Status::pending) ++backlog.pending;
@@ -325,6 +339,19 @@ std::vector<ChannelBacklog> MemoryRepository::backlog_by_channel() {
   std::vector<ChannelBacklog> lines;
   for (const auto& [destination, count] : counts) lines.push_back({destination.first, destination.second, count});
   return lines;
+}
+
+std::vector<Event> MemoryRepository::sample_backlog(std::size_t limit) {
+  const std::lock_guard lock(db_->mutex);
+  const MemoryTable& table = db_->table;
+  MemoryTable::Ids ids;
+  std::copy_n(table.fresh().begin(), std::min(limit, table.fresh().size()), std::inserter(ids, ids.end()));
+  for (const IdsByTime* timed : {&table.scheduled(), &table.retries(), &table.leases()})
+    std::for_each_n(timed->begin(), std::min(limit, timed->size()), [&](const auto& one) { ids.insert(one.second); });
+  std::vector<Event> events;
+  events.reserve(ids.size());
+  for (const std::int64_t id : ids) events.emplace_back(table.at(id)).event_payload = {};
+  return events;
 }
 
 PublishedPage MemoryRepository::published(const PublishedRequest& request) {
@@ -393,6 +420,21 @@ std::size_t MemoryRepository::cancel(const EventFilter& filter, std::string_view
   write_recorded(*this);  // An event that is delivered must not be cancelled.
   wrong_times_.note(now());
   return run_on(filter, input, limit);
+}
+
+std::size_t MemoryRepository::make_due(const EventFilter& filter, std::size_t limit) {
+  const std::optional<EventFilter> allowed = backends::narrowed(filter, backends::kReschedulable);
+  if (!allowed) return 0;
+  write_recorded(*this);  // Otherwise the record of an earlier delivery would finish the event again.
+  const std::lock_guard lock(db_->mutex);
+  const Timestamp at = now();
+  const std::vector<Event> events = in_memory::page_of(db_->table.rows(), *allowed, {limit, false, {}, false}, at);
+  for (const Event& event : events) {
+    db_->table.make_due(event.id, at);
+    db_->subscriptions.note_changed(event.id);
+  }
+  if (!events.empty()) db_->announce();
+  return events.size();
 }
 
 /// Runs a command of the operator on the first `limit` matching events it is allowed on.

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "common/page_rows.hpp"
+#include "common/requests.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_store.hpp"
 #include "remote/remote_list.hpp"
@@ -42,10 +43,10 @@ class Listing {
       if (!has_more(*one, backends::kFewEvents)) return read(conditions_, one->index);
     const bool unfinished = !may_have(filter_, Status::succeeded);
     if (!unfinished && (!narrow.empty() || filter_.statuses.empty())) return by_id(narrow);
-    if (!indexes.contains("idx_status_lock_until")) return read(conditions_, "idx_status_retry_time");
+    if (!indexes.contains("idx_status_lock_until")) return by_status("idx_status_retry_time", "next_retry_time");
     for (const Narrow* one : narrow)
       if (!has_more(*one, kSome) && !bound_ids(*one)) return {};
-    return by_status();
+    return by_status("idx_status_lock_until", "lock_until");
   }
 
  private:
@@ -92,6 +93,10 @@ class Listing {
 
   /// An aggregate's id alone is looked up with each type there is.
   std::vector<Event> by_key() {
+    const bool is_of_aggregate = !filter_.event_no && !filter_.trace_id && filter_.aggregate_type;
+    if (is_of_aggregate && backends::is_about_unsettled(filter_) &&
+        indexes_of(statements_, "biz_outbox_event").contains("idx_aggregate"))
+      return by_status("idx_aggregate", "");
     if (filter_.event_no || filter_.trace_id || filter_.aggregate_type) return read(conditions_, "");
     conditions_.add(
         "aggregate_type IN (SELECT aggregate_type FROM (SELECT DISTINCT aggregate_type FROM "
@@ -99,17 +104,18 @@ class Listing {
     return read(conditions_, "idx_aggregate");
   }
 
-  /// Who holds no lease is in id order within each status.
-  std::vector<Event> by_status() {
+  /// The index has the status and perhaps a `time`. Events without that time are in id order within each status.
+  std::vector<Event> by_status(std::string_view index, const std::string& time) {
     std::vector<Part> parts;
     for (const Status status : kAllStatuses) {
       if (!may_have(filter_, status)) continue;
-      for (const char* lease : {"lock_until IS NULL", "lock_until IS NOT NULL"}) {
-        Conditions part = conditions_;
-        part.add("publish_status = ?", static_cast<std::int64_t>(status));
-        part.add(lease);
-        parts.push_back({std::move(part), hint_of("idx_status_lock_until")});
-      }
+      Part part{conditions_, hint_of(index)};
+      part.conditions.add("publish_status = ?", static_cast<std::int64_t>(status));
+      parts.push_back(part);
+      if (time.empty()) continue;
+      parts.back().conditions.add(time + " IS NULL");
+      part.conditions.add(time + " IS NOT NULL");
+      parts.push_back(std::move(part));
     }
     if (parts.empty()) return {};
     return remote::read_parts(statements_, parts, page_, columns_);
@@ -150,6 +156,11 @@ class Listing {
 std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                        std::string_view columns) {
   return Listing(view, filter, page, columns).run();
+}
+
+bool Store::has_indexed_backlog(Statements& view) {
+  return indexes_of(view, view.texts().table).contains("idx_deleted_create_time") &&
+         !first_integer(view.get(texts::has_deleted));
 }
 
 }  // namespace waybill::mysql

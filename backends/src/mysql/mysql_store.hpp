@@ -20,6 +20,7 @@ class Store final : public remote::Store {
   void before_append(std::span<const NewEvent> events) override { digits_.look(table().upkeep(), events); }
   std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                   std::string_view columns) override;
+  bool has_indexed_backlog(Statements& view) override;
   std::string_view missing_replay_index() override;
 
  private:

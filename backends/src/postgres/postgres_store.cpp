@@ -30,6 +30,35 @@ std::string database_of(const PostgresOptions& options) {
   return std::string(name != nullptr ? name : "PostgreSQL") + (options.schema.empty() ? "" : "." + options.schema);
 }
 
+/// Returns a part for each partial index that may have events of the page. The filter allows no finished event.
+std::vector<remote::Part> unsettled_parts(const EventFilter& filter, const Page& page) {
+  std::vector<remote::Part> parts;
+  // No condition but the part's own may name an index, so those of the filter are hidden in an expression.
+  const auto add = [&](std::string_view rows, const std::string& id, std::string order) {
+    remote::Conditions conditions = remote::conditions_of(filter, {});
+    conditions.hide_from_planner();
+    conditions.add(rows);
+    conditions.add_if(id + (page.newest_first ? " < ?" : " > ?"), page.after_id);
+    parts.push_back({std::move(conditions), std::move(order) + id + " {direction}", "list_by_index"});
+  };
+  if (filter.aggregate_type && filter.aggregate_id) {
+    add("{is_unsettled}", "id + 0", "");
+    parts.back().conditions.add_if("aggregate_type = ?", filter.aggregate_type);
+    parts.back().conditions.add_if("aggregate_id = ?", filter.aggregate_id);
+    return parts;
+  }
+  if (remote::may_have(filter, Status::in_progress)) add("{is_leased}", "id + 0", "");
+  if (remote::may_have(filter, Status::pending)) {
+    add("{is_new}", "id + 0", "");
+    add("{is_waiting} AND publish_status + 0 = 0", "id + 0", "");
+  }
+  if (remote::may_have(filter, Status::failed)) {
+    add("{is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NULL", "id", "next_retry_time {direction}, ");
+    add("{is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NOT NULL", "id + 0", "");
+  }
+  return parts;
+}
+
 class Times final : public backends::StoreTimes {
  public:
   explicit Times(Store& store) : store_(store), is_ours_(store.table().traits().archive) {}
@@ -82,10 +111,15 @@ void Store::start_over() {
   connection().floors().sweep_soon();
 }
 
-// The condition is always true. It lets the planner combine the aggregate's index of unsettled events with the other.
 std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                        std::string_view columns) {
+  const bool has_own_index = filter.ids || filter.event_no || filter.trace_id;
+  if (backends::is_about_unsettled(filter) && !has_own_index) {
+    const std::vector<remote::Part> parts = unsettled_parts(filter, page);
+    return parts.empty() ? std::vector<Event>{} : remote::read_parts(view, parts, page, columns);
+  }
   remote::Conditions conditions = remote::conditions_of(filter, page);
+  // The condition is always true. It lets the planner combine the aggregate's index of unsettled events with the other.
   if (filter.aggregate_id) conditions.add("(publish_status IN (0, 1, 3) OR publish_status NOT IN (0, 1, 3))");
   return remote::read_parts(view, {{std::move(conditions), ""}}, page, columns);
 }

@@ -37,6 +37,8 @@ class Conditions {
   void add_if(std::string_view text, const std::optional<T>& value) {
     if (value) add(text, *value);
   }
+  /// The conditions so far still hold, but lead to no index.
+  void hide_from_planner() { sql_ = "COALESCE(" + sql_ + ", FALSE)"; }
   [[nodiscard]] const std::string& sql() const { return sql_; }
   Statement& bind(Statement& statement) const {
     for (const Value& value : values_) std::visit([&](const auto& one) { add_to(statement, one); }, value);

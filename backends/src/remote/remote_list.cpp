@@ -23,7 +23,7 @@ std::string status_list(const std::vector<Status>& statuses) {
 
 Statements& listed_view(Store& store, const EventFilter& filter) {
   const bool by_key = filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id);
-  const bool any = by_key || may_have(filter, Status::succeeded) || may_have(filter, Status::cancelled);
+  const bool any = by_key || !backends::is_about_unsettled(filter);
   return store.table().view(any ? View::listed : View::listed_unfinished);
 }
 
@@ -71,7 +71,7 @@ std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& p
                                               {"conditions", part.conditions.sql()},
                                               {"direction", page.newest_first ? "DESC" : "ASC"}};
     names.insert(names.end(), statements.driver().names.begin(), statements.driver().names.end());
-    const std::string one = statements.texts().render(statements.text("list"), std::move(names));
+    const std::string one = statements.texts().render(statements.text(part.text), std::move(names));
     if (parts.size() == 1)
       text = one;
     else

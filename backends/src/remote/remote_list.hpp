@@ -13,6 +13,7 @@ namespace waybill::remote {
 struct Part {
   Conditions conditions;
   std::string hint;  ///< The hint tells the server which index to use. If it is empty, the server chooses.
+  std::string_view text{"list"};  ///< The statement of this name reads the part.
 };
 
 /// Reads all parts as of one moment, and merges them into the page.

@@ -1,6 +1,7 @@
 #pragma once
 // The operations of a store on a server. common/sql_repository.hpp calls them and describes their contract.
 
+#include "common/requests.hpp"
 #include "common/times/clock_watch.hpp"
 #include "remote/remote_store.hpp"
 #include "waybill/detail/write_once_table.hpp"
@@ -26,12 +27,14 @@ void follow_server_time(Store& store, const ClaimResult& result);
 
 [[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
 [[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
+/// Returns whether the statement `count_by_indexes` serves the table.
+[[nodiscard]] bool counts_by_indexes(Store& store);
 [[nodiscard]] Backlog count_backlog(Store& store);
 [[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
 [[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
 
-std::size_t change_events(Store& store, const EventFilter& filter, Command command, std::string_view reason,
+std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change, std::string_view reason,
                           std::size_t limit);
 std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
 std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);

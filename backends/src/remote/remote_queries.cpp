@@ -37,16 +37,25 @@ Stats count_events(Store& store, const StatsRequest& request) {
   return stats_of(store.table(), conditions.bind(*counts));
 }
 
+bool counts_by_indexes(Store& store) {
+  const Statements& all = store.table().view(View::all);
+  return all.texts().has_indexes && !all.driver().text("count_by_indexes").empty();
+}
+
 Backlog count_backlog(Store& store) {
+  Statements& view = store.table().view(View::unfinished);
+  const bool by_index = view.texts().has_indexes && store.has_indexed_backlog(view);
   std::map<Status, std::uint64_t> living;
+  std::uint64_t dead = 0;
   std::optional<std::int64_t> oldest;
   const auto id_before = store.rows().driver().id_before;
-  for (const Query rows(store.table().view(View::unfinished).named("count_backlog")); rows->next();) {
-    living[static_cast<Status>(rows->integer(0))] = rows->count(1) - rows->count(2);
+  for (const Query rows(view.named(by_index ? "count_backlog_by_index" : "count_backlog")); rows->next();) {
+    living[static_cast<Status>(rows->integer(0))] += rows->count(1) - rows->count(2);
+    dead += rows->count(2);
     if (!rows->is_null(3)) oldest = oldest ? std::min(*oldest, rows->integer(3), id_before) : rows->integer(3);
   }
   return {living[Status::pending], living[Status::in_progress], living[Status::failed],
-          create_time_of(store.table(), oldest)};
+          create_time_of(store.table(), oldest), dead};
 }
 
 std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request) {

@@ -87,6 +87,8 @@ class Store : public backends::OpenStore {
   /// Reads a page from a table that has waybill's indexes.
   [[nodiscard]] virtual std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                                         std::string_view columns) = 0;
+  /// Returns whether the statement `count_backlog_by_index` is right for a table that has waybill's indexes.
+  [[nodiscard]] virtual bool has_indexed_backlog(Statements& /*view*/) { return true; }
   /// Returns the statement that creates the index for replays, or nothing if that exists.
   [[nodiscard]] virtual std::string_view missing_replay_index() = 0;
 

@@ -43,21 +43,27 @@ std::size_t purge_booked(backends::Table& events, Timestamp before, std::size_t 
 
 }  // namespace
 
-std::size_t change_events(Store& store, const EventFilter& filter, Command command, std::string_view reason,
+std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change, std::string_view reason,
                           std::size_t limit) {
+  using backends::Change;
   const std::string kept = clip_reason(reason);
-  const bool requeue = command == Command::requeue;
   const auto ask = [&](const EventFilter& which, const Page& page) { return list_events(store, which, page); };
-  return store.write(to_string(command).data(), [&] {
-    const std::vector<std::int64_t> ids = store.table().to_change(filter, command, limit, ask);
+  return store.write(name_of(change), [&] {
+    const std::vector<std::int64_t> ids = store.table().to_change(filter, command_like(change), limit, ask);
     std::size_t count = 0;
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
-      Statement& rows = store.rows().get_list(store.rows().text(requeue ? "requeue_rows" : "cancel_rows"), part.size());
-      if (!requeue) rows.add(kept);
-      count += rows.add_list(part).run();
+      const auto rows = [&](std::string_view name) -> Statement& {
+        return store.rows().get_list(store.rows().text(name), part.size());
+      };
+      if (change == Change::requeue) count += rows("requeue_rows").add_list(part).run();
+      if (change == Change::cancel) count += rows("cancel_rows").add(kept).add_list(part).run();
+      if (change != Change::reschedule) return;
+      // The statuses rise, so no event is counted again once it is pending.
+      for (const Status status : filter.statuses) count += rows("reschedule_rows").add(status).add_list(part).run();
     });
     store.table().show(ids);
-    if (!requeue) backends::note_changed(store.table(), ids);
+    if (change != Change::requeue) backends::note_changed(store.table(), ids);
+    if (std::any_of(filter.statuses.begin(), filter.statuses.end(), is_final)) queue_days_of(store.rows(), ids);
     return count;
   });
 }

@@ -1,6 +1,7 @@
 #pragma once
 // The operations of the SQLite store. common/sql_repository.hpp calls them and describes their contract.
 
+#include "common/requests.hpp"
 #include "common/times/clock_watch.hpp"
 #include "common/times/store_times.hpp"
 #include "sqlite/sqlite_store.hpp"
@@ -27,6 +28,8 @@ namespace waybill::sqlite {
 /// Returns whether the event with this id matches the filter now. Call it within read() or write().
 [[nodiscard]] bool still_matches(Store& store, const EventFilter& filter, std::int64_t id);
 [[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
+/// Returns whether the statement `count_by_indexes` serves the table.
+[[nodiscard]] bool counts_by_indexes(Store& store);
 [[nodiscard]] Backlog count_backlog(Store& store);
 [[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
@@ -35,7 +38,7 @@ void scan_events(Store& store, const EventFilter& filter, Page& rest, const Glan
 /// Returns the findings for `doctor` that concern biz_outbox_event alone.
 [[nodiscard]] std::vector<Finding> outbox_findings(Statements& statements);
 
-std::size_t change_events(Store& store, const EventFilter& filter, Command command, std::string_view reason,
+std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change, std::string_view reason,
                           std::size_t limit);
 std::size_t archive_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);
 std::size_t purge_events(Store& store, Timestamp before, std::size_t limit, backends::Priority priority);

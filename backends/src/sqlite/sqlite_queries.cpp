@@ -67,7 +67,7 @@ constexpr std::array<StatusQuery, 6> kStatusQueries{{{Status::pending, texts::li
 /// Those whose index has the events in id order.
 bool is_in_order(std::string_view text) {
   return text == texts::list_by_id || text == texts::list_new || text == texts::list_given_up ||
-         text == texts::list_cancelled;
+         text == texts::list_cancelled || text == texts::list_unsettled_of_aggregate;
 }
 
 void add_filter(Statement& row, const EventFilter& filter, Timestamp now) {
@@ -203,6 +203,9 @@ std::vector<ListSource> list_sources(Store& store, const EventFilter& filter, co
   std::vector<ListSource> sources;
   if (std::string_view text = driving_query(filter); !text.empty()) {
     if (may_narrow(listed, filter)) text = narrow_query(listed, filter, page, span);
+    if (text == texts::list_by_aggregate && backends::is_about_unsettled(filter) && listed.texts().is_outbox() &&
+        has_index(listed, "idx_outbox_order"))
+      text = texts::list_unsettled_of_aggregate;
     return {{&listed, text, span}};
   }
   const StatusSet possible = backends::possible_statuses(filter);
@@ -277,9 +280,14 @@ bool still_matches(Store& store, const EventFilter& filter, std::int64_t id) {
   return !events.empty();
 }
 
+bool counts_by_indexes(Store& store) {
+  Statements& all = store.table().view(View::all);
+  return all.texts().has_indexes && all.integer(texts::guards_statuses) == 1;
+}
+
 Stats count_events(Store& store, const StatsRequest& request) {
   Statements& all = store.table().view(View::all);
-  if (!backends::is_about_all(request) || !all.texts().has_indexes) {
+  if (!backends::is_about_all(request) || !counts_by_indexes(store)) {
     Statement& counts = all.get(request.event_type ? texts::count_type_by_status : texts::count_by_status);
     counts.add(request.event_type, request.topic, request.created_from, request.created_until);
     return stats_of(store.table(), counts);
@@ -299,7 +307,8 @@ Backlog count_backlog(Store& store) {
   const auto pending = first_integer(asked.get(texts::first_pending));
   const auto started = first_integer(asked.get(texts::first_started));
   const auto oldest = pending && started ? std::min(pending, started) : (pending ? pending : started);
-  return {counts->count(0), counts->count(1), counts->count(2), create_time_of(store.table(), oldest)};
+  return {counts->count(0), counts->count(1), counts->count(2), create_time_of(store.table(), oldest),
+          counts->count(3) - counts->count(2)};
 }
 
 std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request) {

@@ -15,6 +15,7 @@ namespace waybill::sqlite {
 namespace {
 
 namespace texts = sql::sqlite;
+using backends::Change;
 using backends::EventTable;
 using backends::Priority;
 
@@ -84,19 +85,23 @@ std::size_t look_after(Store& store, const Chore& chore) {
   return store.write_for(chore.purpose, chore.doing, search_and_change);
 }
 
-std::size_t change_rows(Store& store, Command command, std::string_view reason, const Ids& ids) {
+std::size_t change_rows(Store& store, const EventFilter& filter, Change how, std::string_view reason, const Ids& ids) {
+  constexpr std::array<std::string_view, 3> kTexts{texts::requeue_row, texts::cancel_row, texts::reschedule_row};
   store.reserve().expect_rows(ids.size());
   const std::string kept = store.reserve().reason_to_keep(reason);
   const Timestamp time = store.now();
   std::size_t count = 0;
   for (const std::int64_t id : ids) {
-    Statement& row = store.rows().get(command == Command::requeue ? texts::requeue_row : texts::cancel_row);
+    Statement& row = store.rows().get(kTexts[static_cast<std::size_t>(how)]);
     row.add(id, time);
-    if (command == Command::cancel) row.add(kept);
+    if (how == Change::cancel) row.add(kept);
     count += row.run();
   }
   store.table().show(ids);
-  if (command == Command::cancel) backends::note_changed(store.table(), ids);
+  if (how != Change::requeue) backends::note_changed(store.table(), ids);
+  if (std::none_of(filter.statuses.begin(), filter.statuses.end(), is_final)) return count;
+  queue_days_of(store.rows(), ids);
+  add_to_counter(store.rows(), "rollup_turn", 1);
   return count;
 }
 
@@ -163,15 +168,15 @@ std::size_t purge_booked(Store& store, Timestamp before, std::size_t limit, Prio
 
 }  // namespace
 
-std::size_t change_events(Store& store, const EventFilter& filter, Command command, std::string_view reason,
+std::size_t change_events(Store& store, const EventFilter& filter, Change how, std::string_view reason,
                           std::size_t limit) {
-  const char* doing = to_string(command).data();
+  const char* doing = name_of(how);
   const auto ask = [&](const EventFilter& which, const Page& page) { return list_events(store, which, page); };
-  const auto matching = [&](std::size_t most) { return store.table().to_change(filter, command, most, ask); };
+  const auto matching = [&](std::size_t most) { return store.table().to_change(filter, command_like(how), most, ask); };
   if (store.guarded(doing, [&] { return store.table().traits().search_writes; })) {
     std::size_t changed = 0;
     store.fitting(limit, nullptr, [&](std::size_t most) {
-      changed = store.write(doing, [&] { return change_rows(store, command, reason, matching(most)); });
+      changed = store.write(doing, [&] { return change_rows(store, filter, how, reason, matching(most)); });
     });
     return changed;
   }
@@ -186,7 +191,7 @@ std::size_t change_events(Store& store, const EventFilter& filter, Command comma
   };
   const auto change = [&](Ids ids) {
     std::erase_if(ids, [&](std::int64_t id) { return !still_matches(store, filter, id); });
-    return change_rows(store, command, reason, ids);
+    return change_rows(store, filter, how, reason, ids);
   };
   return look_after(store, {doing, Purpose::change, purge_for_room, search, change});
 }

@@ -5,6 +5,7 @@
 // listed_relays() and read_relay_list() come with this header, and tell who is at work as `waybill who` does.
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -23,7 +24,10 @@ struct Search {
   std::vector<std::function<bool(const Glance&)>> tests{};
   /// If set, the search is among this subscription's events, each with the state of that delivery as its own.
   std::string subscription{};
-  bool routes_only{false};  ///< If true, group_failures() leaves out the deliveries of subscriptions.
+  bool routes_only{false};  ///< If true, the deliveries of subscriptions are left out, even by group_failures().
+  /// If true, a search for dead events finds the dead deliveries of all subscriptions too, and a change by number
+  /// includes the event's dead deliveries.
+  bool with_deliveries{false};
 
   /// Returns whether all `tests` accept the event.
   [[nodiscard]] bool passes(const Glance& event) const;
@@ -59,6 +63,9 @@ using Parameters = std::vector<std::pair<std::string, std::string>>;
 struct FoundEvents {
   std::vector<Event> events{};
   std::optional<std::int64_t> next{};  ///< The `after_id` of the next page; unset after the last page.
+  /// With Search::with_deliveries, it names by event id the subscriptions whose delivery is dead. An event that is not
+  /// dead itself has the state of the first of them.
+  std::map<std::int64_t, std::vector<std::string>> dead_for{};
 };
 /// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events have been read.
 [[nodiscard]] FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page = {});
@@ -108,7 +115,7 @@ struct FailureGroups {
 /// bounded, so among many thousand groups the small ones are counted as `others`.
 [[nodiscard]] FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by, std::size_t limit = 100);
 
-/// Says which events to retry, cancel or replay. The default is every event.
+/// Says which events to retry, cancel, send or replay. The default is every event.
 struct ChangeRequest {
   Search search{};
   std::vector<std::string> numbers{};       ///< If there are any, only Search::subscription applies besides.
@@ -117,17 +124,24 @@ struct ChangeRequest {
   std::size_t batch{500};                   ///< One transaction changes at most so many events; from 1.
   std::optional<std::size_t> limit{};       ///< A retry or cancellation by search stops after so many.
   std::function<void(std::size_t changed)> progress{};  ///< The callback gets the total so far after each step.
+  bool again{false};  ///< If true, send_events() takes delivered and cancelled events too.
 };
 
 struct ChangeResult {
   std::size_t changed{0};
   /// The list has each number that was not changed, and why.
   std::vector<std::pair<std::string, std::string>> refused{};
+  std::size_t deliveries{0};  ///< So many of the changed are deliveries that Search::with_deliveries has added.
+  std::size_t left_out{0};    ///< So many dead deliveries match too, and are unchanged for lack of it.
 };
 /// Makes failed events or deliveries, dead or not, due now with all their attempts.
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);
 /// Cancels pending and failed events or deliveries for good.
 ChangeResult cancel_events(IEventRepository& store, const ChangeRequest& request);
+/// Makes scheduled and failed events due now with all their attempts. With ChangeRequest::again, delivered and
+/// cancelled ones go to their route once more, under their own number. A search without statuses takes only the
+/// scheduled events, or with `again` only the delivered ones.
+ChangeResult send_events(IEventRepository& store, const ChangeRequest& request);
 /// Queues the events that the subscription wants, whether it had them or not, and returns how many. Statuses in the
 /// search refer to its deliveries.
 std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request);

@@ -1,6 +1,7 @@
 #pragma once
 // What a store remembers of deliveries that failed.
 
+#include <cstdint>
 #include <string>
 
 #include "waybill/lifecycle.hpp"
@@ -16,6 +17,11 @@ struct Attempt {
   Duration took{0};
   std::string reason;
   bool operator==(const Attempt&) const = default;
+};
+
+struct AttemptOfEvent {
+  std::int64_t event_id{0};
+  Attempt attempt{};
 };
 
 }  // namespace waybill

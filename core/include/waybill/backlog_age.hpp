@@ -4,8 +4,9 @@
 
 namespace waybill {
 
-/// Returns backlog() with `oldest` set to the earliest create_time among its first 1,000 events, for checks and alerts.
-/// Where producers choose ids, the smallest may be a new event and hide older, stuck ones. Throws StorageError.
+/// Returns backlog() with `oldest` set to the time since which an event of sample_backlog() has waited longest, for
+/// checks and alerts. A scheduled event waits from its due time. Where producers choose ids, the smallest may be a new
+/// event and hide older, stuck ones. Throws StorageError.
 [[nodiscard]] Backlog aged_backlog(IEventQueries& store);
 
 }  // namespace waybill

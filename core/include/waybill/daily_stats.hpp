@@ -12,8 +12,8 @@
 //  - days that have more events than were counted. These are the events with a lower id, from a transaction that
 //    committed late or a program that gives ids itself. To find them takes a pass over an index of all events, so only
 //    a call that does not follow one with `more` looks for them, and in the background at most a twentieth of the time.
-// Nothing else can change a number: what is succeeded or cancelled stays so. A day all of whose events are finished or
-// dead is therefore left alone, however many they are, until one of these brings it back.
+// Nothing else can change a number, except IEventUpkeep::make_due(), which has its days counted again. A day all of
+// whose events are finished or dead is therefore left alone, however many they are, until one of these brings it back.
 //
 // Not seen: a finished event that a foreign program changes, deletes or marks deleted by hand.
 

@@ -178,9 +178,17 @@ class IEventQueries {
   [[nodiscard]] virtual std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) = 0;
   [[nodiscard]] virtual Backlog backlog() = 0;
   [[nodiscard]] virtual std::vector<ChannelBacklog> backlog_by_channel() = 0;
+  /// Counts all that the three methods above count. The SQL stores read each row once for it.
+  [[nodiscard]] virtual EventCounts count_all();
+  /// Returns the front of the backlog without payloads, in the order of the ids: of new, scheduled, failed and claimed
+  /// events up to `limit` each, those first that are due first. The cost does not grow with the backlog. By default
+  /// the events are the first `limit` of the whole backlog.
+  [[nodiscard]] virtual std::vector<Event> sample_backlog(std::size_t limit);
   /// What became of an event's deliveries, the first one first. A store keeps the newest attempts of all its events, as
   /// many as its URL says: those of an old event may be gone.
   [[nodiscard]] virtual std::vector<Attempt> attempts(std::int64_t event_id) = 0;
+  /// Returns the newest of those attempts, whatever their event, the newest first. By default there are none.
+  [[nodiscard]] virtual std::vector<AttemptOfEvent> recent_attempts(std::size_t /*limit*/) { return {}; }
   /// A page of what was delivered, in the order of publication. The first call on a store that may be written makes the
   /// index it needs (SQLite). Throws `invalid` on an adopted table.
   [[nodiscard]] virtual PublishedPage published(const PublishedRequest& request) = 0;
@@ -209,6 +217,9 @@ class IEventUpkeep {
   [[nodiscard]] virtual std::size_t requeue(const EventFilter& filter, std::size_t limit) = 0;
   /// Pending and failed events that match: cancelled.
   [[nodiscard]] virtual std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) = 0;
+  /// Applies reschedule() of lifecycle.hpp to matching events, and returns how many, at most `limit`. Throws `invalid`
+  /// by default, and on an existing table for a filter that allows finished events.
+  [[nodiscard]] virtual std::size_t make_due(const EventFilter& filter, std::size_t limit);
   /// Moves succeeded and cancelled events last changed before `before` to the archive table.
   [[nodiscard]] virtual std::size_t archive(Timestamp before, std::size_t limit) = 0;
   /// Removes succeeded and cancelled events last changed before `before` for good, archived or not. Never any other.

@@ -43,6 +43,9 @@ class ForwardingRepository : public IEventRepository {
   }
   Backlog backlog() override { return inner_->backlog(); }
   std::vector<ChannelBacklog> backlog_by_channel() override { return inner_->backlog_by_channel(); }
+  EventCounts count_all() override { return inner_->count_all(); }
+  std::vector<Event> sample_backlog(std::size_t limit) override { return inner_->sample_backlog(limit); }
+  std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override { return inner_->recent_attempts(limit); }
   std::vector<Attempt> attempts(std::int64_t event_id) override { return inner_->attempts(event_id); }
   PublishedPage published(const PublishedRequest& request) override { return inner_->published(request); }
   std::vector<Finding> diagnose() override { return inner_->diagnose(); }
@@ -56,6 +59,9 @@ class ForwardingRepository : public IEventRepository {
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override { return inner_->requeue(filter, limit); }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     return inner_->cancel(filter, reason, limit);
+  }
+  std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
+    return inner_->make_due(filter, limit);
   }
   std::size_t archive(Timestamp before, std::size_t limit) override { return inner_->archive(before, limit); }
   std::size_t purge(Timestamp before, std::size_t limit) override { return inner_->purge(before, limit); }

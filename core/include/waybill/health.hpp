@@ -3,6 +3,7 @@
 // dashboard all show this. It is read from what relays have recorded, so no destination is contacted.
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,10 +24,15 @@ struct StoreCounts {
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
   std::uint64_t unwritten{0};  ///< So many pending events of the whole store are delivered but not yet written.
+  std::vector<Finding> findings{};  ///< They say what other writers got wrong. count_store() leaves them to its caller.
+  bool is_sampled{false};           ///< `by_channel` counts only the front of the backlog.
 };
 
 /// Counts a store. `request` narrows StoreCounts::stats only. Throws StorageError.
 [[nodiscard]] StoreCounts count_store(IEventRepository& store, const StatsRequest& request = {});
+/// Counts only what is unfinished or dead, which on a large backlog is several times as quick. Finished events count as
+/// 0, and `by_channel` may be sampled. Throws StorageError.
+[[nodiscard]] StoreCounts count_unfinished(IEventRepository& store);
 /// Renews `backlog`, `by_channel` and `unwritten`, which are the quick part of count_store(). Throws StorageError.
 void count_backlog(IEventRepository& store, StoreCounts& counts);
 /// Returns the backlog of each route, and last that of no route. Delivery records do not tell the routes of unwritten
@@ -54,6 +60,8 @@ struct DestinationHealth {
   std::uint64_t backlog{0};  ///< The backlog counts the unfinished events or deliveries, without the dead ones.
   DestinationState state{};
   std::optional<Pause> paused{};
+  std::string label{};  ///< The label is that of a route which has one.
+  std::string rate{};   ///< The rate limit, as in `100/s`, is empty if there is none.
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;
@@ -62,7 +70,7 @@ struct DestinationHealth {
 /// Describes a subscription by its statistics alone. They do not tell who runs, so the status is never `no_relay`.
 [[nodiscard]] DestinationHealth destination_of(const SubscriptionStats& one);
 
-/// Describes one reason why events do not move.
+/// Describes one reason why events do not move. The kinds from `not_due` on are no faults: see is_fault().
 struct Problem {
   enum class Kind {
     no_relay,        ///< Events are due, and no relay is seen that would deliver them.
@@ -73,6 +81,17 @@ struct Problem {
     source_failing,  ///< A source takes nothing, or nothing from a part of its messages.
     source_lagging,  ///< A source has not caught up for a minute or more.
     relay_conflict,  ///< A write-once relay and another one can take the same events, and do not share partitions.
+    blocked,         ///< Events wait behind one of their aggregate that is dead, or waits for a time.
+    stale_lease,     ///< A relay that seems to be gone holds events, their partition or a subscription, `until` then.
+    no_route,        ///< No route takes the events.
+    table,           ///< Another program's changes or rows keep events from being delivered properly.
+    lost,            ///< Events or messages were dropped or lost lately.
+    not_due,         ///< The event is scheduled, or waits for its next attempt.
+    behind,          ///< An earlier event of its aggregate has to go first, and is due.
+    in_progress,     ///< A relay is delivering the event.
+    partition,       ///< Only the relay that holds the event's partition takes it.
+    rate,            ///< The destination takes events no faster than its rate.
+    queued,          ///< The event is due, and nothing else is known to hold it.
   };
   Kind kind{Kind::down};
   std::string name{};  ///< The name of the destination, relay or source, or empty if the whole store is meant.
@@ -82,7 +101,15 @@ struct Problem {
   std::uint64_t deliveries{0};       ///< So many deliveries to subscriptions wait or are dead.
   std::string reason{};              ///< The reason is the last error, or the reason given for a pause.
   std::string detail{};              ///< The detail says all of the above in one English sentence.
+  std::optional<Timestamp> until{};  ///< The time is set if the reason ends by itself, or is looked at again then.
+  /// The number is that of the event which others wait for, or of the event that is explained if the cure names it.
+  std::string event_no{};
+  std::string holder{};    ///< The holder is the relay that has the lease or the partition.
+  std::string advice{};    ///< The advice is that of a finding. Use cure_for(), which has one for every kind.
+  bool is_sampled{false};  ///< Only the front of the backlog was looked at, so there may be more than `events`.
 };
+using Explanation = Problem;  ///< New code should use this name where the reason need not be a fault.
+[[nodiscard]] constexpr bool is_fault(Problem::Kind kind) noexcept { return kind < Problem::Kind::not_due; }
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(Problem::Kind kind) noexcept;
 
@@ -93,6 +120,7 @@ struct StoreHealth {
   std::optional<std::uint64_t> unroutable{};       ///< No route takes so many events. It is not set without routes.
   std::size_t relays{0};                           ///< So many are listed as running.
   std::vector<Problem> problems{};                 ///< The list is empty if nothing is stuck.
+  std::vector<Explanation> waits{};                ///< Destinations wait for these reasons too, which are no faults.
 };
 
 /// Reads the present state of destinations, relays and sources, which costs little in a store of any size. `routes`
@@ -100,6 +128,17 @@ struct StoreHealth {
 [[nodiscard]] StoreHealth read_health(IEventRepository& store, const StoreCounts& counts,
                                       std::vector<RouteState> routes = {});
 
+/// Returns why events wait for one of the health's destinations, the faults first.
+[[nodiscard]] std::vector<Explanation> explain_destination(const StoreHealth& health,
+                                                           const DestinationHealth& destination);
+/// Returns why the event has not arrived: for its route, and then for each subscription, which is then the
+/// explanation's destination. Only an event that has nothing more to come has no explanation. The cost does not grow
+/// with the store. `findings` saves asking for writer_findings(). Throws StorageError.
+[[nodiscard]] std::vector<Explanation> explain_event(IEventRepository& store, const Event& event,
+                                                     const std::vector<Finding>* findings = nullptr);
+
+/// Returns the problems of the kind `lost` from the last `period`, the latest first. read_health() includes a day's.
+[[nodiscard]] std::vector<Problem> recent_losses(IEventRepository& store, const StoreCounts& counts, Duration period);
 /// Returns the problems of the kind `dead`, which read_health() includes. They follow from the counts alone.
 [[nodiscard]] std::vector<Problem> dead_problems(const StoreCounts& counts);
 
@@ -114,5 +153,29 @@ struct StoreTotals {
 
 /// Returns what usually mends a destination that has failed with this error.
 [[nodiscard]] std::string_view cure_for(std::string_view error);
+/// Returns the command line for a verb, up to its own arguments. By default it is `waybill VERB`.
+using CommandSpelling = std::function<std::string(std::string_view verb)>;
+/// Returns what to do, with commands that can be pasted, or an empty text if waiting is all that it takes.
+[[nodiscard]] std::string cure_for(const Problem& problem, const CommandSpelling& spell = {});
+
+/// Describes one attempt at a destination. A route records only those that failed.
+struct RecentAttempt : DeliveryAttempt {
+  std::string event_no{};   ///< The number is that of its first event, and empty if that has left the table.
+  std::uint64_t events{1};  ///< So many events of one batch had the same answer.
+};
+/// Counts failed attempts by cause_of() (admin.hpp).
+struct FailureCause {
+  std::string cause{};
+  std::uint64_t events{0};
+  Timestamp last{};
+};
+/// Tells what has happened at a destination lately.
+struct DestinationActivity {
+  std::uint64_t delivered_per_minute{0};  ///< The figure is that of the last whole minute.
+  std::vector<RecentAttempt> attempts{};  ///< The list has the newest 20, the newest first.
+  std::vector<FailureCause> causes{};     ///< The list has the commonest 20 among the newest 1,000 failures.
+};
+/// The cost does not grow with the store. Throws StorageError.
+[[nodiscard]] DestinationActivity read_activity(IEventRepository& store, const DestinationHealth& destination);
 
 }  // namespace waybill

@@ -66,7 +66,7 @@ inline constexpr std::array<Transition, 9> kTransitions{{
   return kTransitions[static_cast<std::size_t>(command)];
 }
 
-/// Nothing leaves a final state.
+/// No command leaves a final state. Only an operator can, by reschedule().
 [[nodiscard]] constexpr bool is_final(Status status) noexcept {
   for (const Transition& row : kTransitions)
     if (row.from.contains(status)) return false;
@@ -102,6 +102,10 @@ struct CommandInput {
 
 /// Applies one command. False, and nothing changed, when the state, the guard or the fencing token forbids it.
 [[nodiscard]] bool apply(DeliveryState& state, const CommandInput& input);
+
+/// Overrides the table for an operator: the event is pending and due `now` with all its attempts, also if it was
+/// finished. Returns false, and changes nothing, for an event in progress.
+[[nodiscard]] bool reschedule(DeliveryState& state, Timestamp now);
 
 /// The reason as a store keeps it: valid UTF-8, at most 1000 characters (the width of `fail_reason`).
 [[nodiscard]] std::string clip_reason(std::string_view reason);

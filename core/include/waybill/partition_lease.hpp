@@ -40,6 +40,16 @@ class PartitionLease {
     bool others{false};
   };
 
+  /// One relay's lease on partitions of one route.
+  struct Holder {
+    std::string owner{};
+    Lease lease{};
+    Partitions partitions{0};
+  };
+
+  /// Reads who has partitions of a route, also under a lease that has run out. It writes nothing.
+  [[nodiscard]] static std::vector<Holder> holders(IEventQueries& store, std::string_view group, std::size_t route);
+
   /// All relays of one `group` must have the same routes, and each its own `owner`. Without a `stopwatch`, which
   /// returns the time since any moment, a step of the clock forward looks like elapsed time.
   PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes = 1,

@@ -18,6 +18,8 @@ class RateLimit {
   /// `100/s`, `600/m`, `5/h`: a whole number from 1 to 1,000,000 and a unit. Throws ConfigError.
   [[nodiscard]] static RateLimit parse(std::string_view text);
 
+  /// Returns 0 if there is no limit.
+  [[nodiscard]] double per_second() const noexcept { return per_second_; }
   /// How many events may go now; without a limit more than anybody asks for.
   [[nodiscard]] std::size_t available(Timestamp now);
   /// They go.

@@ -28,8 +28,11 @@ struct RouteOptions {
   std::string url{};
   DeliveryPolicy policy{};
   std::optional<unsigned> workers{};  ///< By default ServiceOptions::workers.
+  /// The label is shown in place of the URL, and commands take it. It has 1 to 64 letters, digits, `.`, `_` and `-`.
+  std::string label{};
 
-  /// Returns the pattern and the URL without its secrets: the route's name in logs, metrics and all views.
+  /// Returns the pattern with the label, or else with the URL without its secrets: the route's name in logs, metrics
+  /// and all views.
   [[nodiscard]] std::string name() const;
 };
 

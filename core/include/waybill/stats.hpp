@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "waybill/event.hpp"
 
@@ -26,6 +27,7 @@ struct Stats {
   std::uint64_t archived{0};  ///< rows in the archive table
   std::uint64_t purged{0};    ///< removed for good by purge
   std::uint64_t dropped{0};   ///< removed undelivered by a full buffer
+  std::optional<Timestamp> last_drop{};  ///< The time is not set for drops by releases that did not record it.
 
   [[nodiscard]] std::uint64_t of(Status status) const { return by_status[static_cast<std::size_t>(status)]; }
 };
@@ -37,6 +39,7 @@ struct Backlog {
   std::uint64_t retryable{0};
   /// create_time of the one with the smallest id; those from the future count only when there is no other.
   std::optional<Timestamp> oldest;
+  std::optional<std::uint64_t> dead{};  ///< Dead events are no part of the backlog. A store need not count them here.
   [[nodiscard]] std::uint64_t depth() const { return pending + in_progress + retryable; }
 };
 
@@ -45,6 +48,13 @@ struct ChannelBacklog {
   std::string publish_channel;
   std::optional<std::string> topic;
   std::uint64_t depth{0};  ///< pending, in progress, failed and retryable: as Backlog::depth()
+};
+
+/// Holds the answers of IEventQueries::stats() for all events, of backlog() and of backlog_by_channel().
+struct EventCounts {
+  Stats stats{};
+  Backlog backlog{};
+  std::vector<ChannelBacklog> by_channel{};
 };
 
 }  // namespace waybill

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "waybill/finding.hpp"
+#include "waybill/stats.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill {
@@ -30,6 +31,9 @@ class IStoreCare {
   /// Returns warnings and errors about changes or rows from other programs that keep events from being delivered
   /// properly; by default none. It only reads and is quick at any size. diagnose() includes these findings.
   [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
+  /// Sets the figures of `stats` that need no count of rows: `purged`, `dropped` and `last_drop`. By default it returns
+  /// false, and IEventQueries::stats() has to be asked.
+  [[nodiscard]] virtual bool read_counters(Stats& /*stats*/) { return false; }
 };
 using IStoreMaintenance = IStoreCare;  ///< New code should use this name.
 

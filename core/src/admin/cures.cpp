@@ -1,7 +1,9 @@
 #include <array>
 
 #include "ascii.hpp"
+#include "waybill/detail/relay_list.hpp"
 #include "waybill/health.hpp"
+#include "waybill/quoting.hpp"
 
 namespace waybill {
 namespace {
@@ -33,7 +35,99 @@ constexpr auto kCures = std::to_array<Cure>({
     {{"standard output"}, "check the program that reads the relay's output"},
 });
 
+/// Writes the cure of one problem.
+class CureWriter {
+ public:
+  CureWriter(const Problem& problem, const CommandSpelling& spell)
+      : problem_(problem),
+        spell_(spell),
+        destination_(problem.destination.value_or(DestinationHealth{})),
+        key_(shell_operand(destination_.key)),
+        event_((destination_.is_subscription ? "--subscription " + key_ + " " : "") + shell_operand(problem.event_no)) {
+  }
+
+  [[nodiscard]] std::string text() const {
+    using enum Problem::Kind;
+    switch (problem_.kind) {
+      case no_relay:
+        return "start `waybill relay`, unless one runs on a schedule or with profile=device";
+      case relay_lost:
+        return "see its log, and start it again";
+      case relay_conflict:
+        return kCureForConflict;
+      case down:
+        return for_outage();
+      case paused:
+        return resume() + " lets it deliver again";
+      case dead:
+        return for_dead();
+      case source_failing:
+        return "check the broker and the source's URL; the source keeps trying";
+      case source_lagging:
+        return "messages come faster than they are stored: check the store's load, or add a consumer";
+      case blocked:
+        return send_now() + " makes that event due now, `waybill cancel` gives it up; then the others follow";
+      case stale_lease:
+        return "another relay takes over when the lease has run out; a shorter --lease shortens such waits";
+      case no_route:
+        return "give the relay a route for them; " + command("list", "--status waiting --route none") + " shows them";
+      case not_due:
+        return problem_.event_no.empty() ? "" : send_now() + " makes it due now";
+      case behind:
+        return problem_.event_no.empty()
+                   ? ""
+                   : command("show", shell_operand(problem_.event_no)) + " says why that event waits";
+      case rate:
+        return "raise its rate if the destination can take more";
+      case table:
+      case lost:
+      case in_progress:
+      case partition:
+      case queued:
+        break;
+    }
+    return problem_.advice;
+  }
+
+ private:
+  [[nodiscard]] std::string command(std::string_view verb, const std::string& words) const {
+    return "`" + (spell_ ? spell_(verb) : "waybill " + std::string{verb}) + " " + words + "`";
+  }
+  [[nodiscard]] std::string resume() const {
+    return destination_.is_subscription ? command("subscriptions", "resume " + key_) : command("resume", key_);
+  }
+  /// A delivery that has not failed waits for its event's own time.
+  [[nodiscard]] std::string send_now() const {
+    return problem_.reason.empty() && problem_.until ? command("send", shell_operand(problem_.event_no))
+                                                     : command("retry", event_);
+  }
+
+  [[nodiscard]] std::string for_outage() const {
+    const std::string cure{cure_for(problem_.reason)};
+    if (destination_.paused) return cure + "; a probe that gets through resumes it, and so does " + resume();
+    return cure + "; a running relay keeps trying, at once after " +
+           command("try", (destination_.is_subscription ? "subscription:" : "") + key_);
+  }
+
+  [[nodiscard]] std::string for_dead() const {
+    if (!problem_.event_no.empty())
+      return command("retry", event_) + " gives it a fresh start, `waybill cancel` gives it up";
+    if (destination_.is_subscription)
+      return command("list", "--status dead --group-by reason --subscription " + key_) +
+             " says why; then retry or cancel them";
+    return "waybill list --status dead --group-by reason,destination says why; then waybill retry, or waybill cancel";
+  }
+
+  const Problem& problem_;
+  const CommandSpelling& spell_;
+  DestinationHealth destination_;
+  std::string key_;
+  std::string event_;  ///< The arguments that name the problem's event at its destination.
+};
+
 }  // namespace
+
+std::string cure_for(const Problem& problem, const CommandSpelling& spell) { return CureWriter(problem, spell).text(); }
 
 std::string_view cure_for(std::string_view error) {
   // What follows a status is the receiver's own text.

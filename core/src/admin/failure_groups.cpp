@@ -10,7 +10,6 @@
 #include "admin/search.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/text.hpp"
-#include "waybill/health.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -99,16 +98,6 @@ std::string group_id(std::uint64_t key, const std::string& subscription) {
   return subscription.empty() ? id : id + '.' + subscription;
 }
 
-/// Returns the subscriptions whose failures are grouped. An empty name stands for the routes.
-std::vector<std::string> failure_sources(IEventRepository& store, const Search& search) {
-  std::vector<std::string> names{search.subscription};
-  if constexpr (kWithSubscriptions)
-    if (search.subscription.empty() && !search.routes_only && has_readable_subscriptions(store))
-      for (const SubscriptionStats& one : Subscriptions{store}.stats())
-        if (one.retrying + one.dead > 0) names.push_back(one.subscription.name);
-  return names;
-}
-
 }  // namespace
 
 void search_group(const SearchTerm::Input& input) {
@@ -140,7 +129,8 @@ GroupBy GroupBy::parse(std::string_view text) {
 
 FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by, std::size_t limit) {
   search.keep_only({Status::failed});
-  const std::vector<std::string> sources = admin::failure_sources(store, search);
+  std::vector<std::string> sources = admin::failing_subscriptions(store, search);
+  sources.push_back(search.subscription);  // An empty name stands for the routes.
   admin::GroupsByKey groups;
   FailureGroups result;
   // `group_of` returns where to count an event, or nullptr.

@@ -1,4 +1,4 @@
-// Retries, cancels and replays events that an operator has chosen by number or by a search.
+// Retries, cancels, sends and replays events that an operator has chosen by number or by a search.
 
 #include <algorithm>
 
@@ -10,18 +10,21 @@ namespace {
 
 constexpr std::size_t kIdsSearchedAtOnce = 100'000;
 
+enum class Change { retry, cancel, send };
+
 class ManualChange {
  public:
-  ManualChange(IEventRepository& store, Command command, const ChangeRequest& request)
-      : store_(store), command_(command), request_(request), subscription_(request.search.subscription) {}
+  ManualChange(IEventRepository& store, Change change, const ChangeRequest& request)
+      : store_(store), change_(change), request_(request), subscription_(request.search.subscription) {}
 
   ChangeResult run() {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
-    if (!request_.dry_run && (!subscription_.empty() || !request_.search.tests.empty())) {
+    if (!request_.dry_run && (!subscription_.empty() || !request_.search.tests.empty() || change_ == Change::send)) {
       EventFilter none;
       none.ids.emplace();
       if (!store_.query(none, {1, false, {}, false}).empty())
         throw ConfigError("this store ignores EventFilter::ids, so it can't change events by pattern");
+      none.statuses = {Status::failed};
       // Even a change of no event takes in what is new: rows of an existing table may only then get their ids.
       (void)change(none, 1);
     }
@@ -30,7 +33,7 @@ class ManualChange {
     if (request_.numbers.empty()) by_search(request_.search);
     if constexpr (kWithSubscriptions) {
       try {  // Deliveries are cancelled with their events, so that counts are right while no relay runs.
-        if (command_ == Command::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
+        if (change_ == Change::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
           Subscriptions{store_}.update();
       } catch (const StorageError&) {
         // The events are cancelled, and the next relay does the rest.
@@ -40,11 +43,16 @@ class ManualChange {
   }
 
  private:
-  [[nodiscard]] StatusSet from() const { return transition(command_).from; }
+  [[nodiscard]] StatusSet from() const {
+    if (change_ != Change::send) return transition(change_ == Change::retry ? Command::requeue : Command::cancel).from;
+    if (!request_.again) return {Status::pending, Status::failed};
+    return {Status::pending, Status::failed, Status::succeeded, Status::cancelled};
+  }
 
   /// Changes at most `limit` events, or all that match of a subscription, and returns how many.
   std::size_t change(const EventFilter& filter, std::size_t limit) {
-    const bool retries = command_ == Command::requeue;
+    if (change_ == Change::send) return store_.make_due(filter, limit);
+    const bool retries = change_ == Change::retry;
     if constexpr (kWithSubscriptions) {
       if (Subscriptions all{store_}; !subscription_.empty())
         return retries ? all.requeue(subscription_, filter) : all.cancel(subscription_, filter, request_.reason);
@@ -95,8 +103,11 @@ class ManualChange {
       if (std::string why = take_back(search, *event); !why.empty()) return why;
     } else if (!from().contains(event->publish_status)) {
       return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " +
-             std::string{to_string(event->publish_status)};
+             std::string{to_string(event->publish_status)} +
+             (change_ == Change::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
     }
+    // An event that is delivered meanwhile must not go out again.
+    if (change_ == Change::send) search.filter.statuses = {event->publish_status};
     if (apply(search.filter, 1)) return {};
     // A row of an existing table that is still invalid stays dead.
     if (const auto still = state_of(search); still && is_dead(*still) && still->fail_reason)
@@ -113,9 +124,19 @@ class ManualChange {
     return bound;
   }
 
+  /// A pending event that is due needs no change, which would only restart its age.
+  void leave_out_due(EventFilter& filter) {
+    const Timestamp now = store_.now();
+    const std::vector<Event> events = store_.query(filter, {filter.ids->size(), false, {}, false});
+    filter.ids->clear();
+    for (const Event& event : events)
+      if (event.publish_status != Status::pending || !is_due(event, now)) filter.ids->push_back(event.id);
+  }
+
   void by_search(Search search) {
     search.keep_only(from());
-    if (!request_.dry_run && search.tests.empty() && subscription_.empty()) {
+    // An event that was sent still matches, so each is visited once by its id.
+    if (!request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send) {
       const std::size_t limit = request_.limit ? *request_.limit : upper_bound();
       while (result_.changed < limit && apply(search.filter, std::min(request_.batch, limit - result_.changed))) {
       }
@@ -127,10 +148,12 @@ class ManualChange {
       std::vector<std::int64_t> ids;
       page.after_id = find_ids(store_, search, page, ids);
       EventFilter filter = search.filter;  // The store checks it again, in case an event has moved on meanwhile.
-      for (std::span rest(ids); !rest.empty(); rest = rest.subspan(filter.ids->size())) {
+      for (std::span rest(ids); !rest.empty();) {
         const auto part = rest.first(std::min(rest.size(), request_.batch));
+        rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
-        apply(filter, part.size());
+        if (change_ == Change::send) leave_out_due(filter);
+        if (!filter.ids->empty()) apply(filter, filter.ids->size());
       }
       if (!page.after_id && ids.empty()) break;
       if (!page.after_id) page.after_id = ids.back();
@@ -138,11 +161,40 @@ class ManualChange {
   }
 
   IEventRepository& store_;
-  Command command_;
+  Change change_;
   const ChangeRequest& request_;
   const std::string& subscription_;
   ChangeResult result_;
 };
+
+/// Changes the events, and then the dead deliveries that the request covers. Those that it leaves out are counted.
+ChangeResult change_with_deliveries(IEventRepository& store, Change change, const ChangeRequest& request) {
+  ChangeResult result = ManualChange{store, change, request}.run();
+  const bool by_number = !request.numbers.empty();
+  if (by_number ? !request.search.with_deliveries : request.search.filter.dead != true) return result;
+  ChangeRequest part = request;
+  part.numbers.clear();
+  part.dry_run = request.dry_run || !request.search.with_deliveries;
+  if (request.progress) part.progress = [&](std::size_t count) { request.progress(result.changed + count); };
+  const auto change_part = [&] {
+    if (request.limit && !by_number) part.limit = *request.limit - result.changed;
+    const std::size_t count = ManualChange{store, change, part}.run().changed;
+    (request.search.with_deliveries ? result.deliveries : result.left_out) += count;
+    if (request.search.with_deliveries) result.changed += count;
+    return count > 0;
+  };
+  for (const std::string& name : failing_subscriptions(store, request.search)) {
+    if (by_number) part.search = {};
+    part.search.subscription = name;
+    part.search.filter.dead = true;
+    if (!by_number) change_part();
+    for (const std::string& number : request.numbers) {
+      part.search.filter.event_no = number;
+      if (change_part()) std::erase_if(result.refused, [&](const auto& one) { return one.first == number; });
+    }
+  }
+  return result;
+}
 
 std::size_t replay_search(IEventRepository& store, const Subscription& subscription, Search search, bool dry_run) {
   const EventFilter& filter = search.filter;
@@ -172,11 +224,23 @@ std::size_t replay_search(IEventRepository& store, const Subscription& subscript
 namespace waybill {
 
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request) {
-  return admin::ManualChange{store, Command::requeue, request}.run();
+  return admin::change_with_deliveries(store, admin::Change::retry, request);
 }
 
 ChangeResult cancel_events(IEventRepository& store, const ChangeRequest& request) {
-  return admin::ManualChange{store, Command::cancel, request}.run();
+  return admin::change_with_deliveries(store, admin::Change::cancel, request);
+}
+
+ChangeResult send_events(IEventRepository& store, const ChangeRequest& request) {
+  if (!request.search.subscription.empty())
+    throw ConfigError("events are sent to their routes; for one subscription, retry or replay them");
+  ChangeRequest narrowed = request;
+  EventFilter& filter = narrowed.search.filter;
+  const bool has_final = std::any_of(filter.statuses.begin(), filter.statuses.end(), is_final);
+  if (has_final && !request.again) throw ConfigError("delivered and cancelled events are sent only with --again");
+  if (filter.statuses.empty() && !filter.dead && !filter.due)
+    filter.statuses = {request.again ? Status::succeeded : Status::pending};
+  return admin::ManualChange{store, admin::Change::send, narrowed}.run();
 }
 
 std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request) {

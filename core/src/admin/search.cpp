@@ -6,9 +6,12 @@
 
 #include "ascii.hpp"
 #include "queries.hpp"
+#include "subscriptions/inspection.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/text.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -115,9 +118,10 @@ void search_route(const Input& in) {
   const auto routes = saved_routes(in.store).value_or(std::vector<RouteState>{});
   // With no routes known, `cancel --route none` would take every event.
   if (routes.empty()) throw ConfigError("no relay has run on this store, so its routes are not known");
-  const auto named = std::find_if(routes.begin(), routes.end(), [&](const RouteState& route) {
-    return route.name == in.text || route.pattern.to_string() == in.text;
-  });
+  const auto is_named = [&](const RouteState& route) { return route.goes_by(in.text); };
+  const auto named = std::find_if(routes.begin(), routes.end(), is_named);
+  if (std::count_if(routes.begin(), routes.end(), is_named) > 1)
+    throw ConfigError("several routes go to '" + redact_url(in.text) + "'; name one by its pattern");
   if (named == routes.end() && in.text != "none") {
     std::vector<std::string> known{"none"};
     for (const RouteState& route : routes) known.push_back(route.pattern.to_string());
@@ -127,6 +131,12 @@ void search_route(const Input& in) {
   in.search.tests.emplace_back([routes, place = static_cast<std::size_t>(named - routes.begin())](const Glance& event) {
     return first_match(routes, event.publish_channel, std::string{event.topic}) == place;
   });
+}
+
+void search_deliveries(const Input& in) {
+  const std::string_view word = detail::find_choice(in.text, "include|exclude");
+  if (word.empty()) throw ConfigError("must be include or exclude, not '" + in.text + "'");
+  (word == "include" ? in.search.with_deliveries : in.search.routes_only) = true;
 }
 
 // Terms are applied in this order, and some rely on those before them.
@@ -145,6 +155,9 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"trace_id", "--trace", "ID", "this trace id", exactly<&EventFilter::trace_id>},
     {"subscription", "--subscription", "NAME", "its deliveries, with their own status, failures and reason",
      [](const Input& in) { in.search.set_subscription(in.store, in.text); }},
+    {"deliveries", "--deliveries", "include|exclude",
+     "whether the status dead covers the deliveries of subscriptions; by default it does, except for cancel",
+     search_deliveries},
     {"search", "--search", "TEXT", "anywhere in number, type, aggregate, destination, trace id or reason",
      search_anywhere},
     {"event_no_like", "--event-no-like", "PATTERNS", "numbers like these", field_like<&Glance::event_no>},
@@ -168,7 +181,46 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"min_retry_count", "--min-retries", "N", "failed at least so many times", search_retries},
 });
 
+FoundEvents find_in_one(IEventRepository& store, const Search& search, const Page& page) {
+  Search chosen{search.filter, {}, search.subscription};
+  FoundEvents found;
+  if (!search.tests.empty()) found.next = find_ids(store, search, page, chosen.filter.ids.emplace());
+  found.events = query_search(store, chosen, page);
+  if (is_full(page, found.events)) found.next = found.events.back().id;
+  return found;
+}
+
+/// Adds a subscription's dead deliveries to a page, which ends where the first of the two ends.
+void merge_deliveries(IEventRepository& store, const Search& search, const Page& page, FoundEvents& found) {
+  FoundEvents more = find_in_one(store, search, page);
+  const auto precedes = [&, tables = store.subscription_tables()](std::int64_t a, std::int64_t b) {
+    return page.newest_first ? tables->is_before(b, a) : tables->is_before(a, b);
+  };
+  std::vector<Event>& events = found.events;
+  for (Event& event : more.events) {
+    found.dead_for[event.id].push_back(search.subscription);
+    events.push_back(std::move(event));
+  }
+  std::stable_sort(events.begin(), events.end(), [&](const Event& a, const Event& b) { return precedes(a.id, b.id); });
+  const auto is_same = [](const Event& a, const Event& b) { return a.id == b.id; };
+  events.erase(std::unique(events.begin(), events.end(), is_same), events.end());
+  if (more.next && (!found.next || precedes(*more.next, *found.next))) found.next = more.next;
+  if (events.size() > page.limit && (!found.next || precedes(events[page.limit - 1].id, *found.next)))
+    found.next = events[page.limit - 1].id;
+  if (!found.next) return;
+  std::erase_if(events, [&](const Event& event) { return precedes(*found.next, event.id); });
+  std::erase_if(found.dead_for, [&](const auto& one) { return precedes(*found.next, one.first); });
+}
+
 }  // namespace
+
+std::vector<std::string> failing_subscriptions([[maybe_unused]] IEventRepository& store,
+                                               [[maybe_unused]] const Search& search) {
+  if constexpr (kWithSubscriptions)
+    if (search.subscription.empty() && !search.routes_only && has_readable_subscriptions(store))
+      return subscribed::names_with_held_deliveries(store);
+  return {};
+}
 
 std::vector<Event> query_search(IEventRepository& store, const Search& search, const Page& page) {
   if constexpr (kWithSubscriptions) {
@@ -266,11 +318,12 @@ void scan_search(IEventRepository& store, const Search& search, Page page, const
 }
 
 FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page) {
-  Search chosen{search.filter, {}, search.subscription};
-  FoundEvents found;
-  if (!search.tests.empty()) found.next = admin::find_ids(store, search, page, chosen.filter.ids.emplace());
-  found.events = admin::query_search(store, chosen, page);
-  if (is_full(page, found.events)) found.next = found.events.back().id;
+  FoundEvents found = admin::find_in_one(store, search, page);
+  if (!search.with_deliveries || search.filter.dead != true || page.limit == 0) return found;
+  for (Search of_one = search; const std::string& name : admin::failing_subscriptions(store, search)) {
+    of_one.subscription = name;
+    admin::merge_deliveries(store, of_one, page, found);
+  }
   return found;
 }
 

@@ -20,6 +20,8 @@ namespace admin {
 
 // Code under `if constexpr` keeps a build without subscriptions from linking them.
 
+/// Returns the subscriptions that may have failed deliveries, unless the search is about one or about routes only.
+[[nodiscard]] std::vector<std::string> failing_subscriptions(IEventRepository& store, const Search& search);
 /// Works like IEventQueries::query(), also for a subscription. It ignores the search's tests.
 [[nodiscard]] std::vector<Event> query_search(IEventRepository& store, const Search& search, const Page& page);
 /// Adds the ids of a page to `ids`, and returns what find_events() returns as `next`.

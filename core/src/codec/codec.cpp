@@ -97,6 +97,9 @@ constexpr std::array<Column, 27> kColumns{{
                  (near.empty() ? "; keys are the columns of biz_outbox_event" : "; did you mean '" + near + "'?"));
 }
 
+/// `show` and `list` add these to an event, whose line must still be good for `put`.
+constexpr std::array<std::string_view, 4> kRemarksOfViews{"reasons", "deliveries", "dead_for", "recorded_delivery"};
+
 std::size_t column_of(const std::string& key) {
   for (std::size_t column = 0; column < kColumns.size(); ++column)
     if (kColumns[column].name == key) return column;
@@ -124,10 +127,11 @@ std::span<const EventColumn> event_columns() {
 
 NewEvent parse_event(std::string_view line) {
   // Of one key more than there are columns, one is unknown or repeated.
-  const std::vector<JsonMember> members = read_members(line, kColumns.size() + 1);
+  const std::vector<JsonMember> members = read_members(line, kColumns.size() + kRemarksOfViews.size() + 1);
   NewEvent event;
   std::bitset<kColumns.size()> given;
   for (const JsonMember& member : members) {
+    if (std::find(kRemarksOfViews.begin(), kRemarksOfViews.end(), member.key) != kRemarksOfViews.end()) continue;
     const std::size_t column = column_of(member.key);
     if (!is_given(member)) continue;
     kColumns[column].read(member, event);

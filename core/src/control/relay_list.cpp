@@ -266,7 +266,8 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   relay_.sources = std::move(sources);
   const Timestamp now = store.now();
   const bool joins = !relay_.running;
-  if (joins) relay_.started = now;
+  // A drain signs late, and the leases that it has taken until then must not look like those of a predecessor.
+  if (joins) relay_.started = now - (steady_time() - made_);
   nlohmann::json own = relay_entry(relay_);
   if (must_renew()) {
     own["renewed"] = format_time(now);

@@ -49,6 +49,7 @@ class RelayRegistration {
   ListedRelay relay_;
   ListedRelay self_;  ///< The relay as it began, which other threads may read.
   std::string file_;
+  Duration made_{steady_time()};
   int directory_{-1};  ///< The descriptor that holds the lock.
   bool may_have_rivals_;
   std::vector<ListedRelay> others_;  ///< The list as last read, until new_conflicts() has looked at it.

@@ -51,13 +51,6 @@ void require_short_reason(const DestinationCommand& command) {
   if (command.reason.size() > kLongestPauseReason) throw ConfigError("the reason has more than 1000 bytes");
 }
 
-bool goes_by(const RouteState& route, const std::string& text) {
-  const std::string pattern = route.pattern.to_string();
-  const std::string url = text.starts_with(pattern + "=") ? text.substr(pattern.size() + 1) : text;
-  return text == pattern || text == route.pattern.channel + ":" + route.pattern.topic || text == route.name ||
-         pattern + "=" + redact_url(url) == route.name;
-}
-
 /// Returns the destinations that the command names. Throws ConfigError if one is unknown.
 CommandResult destinations_meant(IEventRepository& store, const DestinationCommand& command) {
   CommandResult meant;
@@ -65,7 +58,7 @@ CommandResult destinations_meant(IEventRepository& store, const DestinationComma
   std::vector<std::string> known;
   for (const RouteState& route : known_routes(store, command)) {
     known.push_back(route.pattern.to_string());
-    const auto is_it = [&](const std::string& text) { return goes_by(route, text); };
+    const auto is_it = [&](const std::string& text) { return route.goes_by(text); };
     if (!command.all_routes && std::none_of(command.names.begin(), command.names.end(), is_it)) continue;
     std::erase_if(unknown, is_it);
     const DestinationState& state = route.destination;

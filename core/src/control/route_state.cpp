@@ -1,6 +1,7 @@
 #include "waybill/detail/route_state.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <nlohmann/json.hpp>
 
 #include "control/json_note.hpp"
@@ -16,8 +17,12 @@ RouteState route_in(const nlohmann::json& entry) {
   for (const nlohmann::json& one : member_at(entry, "endpoints"))
     state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
                                time_at(one, "next_try").value_or(Timestamp{}), text_at(one, "last_error")});
-  return {RoutePattern::parse(text_at(entry, "pattern")), text_at(entry, "name"), std::move(state),
-          duration_at(entry, "longest_pause")};
+  RouteState route{RoutePattern::parse(text_at(entry, "pattern")), text_at(entry, "name"), std::move(state),
+                   duration_at(entry, "longest_pause")};
+  if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
+  if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
+  route.rate = text_at(entry, "rate");
+  return route;
 }
 
 nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const nlohmann::json& before) {
@@ -29,6 +34,9 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
   }
   nlohmann::json entry{{"pattern", route.pattern.to_string()}, {"name", route.name}, {"error", state.last_error}};
   if (relay != 0) entry["relay"] = relay;
+  if (route.ordering == Ordering::aggregate) entry["ordered"] = true;
+  if (route.dead_head == DeadHead::skip) entry["skips_dead"] = true;
+  if (!route.rate.empty()) entry["rate"] = route.rate;
   if (state.last_error_time) entry["error_time"] = format_time(*state.last_error_time);
   if (state.down_since) entry["down_since"] = format_time(*state.down_since);
   if (state.next_try) entry["next_try"] = format_time(*state.next_try);
@@ -43,14 +51,33 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
   return entry;
 }
 
+/// A label has no colon, which tells it from a URL.
+void require_valid_label(const std::string& label) {
+  const auto fits = [](unsigned char c) {
+    return (c < 0x80 && std::isalnum(c) != 0) || c == '.' || c == '_' || c == '-';
+  };
+  if (label.size() > 64 || label.starts_with('-') || !std::all_of(label.begin(), label.end(), fits))
+    throw ConfigError("a route's name is 1 to 64 letters, digits and -._, and no - first");
+}
+
 }  // namespace
 
-std::string RouteOptions::name() const { return pattern.to_string() + "=" + redact_url(url); }
+std::string RouteOptions::name() const { return pattern.to_string() + "=" + (label.empty() ? redact_url(url) : label); }
+
+std::string RouteState::target() const { return name.substr(std::min(name.size(), pattern.to_string().size() + 1)); }
+
+bool RouteState::goes_by(const std::string& text) const {
+  const std::string own = pattern.to_string();
+  const std::string url = text.starts_with(own + "=") ? text.substr(own.size() + 1) : text;
+  return text == own || text == pattern.channel + ":" + pattern.topic || text == name || url == target() ||
+         redact_url(url) == target();
+}
 
 void arrange_routes(std::vector<RouteOptions>& routes, const std::function<void(const std::string&)>& check_url) {
   std::stable_partition(routes.begin(), routes.end(),
                         [](const RouteOptions& route) { return route.pattern != RoutePattern{}; });
   for (auto late = routes.begin(); late != routes.end(); ++late) {
+    require_valid_label(late->label);
     const auto early = std::find_if(routes.begin(), late,
                                     [&](const RouteOptions& route) { return route.pattern.covers(late->pattern); });
     if (early == late) continue;
@@ -62,10 +89,17 @@ void arrange_routes(std::vector<RouteOptions>& routes, const std::function<void(
   }
 }
 
-std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes) {
+std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Ordering ordering, DeadHead dead_head) {
   std::vector<RouteState> states;
   for (const RouteOptions& route : routes)
-    states.push_back({route.pattern, route.name(), {}, route.policy.breaker_options().max_pause});
+    states.push_back({route.pattern,
+                      route.name(),
+                      {},
+                      route.policy.breaker_options().max_pause,
+                      {},
+                      ordering,
+                      dead_head,
+                      route.policy.rate});
   return states;
 }
 

@@ -110,6 +110,15 @@ std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
   return ~crc;
 }
 
+std::vector<PartitionLease::Holder> PartitionLease::holders(IEventQueries& store, std::string_view group,
+                                                            std::size_t route) {
+  const Holdings holdings(store.note(notes::named(notes::kPartitions, group)).value_or(""));
+  std::vector<Holder> all;
+  all.reserve(holdings.by_owner.size());
+  for (const auto& [owner, one] : holdings.by_owner) all.push_back({owner, one.lease, {one.of(route).bits}});
+  return all;
+}
+
 PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes,
                                std::function<Duration()> stopwatch)
     : note_(notes::named(notes::kPartitions, group)),

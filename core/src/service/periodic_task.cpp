@@ -52,11 +52,11 @@ void ThrottledTask::want_in(Duration time) {
 
 void ThrottledTask::run_if_due(const std::function<void()>& work) {
   if (!wanted_ || !pacer_.is_due()) return;
-  pacer_.begin();
+  const Duration begun = steady_time();
   pacer_.pause_for(std::max<Duration>(pacer_.pacing().shortest, std::chrono::seconds{2}));  // The work may throw.
   work();
   wanted_ = false;
-  pacer_.end();
+  pacer_.pause_for(pacer_.pacing().pause_after(cost_.add(steady_time() - begun)));
 }
 
 }  // namespace waybill

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "waybill/detail/wording.hpp"
-#include "waybill/health.hpp"
+#include "admin/holdups.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill {
@@ -27,7 +26,8 @@ std::vector<ListedSource> listed_sources(const std::vector<SourceStatus>& source
 StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
   if (!parts_.drains) return;
   // Most drains are over before anybody could ask.
-  for (ThrottledTask* task : {&signing_, &counting_, &history_}) task->want_in(std::chrono::seconds{2});
+  for (ThrottledTask* task : {&signing_, &counting_, &history_, &holdup_search_})
+    task->want_in(std::chrono::seconds{2});
   if (parts_.registration.must_be_listed()) signing_.want_in(Duration{0});
 }
 
@@ -39,18 +39,19 @@ void StatusWriter::open(IEventRepository& store) noexcept {
 
 std::optional<Duration> StatusWriter::look(IEventRepository& store, bool woken) noexcept {
   if (woken)
-    for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &others_}) task->want();
+    for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &others_, &holdup_search_}) task->want();
   watch_sources();
   sign(store);
   note_states(store);
   warn_unroutable(store);
+  warn_of_holdups(store);
   note_history(store);
   // A relay that renews its entry reads the list anyway. Any other reads it only while there are events to repeat.
   attempt(others_, [&] {
     if (!parts_.registration.must_renew() && !parts_.routes.empty()) (void)parts_.registration.others(store);
   });
   warn_of_conflicts();
-  const std::optional<Duration> wait = sooner(states_.wait(), unroutable_.wait());
+  const std::optional<Duration> wait = sooner(sooner(states_.wait(), unroutable_.wait()), holdup_search_.wait());
   if (parts_.spares_flash) return wait;
   const std::optional<Duration> listing = sooner(sooner(signing_.wait(), others_.wait()), sources_.wait());
   return parts_.routes.empty() ? listing : sooner(sooner(wait, listing), sooner(counting_.wait(), history_.wait()));
@@ -166,8 +167,21 @@ void StatusWriter::warn_unroutable(IEventRepository& store) noexcept {
     const RouteFilter routes = filter_of(parts_.routes);
     if (!parts_.plan.options.warn_of_unroutable || accepts_all(routes)) return;
     if (const std::uint64_t count = count_unroutable(store, routes); count > 0)
-      parts_.plan.log(LogLevel::warning,
-                      counted(count, "event") + " unroutable: no route takes their channel and topic");
+      parts_.plan.log(LogLevel::warning, admin::with_cure(admin::unroutable_problem(count, false)));
+  });
+}
+
+// What is down or paused is logged when it happens. These are the reasons that no delivery comes across.
+void StatusWriter::warn_of_holdups(IEventRepository& store) noexcept {
+  attempt(holdup_search_, [&] {
+    if (parts_.routes.empty()) return;
+    std::vector<std::string> lasting;
+    for (const Problem& one : admin::find_holdups(store, parts_.routes)) {
+      const std::string& key = lasting.emplace_back(std::string{to_string(one.kind)} + one.name + one.holder);
+      if (std::find(holdups_.begin(), holdups_.end(), key) == holdups_.end())
+        parts_.plan.log(LogLevel::warning, admin::with_cure(one));
+    }
+    holdups_ = std::move(lasting);
   });
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 // What a running service tells about itself, its routes and their history through notes in the store. It also warns of
-// events that no route takes, and of relays that may deliver its events too.
+// events that are held up or that no route takes, and of relays that may deliver its events too.
 
 #include <cstdint>
 #include <functional>
@@ -46,6 +46,7 @@ class StatusWriter {
   [[nodiscard]] bool is_news(const RouteState& route, const DestinationState& noted) const;
   void note_history(IEventRepository& store) noexcept;
   void warn_unroutable(IEventRepository& store) noexcept;
+  void warn_of_holdups(IEventRepository& store) noexcept;
   void warn_of_conflicts() noexcept;
 
   const Parts parts_;
@@ -55,12 +56,14 @@ class StatusWriter {
   std::vector<SourceStatus> signed_;    ///< The sources as last written.
   RouteSamples unwritten_;
   std::string last_warning_;
+  std::vector<std::string> holdups_;  ///< Those that were logged, and have lasted since.
   ThrottledTask signing_{RelayRegistration::kRenewEvery};
   ThrottledTask sources_{std::chrono::seconds{2}};
   ThrottledTask states_{Duration{0}};
   ThrottledTask others_{std::chrono::seconds{2}};
   ThrottledTask counting_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   ThrottledTask history_{std::chrono::seconds{15}};
+  ThrottledTask holdup_search_{Pacing{200, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   ThrottledTask unroutable_{Pacing{100, std::chrono::minutes{1}, std::chrono::hours{1}}};
 };
 

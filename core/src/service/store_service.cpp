@@ -46,7 +46,7 @@ StoreService::StoreService(const StorePlan& plan, bool drain)
       options_(plan.runner_options()),
       listed_(listed_relay(plan, options_.relay.claim.owner, may_write_once_ && plan.options.write_once)),
       write_once_(open_write_once()),
-      routes_(states_of(plan.served.routes)),
+      routes_(states_of(plan.served.routes, plan.options.ordering, plan.options.dead_head)),
       sampler_(routes_, *plan.served.telemetry),
       commands_(routes_, plan.gates, plan.log),
       outages_(watched_routes(plan), plan.log),

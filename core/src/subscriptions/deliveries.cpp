@@ -3,23 +3,12 @@
 #include <algorithm>
 #include <iterator>
 
+#include "../queries.hpp"
 #include "queue.hpp"
 #include "scans.hpp"
 
 namespace waybill::subscribed {
 namespace {
-
-Delivery delivery_of(const Held& row) {
-  using State = Delivery::State;
-  Delivery delivery{.attempts = row.attempts, .reason = row.reason};
-  if (row.due != Held::kNever) delivery.next_try = row.due;
-  if (row.attempts > 0) delivery.last_try = row.changed;
-  delivery.state = row.dead             ? State::dead
-                   : !delivery.next_try ? State::behind
-                   : row.attempts > 0   ? State::retrying
-                                        : State::waiting;
-  return delivery;
-}
 
 bool may_be(const EventFilter& filter, Status status) {
   if (status != Status::failed && (filter.dead == true || filter.min_retry_count > 0)) return false;
@@ -42,6 +31,18 @@ bool is_coming(Transaction& txn, const Definition& definition, const Event& even
 }
 
 }  // namespace
+
+Delivery delivery_of(const Held& row) {
+  using State = Delivery::State;
+  Delivery delivery{.attempts = row.attempts, .reason = row.reason};
+  if (row.due != Held::kNever) delivery.next_try = row.due;
+  if (row.attempts > 0) delivery.last_try = row.changed;
+  delivery.state = row.dead             ? State::dead
+                   : !delivery.next_try ? State::behind
+                   : row.attempts > 0   ? State::retrying
+                                        : State::waiting;
+  return delivery;
+}
 
 std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Definition& definition,
                                                   std::span<const Event> events, Marks& marks) {
@@ -90,7 +91,7 @@ std::map<Id, Tables::Counts> count_coming(Transaction& txn) {
       if (is_withdrawn(event)) continue;
       txn.catalog.takers_of(event, takers);
       // A create_time east of UTC lies ahead for hours, but a route's claim has the store's own time.
-      const Timestamp since = std::min({event.create_time, event.last_publish_time.value_or(txn.now), txn.now});
+      const Timestamp since = std::min({waiting_since(event), event.last_publish_time.value_or(txn.now), txn.now});
       for (const Id taker : takers) {
         Tables::Counts& one = counts[taker];
         ++one.waiting;

@@ -88,16 +88,26 @@ struct HistoryLine {
                        text.substr(bar + 1)};
   }
 
-  [[nodiscard]] bool names(Id event, std::array<char, 2> fingerprint) const {
+  /// Calls `visit(id, fingerprint)` for each event until it returns false.
+  template <class Visit>
+  void for_each_event(Visit visit) const {
     std::uint64_t id = 0;
-    for (std::string_view rest = events; !rest.empty(); rest.remove_prefix(std::min(fingerprint.size(), rest.size()))) {
+    for (std::string_view rest = events; !rest.empty(); rest.remove_prefix(std::min<std::size_t>(2, rest.size()))) {
       std::uint64_t distance = 0;
       const char* const letters = std::from_chars(rest.data(), rest.data() + rest.size(), distance).ptr;
       rest.remove_prefix(static_cast<std::size_t>(letters - rest.data()));
       id += distance;
-      if (static_cast<Id>(id) == event) return rest.starts_with({fingerprint.data(), fingerprint.size()});
+      if (!visit(static_cast<Id>(id), rest.substr(0, 2))) return;
     }
-    return false;
+  }
+
+  [[nodiscard]] bool names(Id event, std::array<char, 2> fingerprint) const {
+    bool is_named = false;
+    for_each_event([&](Id id, std::string_view letters) {
+      is_named = id == event && letters == std::string_view{fingerprint.data(), fingerprint.size()};
+      return id != event;
+    });
+    return is_named;
   }
 };
 
@@ -112,6 +122,17 @@ Ids pages_of_ring(std::size_t ring) {
   Ids numbers(kPagesOfRing);
   std::iota(numbers.begin(), numbers.end(), static_cast<Id>(ring) * kPagesOfRing);
   return numbers;
+}
+
+/// The state is read first: on a server its lines may move to a page meanwhile, and are then seen twice, not missed.
+template <class Visit>
+void for_each_history_line(Transaction& txn, Id subscription, Visit visit) {
+  const Progress* progress = txn.progress(subscription);
+  for (std::size_t ring = 0; progress != nullptr && ring < progress->history.size(); ++ring) {
+    for_each_history_line(progress->history[ring].lines, visit);
+    for (const Tables::HistoryPage& page : txn.tables.history_pages(subscription, pages_of_ring(ring)))
+      for_each_history_line(page.text, visit);
+  }
 }
 
 /// Takes the lines out that are older than `before`, and lowers `oldest` to the times of the others.
@@ -218,9 +239,6 @@ void BatchHistory::record(Transaction& txn, Id subscription) const {
 }
 
 std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition, const Event& event) {
-  // The state is read first: on a server its lines may move to a page meanwhile, and are then seen twice, not missed.
-  const Progress* progress = txn.progress(definition.id);
-  if (progress == nullptr) return {};
   const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
   std::map<std::int64_t, DeliveryAttempt> by_lease;
   const auto look_at = [&](const HistoryLine& line, std::string_view /*text*/) {
@@ -228,15 +246,21 @@ std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& de
     by_lease[line.lease] = {definition.subscription.name, line.time, line.took, line.result, std::string(line.answer)};
     if (by_lease.size() > kMostAttemptsShown) by_lease.erase(by_lease.begin());
   };
-  for (std::size_t ring = 0; ring < progress->history.size(); ++ring) {
-    for_each_history_line(progress->history[ring].lines, look_at);
-    for (const Tables::HistoryPage& page : txn.tables.history_pages(definition.id, pages_of_ring(ring)))
-      for_each_history_line(page.text, look_at);
-  }
+  for_each_history_line(txn, definition.id, look_at);
   std::vector<DeliveryAttempt> attempts;
   attempts.reserve(by_lease.size());
   for (auto& [lease, attempt] : by_lease) attempts.push_back(std::move(attempt));
   return attempts;
+}
+
+void visit_history(Transaction& txn, const Definition& definition, const HistoryVisitor& visit) {
+  for_each_history_line(txn, definition.id, [&](const HistoryLine& line, std::string_view /*text*/) {
+    Ids ids;
+    line.for_each_event([&](Id id, std::string_view /*letters*/) { return ids.push_back(id), true; });
+    if (ids.empty()) return;
+    visit({definition.subscription.name, line.time, line.took, line.result, std::string(line.answer)}, ids.front(),
+          ids.size());
+  });
 }
 
 void erase_history(Tables& tables, Id subscription) {

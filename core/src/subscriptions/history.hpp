@@ -43,6 +43,10 @@ class BatchHistory {
 /// Returns the newest attempts to deliver the event, oldest first.
 [[nodiscard]] std::vector<DeliveryAttempt> read_history(Transaction& txn, const Definition& definition,
                                                         const Event& event);
+/// Gets the attempt that a line tells of, the id of its first event, and the number of its events.
+using HistoryVisitor = std::function<void(const DeliveryAttempt&, Id first, std::size_t events)>;
+/// Visits all lines of a subscription's history, in no order.
+void visit_history(Transaction& txn, const Definition& definition, const HistoryVisitor& visit);
 /// Erases all pages of a subscription that is being removed.
 void erase_history(Tables& tables, Id subscription);
 

@@ -9,7 +9,6 @@
 #include "queue.hpp"
 #include "scans.hpp"
 #include "waybill/byte_budget.hpp"
-#include "waybill/wait.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -96,40 +95,6 @@ std::optional<Subscription> Subscriptions::find(std::string_view name) {
   subscribed::read_catalog(store_, catalog);
   const subscribed::Definition* found = catalog.find(name);
   return found != nullptr ? std::optional(found->subscription) : std::nullopt;
-}
-
-std::vector<SubscriptionStats> Subscriptions::stats() {
-  using namespace subscribed;
-  Catalog catalog;
-  std::vector<SubscriptionStats> all;
-  read_txn(store_, catalog, [&](Transaction& txn) {
-    all.clear();
-    const std::map<Id, Tables::Counts> coming = count_coming(txn);
-    for (const Definition& one : catalog.all()) {
-      Tables::Counts counts = txn.tables.count(one.id);
-      if (const auto more = coming.find(one.id); more != coming.end()) {
-        counts.waiting += more->second.waiting;
-        if (!counts.oldest || more->second.oldest < counts.oldest) counts.oldest = more->second.oldest;
-      }
-      // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
-      if (counts.oldest && *counts.oldest < kEarliestSetClock)
-        counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
-      const Progress* progress = txn.progress(one.id);
-      if (progress == nullptr) continue;
-      all.push_back({one.subscription, one.created, counts.waiting, counts.retrying, counts.dead, counts.oldest,
-                     progress->delivered, progress->cancelled, progress->expired, progress->lost,
-                     progress->last_delivery, progress->down_since, progress->error, progress->error_time,
-                     progress->is_leased(txn.now) ? progress->owner : std::string{}});
-    }
-  });
-  if (all.empty()) return all;
-  const std::vector<Outage> paused = paused_destinations(store_);
-  for (SubscriptionStats& one : all) {
-    const std::string key = Outage::key_of_subscription(one.subscription.name);
-    for (const Outage& outage : paused)
-      if (outage.key == key) one.outage = outage;
-  }
-  return all;
 }
 
 bool Subscriptions::add(const Subscription& subscription, SubscriptionStart start) {

@@ -13,6 +13,29 @@ UNION ALL
 SELECT publish_status, -COUNT(*), 0, NULL FROM biz_outbox_event FORCE INDEX (idx_deleted_create_time)
 WHERE deleted <> 0 AND publish_status IN (2, 4) GROUP BY publish_status
 
+-- name: count_by_indexes
+-- The rows of count_in_one_pass. The finished events are counted as in count_all.
+SELECT publish_status, publish_channel, topic, COUNT(*), CAST(SUM({dead}) AS SIGNED),
+    MIN(CASE WHEN NOT {dead} THEN id END)
+FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (0, 1, 3) AND deleted = 0 GROUP BY publish_status, publish_channel, topic
+UNION ALL
+SELECT publish_status, NULL, NULL, COUNT(*), 0, NULL FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status IN (2, 4) GROUP BY publish_status
+UNION ALL
+SELECT publish_status, NULL, NULL, -COUNT(*), 0, NULL FROM biz_outbox_event FORCE INDEX (idx_deleted_create_time)
+WHERE deleted <> 0 AND publish_status IN (2, 4) GROUP BY publish_status
+
+-- name: has_deleted
+SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_deleted_create_time) WHERE deleted <> 0 OR deleted IS NULL LIMIT 1
+
+-- name: count_backlog_by_index
+-- The rows of count_backlog in a table without deleted events, whose pending ones are counted out of the index alone.
+SELECT 0, COUNT(*), 0, MIN(id) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status = 0
+UNION ALL
+SELECT publish_status, COUNT(*), CAST(SUM({dead}) AS SIGNED), MIN(CASE WHEN NOT {dead} THEN id END)
+FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status IN (1, 3) GROUP BY publish_status
+
 -- name: count_archived
 SELECT COUNT(*) FROM biz_outbox_event_archive
 

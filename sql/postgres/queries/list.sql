@@ -10,6 +10,30 @@ SELECT {columns} FROM biz_outbox_event_archive WHERE event_no = ?
 -- name: list
 SELECT /* report */ {columns} FROM biz_outbox_event WHERE {conditions} ORDER BY id {direction} LIMIT ?
 
+-- name: list_by_index
+-- {conditions} name a partial index as claims do, and {index} is its order.
+SELECT {columns} FROM biz_outbox_event WHERE {conditions} ORDER BY {index} LIMIT ?
+
+-- name: sample_backlog
+(SELECT {columns} FROM biz_outbox_event WHERE {is_new} ORDER BY id + 0 LIMIT ?)
+UNION ALL
+(SELECT {columns} FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0 ORDER BY next_retry_time LIMIT ?)
+UNION ALL
+(SELECT {columns} FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NOT NULL
+ ORDER BY next_retry_time LIMIT ?)
+UNION ALL
+(SELECT {columns} FROM biz_outbox_event WHERE {is_leased} ORDER BY id + 0 LIMIT ?)
+
+-- name: count_backlog_by_index
+-- The rows of count_backlog, a status perhaps in two. New events are counted out of their index alone.
+SELECT /* report */ 0, COUNT(*), 0, (SELECT id FROM biz_outbox_event WHERE {is_new} ORDER BY id + 0 LIMIT 1)
+FROM biz_outbox_event WHERE {is_new}
+UNION ALL
+SELECT 1, COUNT(*), 0, MIN(id + 0) FROM biz_outbox_event WHERE {is_leased}
+UNION ALL
+SELECT publish_status, COUNT(*), COUNT(*) FILTER (WHERE {dead}), MIN(id) FILTER (WHERE NOT {dead})
+FROM biz_outbox_event WHERE {is_waiting} GROUP BY publish_status
+
 -- name: count_all
 SELECT /* report */ {status_counts} FROM biz_outbox_event WHERE deleted = 0 GROUP BY publish_status
 

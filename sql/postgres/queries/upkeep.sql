@@ -4,6 +4,11 @@
 UPDATE biz_outbox_event SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = $now, update_time = $now
 WHERE id IN ({list}) AND {from:requeue} AND deleted + 0 = 0
 
+-- name: reschedule_rows
+UPDATE biz_outbox_event
+SET publish_status = {pending}, retry_count = 0, next_retry_time = $now, published_time = NULL, update_time = $now
+WHERE publish_status + 0 = ? AND id IN ({list}) AND deleted + 0 = 0
+
 -- name: cancel_dead
 UPDATE biz_outbox_event SET publish_status = {to:cancel}, update_time = $now WHERE id IN ({list}) AND {dead}
 

@@ -20,7 +20,36 @@ SELECT
     (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_new WHERE publish_status = 0 AND deleted = 0),
     (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0),
     (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed
-     WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NOT NULL AND retry_count < max_retry_count)
+     WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NOT NULL AND retry_count < max_retry_count),
+    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0)
+
+-- name: count_by_indexes
+-- The rows of count_in_one_pass, without reading a finished event: "succeeded" is what is left of the total.
+WITH unfinished(status, channel, topic, events, dead, first) AS (
+    SELECT 0, publish_channel, topic, count(*), 0, min(id) FROM biz_outbox_event INDEXED BY idx_outbox_new
+    WHERE publish_status = 0 AND deleted = 0 GROUP BY 2, 3
+    UNION ALL
+    SELECT 1, publish_channel, topic, count(*), 0, min(id) FROM biz_outbox_event INDEXED BY idx_outbox_lease
+    WHERE publish_status = 1 AND deleted = 0 GROUP BY 2, 3
+    UNION ALL
+    SELECT 3, publish_channel, topic, count(*), sum({dead}), min(CASE WHEN NOT {dead} THEN id END)
+    FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0 GROUP BY 2, 3),
+aside(events, cancelled) AS (
+    SELECT count(*), count(CASE WHEN deleted = 0 THEN 1 END) FROM biz_outbox_event INDEXED BY idx_outbox_aside
+    WHERE publish_status = 4 OR deleted <> 0)
+SELECT * FROM unfinished
+UNION ALL
+SELECT 4, NULL, NULL, cancelled, 0, NULL FROM aside
+UNION ALL
+SELECT 2, NULL, NULL,
+    (SELECT count(*) FROM biz_outbox_event) - aside.events - (SELECT coalesce(sum(events), 0) FROM unfinished), 0, NULL
+FROM aside
+
+-- name: guards_statuses
+-- Whether every row has a status. Only then is "succeeded" what the other statuses leave of the total.
+SELECT instr(sql, 'publish_status BETWEEN 0 AND 4') > 0 AND (
+    SELECT sum("notnull") FROM pragma_table_info('biz_outbox_event') WHERE name IN ('publish_status', 'deleted')) = 2
+FROM sqlite_schema WHERE type = 'table' AND name = 'biz_outbox_event'
 
 -- name: count_by_status
 -- ?1 event type, ?2 topic, ?3 from, ?4 until; NULL: any.

@@ -32,6 +32,13 @@ SELECT {columns} FROM biz_outbox_event
 WHERE aggregate_type = ?7 AND aggregate_id = ?8 AND {page} AND {filter}
 ORDER BY id {direction} LIMIT ?16
 
+-- name: list_unsettled_of_aggregate
+-- An aggregate's unfinished and dead events, by the index of ordered claims.
+SELECT {columns} FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type = ?7 AND aggregate_id = ?8 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND {page} AND {filter}
+ORDER BY id {direction} LIMIT ?16
+
 -- name: list_by_aggregate_id
 -- An aggregate's life, its type unsaid: each type there is, found by leaps over the index.
 SELECT {columns} FROM biz_outbox_event INDEXED BY idx_aggregate
@@ -129,6 +136,22 @@ WHERE id IN (SELECT id FROM biz_outbox_event INDEXED BY idx_outbox_new
              WHERE publish_status = 0 AND deleted = 0 AND next_retry_time <= 9223372036854775807 AND {page} AND {filter}
              ORDER BY id {direction} LIMIT ?16)
 ORDER BY id {direction}
+
+-- name: sample_backlog
+-- ?1 to ?4: the limit of new, scheduled, retried and claimed events.
+SELECT * FROM (SELECT {columns} FROM biz_outbox_event INDEXED BY idx_outbox_new
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL ORDER BY id LIMIT ?1)
+UNION ALL
+SELECT * FROM (SELECT {columns} FROM biz_outbox_event INDEXED BY idx_outbox_new
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NOT NULL
+               ORDER BY next_retry_time LIMIT ?2)
+UNION ALL
+SELECT * FROM (SELECT {columns} FROM biz_outbox_event INDEXED BY idx_outbox_failed
+               WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NOT NULL
+               ORDER BY next_retry_time LIMIT ?3)
+UNION ALL
+SELECT * FROM (SELECT {columns} FROM biz_outbox_event INDEXED BY idx_outbox_lease
+               WHERE publish_status = 1 AND deleted = 0 ORDER BY lock_until LIMIT ?4)
 
 -- name: count_of_aggregate_type
 -- How many events the aggregates of a type have, between which ids: ?1 type. The index has no time (?2 ?3).

@@ -10,6 +10,9 @@ DELETE FROM waybill_note WHERE name = ?1 AND value = ?2
 INSERT INTO waybill_note (name, value) VALUES (?1, ?2)
 ON CONFLICT (name) DO UPDATE SET value = excluded.value WHERE value <> excluded.value
 
+-- name: set_counter
+INSERT INTO waybill_counter (name, value) VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET value = excluded.value
+
 -- name: add_to_counter
 INSERT INTO waybill_counter (name, value) VALUES (?1, ?2)
 ON CONFLICT (name) DO UPDATE SET value = value + excluded.value

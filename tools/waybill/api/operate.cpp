@@ -33,27 +33,38 @@ Json carry_out(const Context& context, Operation& operation, bool dry_run, Work 
           {"refused", Json::array()}};
 }
 
-HttpResponse change_by_hand(const Context& context, const Call& call, bool cancels, Names known) {
+HttpResponse change_by_hand(const Context& context, const Call& call, std::string_view verb,
+                            ChangeResult (*change)(IEventRepository&, const ChangeRequest&), Names known) {
   Json audited;
   ChangeRequest request = read_change(context, call.request.body, known, audited);
-  Operation operation{call.caller.name, cancels ? "cancel" : "retry", json_text(audited)};
+  // Callers of earlier releases must not begin to give up deliveries, so `cancel` has to be told.
+  if (change == retry_events) request.search.with_deliveries = true;
+  Operation operation{call.caller.name, verb, json_text(audited)};
   request.limit = kMostChanges;
   request.progress = [&](std::size_t changed) { operation.count = changed; };
   ChangeResult result;
   Json answer = carry_out(context, operation, request.dry_run, [&](IEventRepository& store) {
-    result = cancels ? cancel_events(store, request) : retry_events(store, request);
+    result = change(store, request);
     operation.count = result.changed;
   });
   for (const auto& [number, why] : result.refused) answer["refused"].push_back({{"event_no", number}, {"reason", why}});
+  if (result.deliveries > 0) answer["deliveries"] = result.deliveries;
+  if (result.left_out > 0) answer["left_out"] = result.left_out;
   return object_response(answer);
 }
 
 HttpResponse retry(const Context& context, const Call& call) {
-  return change_by_hand(context, call, false, {"event_no", "filter", "all", "subscription", "dry_run"});
+  return change_by_hand(context, call, "retry", retry_events,
+                        {"event_no", "filter", "all", "subscription", "deliveries", "dry_run"});
 }
 
 HttpResponse cancel(const Context& context, const Call& call) {
-  return change_by_hand(context, call, true, {"event_no", "filter", "all", "subscription", "dry_run", "reason"});
+  return change_by_hand(context, call, "cancel", cancel_events,
+                        {"event_no", "filter", "all", "subscription", "deliveries", "dry_run", "reason"});
+}
+
+HttpResponse send(const Context& context, const Call& call) {
+  return change_by_hand(context, call, "send", send_events, {"event_no", "filter", "all", "again", "dry_run"});
 }
 
 HttpResponse archive(const Context& context, const Call& call) {
@@ -74,6 +85,7 @@ HttpResponse archive(const Context& context, const Call& call) {
 constexpr auto kOperateEndpoints = std::to_array<Endpoint>({
     {"POST", "/api/v1/retry", Role::operate, retry},
     {"POST", "/api/v1/cancel", Role::operate, cancel},
+    {"POST", "/api/v1/send", Role::operate, send},
     {"POST", "/api/v1/archive", Role::operate, archive},
 });
 

@@ -110,17 +110,22 @@ ChangeRequest read_change(const Context& context, const std::string& body, Names
   else if (said.contains("filter") && said["filter"].is_object())
     conditions = flat_fields(said["filter"]);
   const bool all = said.contains("all") && said["all"] == true;
-  if (said.size() != 1 || (request.numbers.empty() && conditions.empty() && !all))
+  const auto selects = [](const auto& condition) { return condition.first != "deliveries"; };
+  const bool has_filter = std::any_of(conditions.begin(), conditions.end(), selects);
+  if (said.size() != 1 || (request.numbers.empty() && !has_filter && !all))
     throw ConfigError(R"(which events? Give one of "event_no":["…"], "filter":{"status":"dead"} and "all":true)");
   if (request.numbers.size() > kMostNumbers)
     refuse("event_no", "at most " + std::to_string(kMostNumbers) + " numbers a call");
   audited = conditions.empty() ? said : said["filter"];
   const Fields rest = flat_fields(object);
   check_names(rest, known);
-  if (const auto name = read_text(rest, "subscription")) {
-    conditions.emplace_back("subscription", *name);
-    audited["subscription"] = *name;
-  }
+  for (const char* name : {"subscription", "deliveries"})
+    if (const auto value = read_text(rest, name)) {
+      conditions.emplace_back(name, *value);
+      audited[name] = *value;
+    }
+  request.again = read_flag(rest, "again");
+  if (request.again) audited["again"] = true;
   check_names(conditions, {}, true);
   request.search = read_search(conditions, context);
   request.reason = read_text(rest, "reason").value_or(request.reason);

@@ -7,6 +7,7 @@
 #include "api.hpp"
 #include "api_description.hpp"
 #include "output/health_report.hpp"
+#include "output/route_json.hpp"
 #include "parameters.hpp"
 #include "subscriptions/report.hpp"
 #include "waybill/codec.hpp"
@@ -46,21 +47,21 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
   EventDeliveries deliveries;
   std::optional<Timestamp> recorded;
+  std::vector<Explanation> reasons;
+  const auto figures = context.figures.latest();
   const auto event = context.stores.use([&](IEventRepository& store) {
     auto found = store.find(event_no);
     if (!found) return found;
     attempts = store.attempts(found->id);
     recorded = recorded_delivery(store, *found);
+    reasons = explain_event(store, *found, figures != nullptr ? &figures->findings : nullptr);
     if constexpr (kWithSubscriptions) deliveries = deliveries_of_event(store, *found);
     return found;
   });
   if (!event) return error_response(404, "no_such_event", "there is no event with this number");
   std::string body = event_json(context, *event, true);
-  if constexpr (kWithSubscriptions) {
-    const auto figures = context.figures.latest();
-    const std::vector<SubscriptionStats> none;
-    add_deliveries(deliveries, figures != nullptr ? figures->subscriptions : none, body);
-  }
+  if constexpr (kWithSubscriptions) add_deliveries(deliveries, reasons, body);
+  add_reasons(reasons, body);
   body.back() = ',';  // was the closing brace; the payload stays as it was written
   if (recorded) body += R"("recorded_delivery":")" + format_time(*recorded) + "\",";
   body += context.stores.use(is_relay_listed) ? R"("relay_listed":true,)" : R"("relay_listed":false,)";
@@ -107,7 +108,8 @@ std::string page_json(const Context& context, IEventRepository& store, const Sea
       part.after_id = event.id;
       if (wanted.payloads && !fetch_payload(store, event)) continue;
       if (count++ > 0) body += ',';
-      body += event_json(context, std::move(event), wanted.payloads);
+      body += event_json(context, event, wanted.payloads);
+      add_dead_for(found, event, body);
     }
     part.after_id = found.next;
     if (found.events.size() < part.limit) return ended();
@@ -123,7 +125,8 @@ HttpResponse list(const Context& context, const Call& call) {
   if (read_text(query, "after"))
     page.after_id =
         static_cast<std::int64_t>(read_number(query, "after", {0, std::numeric_limits<std::size_t>::max(), 0}));
-  const Search search = read_search(query, context);
+  Search search = read_search(query, context);
+  search.with_deliveries = true;
   return json_response(
       context.stores.use([&](IEventRepository& store) { return page_json(context, store, search, page); }));
 }
@@ -135,18 +138,65 @@ server::Load load_of_list(const HttpRequest& request) {
 
 server::Load load_of_event(const HttpRequest&) { return {"events", Limits{}.max_payload_bytes}; }
 
-HttpResponse stats(const Context& context, const Call& call) {
-  check_names(call.request.query, {});
-  const auto figures = context.figures.latest(kPatience);
+std::shared_ptr<const server::Figures> latest_figures(const Context& context) {
+  auto figures = context.figures.latest(kPatience);
   if (figures == nullptr) {
     const std::string problem = context.figures.problem();
     throw StorageError(ErrorCode::busy, problem.empty() ? "the events are being counted for the first time" : problem);
   }
+  return figures;
+}
+
+HttpResponse stats(const Context& context, const Call& call) {
+  check_names(call.request.query, {});
+  const auto figures = latest_figures(context);
   const StoreCounts& counts = *figures;
   const StoreHealth health = context.stores.use([&](IEventRepository& store) { return read_health(store, counts); });
   Json object = stats_json(counts, health, figures->losses);
   object["counted_at"] = format_time(figures->time);
-  return json_response(object.dump(-1, ' ', false, Json::error_handler_t::replace));
+  if (const std::string problem = context.figures.problem(); !problem.empty()) object["count_error"] = problem;
+  return object_response(object);
+}
+
+void add_activity(const DestinationActivity& activity, Json& object) {
+  object["delivered_per_minute"] = activity.delivered_per_minute;
+  Json& causes = object["causes"] = Json::array();
+  for (const FailureCause& one : activity.causes)
+    causes.push_back({{"cause", one.cause}, {"events", one.events}, {"last", format_time(one.last)}});
+  Json& attempts = object["attempts"] = Json::array();
+  for (const RecentAttempt& one : activity.attempts)
+    attempts.push_back({{"time", format_time(one.time)},
+                        {"outcome", to_string(one.result)},
+                        {"took_ms", one.took / std::chrono::milliseconds{1}},
+                        {"answer", one.answer},
+                        {"event_no", one.event_no.empty() ? Json() : Json(one.event_no)},
+                        {"events", one.events}});
+}
+
+HttpResponse destination(const Context& context, const Call& call) {
+  const Fields& query = call.request.query;
+  check_names(query, {"route", "subscription"});
+  if (query.size() != 1) throw ConfigError("give either the parameter route, with its pattern, or subscription");
+  const bool is_subscription = query.front().first == "subscription";
+  const std::string& key = query.front().second;
+  const auto figures = latest_figures(context);
+  return context.stores.use([&](IEventRepository& store) {
+    const StoreHealth health = read_health(store, *figures);
+    for (const DestinationHealth& one : is_subscription ? health.subscriptions : health.routes) {
+      if (one.key != key && one.label != key) continue;
+      Json object = route_health_json(one);
+      if (is_subscription) {
+        object.erase("route");
+        object.erase("pattern");
+        object["subscription"] = one.name;
+      }
+      object["reasons"] = problems_json(explain_destination(health, one));
+      add_activity(read_activity(store, one), object);
+      object["counted_at"] = format_time(figures->time);
+      return object_response(object);
+    }
+    return error_response(404, "no_such_destination", "there is no such route or subscription");
+  });
 }
 
 Json point(Timestamp time, std::uint64_t accepted, std::uint64_t delivered, std::uint64_t failed) {
@@ -193,9 +243,13 @@ HttpResponse timeline(const Context& context, const Call& call) {
 
 HttpResponse session(const Context& context, const Call& call) {
   check_names(call.request.query, {});
+  Json roles = Json::array();
+  for (const Role role : server::kRoles)
+    if (call.caller.may(role)) roles.push_back(to_string(role));
   return json_response(Json{
       {"name", call.caller.name},
-      {"role", to_string(call.caller.role)},
+      {"role", to_string(call.caller.main_role())},
+      {"roles", std::move(roles)},
       {"manages", kWithSubscriptions ? Json(call.caller.may(Role::manage)) : Json{}},
       {"payloads", context.payloads},
       {"table", context.table.empty() ? Json{} : Json(context.table)},
@@ -210,6 +264,7 @@ constexpr auto kReadEndpoints = std::to_array<Endpoint>({
     {"GET", "/api/v1/events/{event_no}", Role::read, show, nullptr, load_of_event},
     {"GET", "/api/v1/event", Role::read, show_by_query, nullptr, load_of_event},
     {"GET", "/api/v1/stats", Role::read, stats},
+    {"GET", "/api/v1/destination", Role::read, destination},
     {"GET", "/api/v1/timeline", Role::read, timeline},
     {"GET", "/api/v1/session", Role::read, session},
     {"GET", "/api/v1/openapi.json", std::nullopt, description},

@@ -10,8 +10,10 @@
 #include "config/header_options.hpp"
 #include "config/store_list.hpp"
 #include "config/toml_text.hpp"
+#include "config/variables.hpp"
 #include "daemon/reload.hpp"
 #include "waybill/detail/choice.hpp"
+#include "waybill/detail/route_state.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
@@ -30,6 +32,7 @@ constexpr std::string_view kRouteSection = "route";
 constexpr std::string_view kSubscriptionSection = "subscription";
 constexpr std::string_view kSourceSection = "source";
 constexpr std::string_view kStoreSection = "store";
+constexpr std::string_view kRetryKey = "retry";
 
 /// These keys begin lists of sections, but with a plain value they may be the keys of flags.
 bool is_list_key(std::string_view key) {
@@ -50,8 +53,10 @@ bool is_store_name(std::string_view name) {
 
 class ConfigFile {
  public:
-  ConfigFile(std::string path, std::span<const VerbNames> known)
-      : path_(std::move(path)), known_(known), root_(parse_toml(read_settings(path_, "--config"), path_)) {}
+  ConfigFile(std::string path, std::span<const VerbNames> known, std::vector<std::string>& warnings)
+      : path_(std::move(path)), known_(known), root_(parse_toml(read_settings(path_, "--config"), path_)) {
+    expand_variables(root_, path_, warnings);
+  }
 
   void check_names() const;
   void give(const toml::table* table, CLI::App& app) const;
@@ -80,6 +85,8 @@ class ConfigFile {
   void check_table(const toml::table& table, const std::string& place, const std::vector<std::string>& names) const;
   [[nodiscard]] std::vector<std::string> values(const toml::node& node) const;
   [[nodiscard]] std::string value(const toml::node& node) const;
+  /// Returns the value of a key that takes one. The waits of `retry` may be a list.
+  [[nodiscard]] std::string setting(std::string_view key, const toml::node& node) const;
   [[nodiscard]] const toml::table& section(const toml::node& node) const;
   [[nodiscard]] std::map<std::string, std::string> pairs(const toml::node* node) const;
   void read_status(const toml::node& node, StatusValues& status) const;
@@ -138,7 +145,15 @@ std::string ConfigFile::value(const toml::node& node) const {
     node.visit([&out](const auto& inner) { out << inner; });
     return out.str();
   }
-  fail(node, "a value must be a text, a number, true or false, or a list of them");
+  fail(node, node.is_array() ? "this key takes one value, not a list"
+                             : "a value must be a text, a number, true or false, or a list of them");
+}
+
+std::string ConfigFile::setting(std::string_view key, const toml::node& node) const {
+  if (key != kRetryKey) return value(node);
+  std::string waits;
+  for (const std::string& wait : values(node)) waits.append(waits.empty() ? "" : ",").append(wait);
+  return waits;
 }
 
 std::vector<std::string> ConfigFile::values(const toml::node& node) const {
@@ -160,7 +175,7 @@ void ConfigFile::give(const toml::table* table, CLI::App& app) const {
       continue;
     CLI::Option* option = app.get_option_no_throw("--" + std::string{key.str()});
     if (option == nullptr || option->count() > 0 || (table == &root_ && !takes_shared_settings(*option))) continue;
-    give_values(*option, values(node), place_of(node));
+    give_values(*option, key == kRetryKey ? std::vector{setting(key, node)} : values(node), place_of(node));
   }
 }
 
@@ -254,6 +269,10 @@ void set_route_key(RouteOptions& route, std::string_view key, const std::vector<
     route.url = text;
   } else if (key == "match") {
     route.pattern = RoutePattern::parse(text);
+  } else if (key == "name") {
+    route.label = text;
+    std::vector<RouteOptions> alone{route};
+    arrange_routes(alone, {});  // The error then names the line.
   } else if (key == "workers") {
     route.workers = worker_count(text);
   } else if (key == kHeaderKey || key == kBearerTokenKey) {
@@ -265,7 +284,8 @@ void set_route_key(RouteOptions& route, std::string_view key, const std::vector<
 }
 
 RouteOptions ConfigFile::read_route(const toml::table& table) const {
-  std::vector<std::string> names{"to", "match", "workers", kHeaderKey, kBearerTokenKey};  // `to` precedes its options.
+  // `to` precedes its options.
+  std::vector<std::string> names{"to", "match", "name", "workers", kHeaderKey, kBearerTokenKey};
   names.insert(names.end(), DeliveryPolicy::kKeys.begin(), DeliveryPolicy::kKeys.end());
   check_table(table, "[[route]]", names);
   if (!table.contains("to") || value(*table.get("to")).empty())
@@ -273,7 +293,7 @@ RouteOptions ConfigFile::read_route(const toml::table& table) const {
   RouteOptions route;
   for (const std::string& key : names)
     if (const toml::node* node = table.get(key)) {
-      const std::vector<std::string> given = key == kHeaderKey ? values(*node) : std::vector{value(*node)};
+      const std::vector<std::string> given = key == kHeaderKey ? values(*node) : std::vector{setting(key, *node)};
       at(*node, key + ": ", [&] { set_route_key(route, key, given); });
     }
   return route;
@@ -329,9 +349,9 @@ ConfiguredSubscriptions ConfigFile::read_subscriptions() const {
     nlohmann::json fields;
     for (const auto& [key, inner] : *one.as_table()) {
       const auto number = inner.value_exact<std::int64_t>();
-      fields[key.str()] = inner.is_array() ? nlohmann::json(values(inner))
-                          : number         ? nlohmann::json(*number)
-                                           : nlohmann::json(value(inner));
+      fields[key.str()] = inner.is_array() && key != kRetryKey ? nlohmann::json(values(inner))
+                          : number                             ? nlohmann::json(*number)
+                                                               : nlohmann::json(setting(key, inner));
     }
     at(one, "",
        [&] { all.emplace_back(read_subscription(fields), read_subscription_start(fields, SystemClock{}.now())); });
@@ -375,7 +395,7 @@ std::vector<std::string> option_names(const CLI::App& app) {
 
 void apply_config(const std::string& path, const Verb& verb, std::span<const VerbNames> known, CLI::App& app,
                   CommonOptions& common) {
-  const ConfigFile file{path, known};
+  const ConfigFile file{path, known, common.warnings};
   file.check_names();
   const CLI::Option* to = app.get_option_no_throw("--to");
   const bool to_given = to != nullptr && to->count() > 0;

@@ -29,7 +29,9 @@ Timestamp read_search_time(const std::string& text, Timestamp now) {
 }
 
 bool FilterOptions::any() const {
-  const auto selects = [](const auto& one) { return !one.second.empty() && one.first != "subscription"; };
+  const auto selects = [](const auto& one) {
+    return !one.second.empty() && one.first != "subscription" && one.first != "deliveries";
+  };
   return std::any_of(texts.begin(), texts.end(), selects) || !statuses.empty() || older_than > Duration{0} ||
          min_retries > 0;
 }

@@ -20,7 +20,7 @@ struct FilterOptions {
   Duration older_than{0};
   std::size_t min_retries{0};
 
-  /// Returns whether any flag was given but --subscription, which says whose events are meant and not which.
+  /// Returns whether any flag was given but --subscription and --deliveries, which say whose events are meant.
   [[nodiscard]] bool any() const;
   /// Throws ConfigError as make_search() does.
   [[nodiscard]] Search search(IEventRepository& store) const;

@@ -47,8 +47,16 @@ bool is_unescaped_path(std::string_view text) {
          std::isalnum(static_cast<unsigned char>(text[4])) != 0;
 }
 
-/// Finds what the parser would not report: a key of so many parts that its recursion overflows the stack, and a
-/// Windows path such as "C:\temp", whose escapes happen to be valid.
+/// Returns whether the text begins with a blank that pages and chats use, and that TOML does not know.
+bool is_odd_blank(std::string_view text) {
+  constexpr std::array<std::string_view, 4> kOthers{"\u00A0", "\u202F", "\u3000", "\uFEFF"};
+  const std::string_view three = text.substr(0, 3);
+  return (three >= "\u2000" && three <= "\u200B") ||
+         std::any_of(kOthers.begin(), kOthers.end(), [&](std::string_view blank) { return text.starts_with(blank); });
+}
+
+/// Finds what the parser would not report, or only with the wrong cause: a key of so many parts that its recursion
+/// overflows the stack, a Windows path such as "C:\temp", whose escapes happen to be valid, and an odd blank.
 void check_toml_text(std::string_view text, const std::string& path) {
   constexpr int kDeepest = 16;
   int dots = 0;
@@ -59,12 +67,14 @@ void check_toml_text(std::string_view text, const std::string& path) {
     dots = c == '\n' || c == '=' || c == ',' ? 0 : dots + (c == '.' ? 1 : 0);
     depth += c == '[' || c == '{' ? 1 : c == ']' || c == '}' ? -1 : 0;
     const bool is_path = c == '"' && is_unescaped_path(text.substr(at + 1, end - at - 1));
-    if (dots > kDeepest || depth > kDeepest || is_path)
+    const bool is_blank = at > 0 && is_odd_blank(text.substr(at));
+    if (dots > kDeepest || depth > kDeepest || is_path || is_blank)
       throw ConfigError(
           path + ":" +
           std::to_string(1 + std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(at), '\n')) + ": " +
-          (is_path ? kBackslashCure
-                   : "keys or brackets are nested more than 16 deep, which no setting is; remove them"));
+          (is_path    ? kBackslashCure
+           : is_blank ? "the line has a no-break or other special space, as copied text often does; type a plain one"
+                      : "keys or brackets are nested more than 16 deep, which no setting is; remove them"));
   }
 }
 

@@ -22,6 +22,7 @@ using Json = nlohmann::json;
 
 constexpr std::chrono::minutes kRememberEvery{1};
 constexpr std::chrono::minutes kFindEvery{1};
+constexpr std::chrono::seconds kLongestDoubt{10};
 
 /// Returns 0 when there is no such file.
 double size_of(const std::string& file) {
@@ -43,6 +44,7 @@ void read_services(IEventRepository& store, Figures& figures) {
   try {
     figures.routes = saved_routes(store).value_or(std::vector<RouteState>{});
     figures.relays = listed_relays(store);
+    figures.problems = read_health(store, figures, figures.routes).problems;
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::denied) throw;
   }
@@ -52,10 +54,13 @@ void read_services(IEventRepository& store, Figures& figures) {
 
 StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, Keep keep)
     : open_(std::move(open)), file_(std::move(file)), log_(std::move(log)), memory_(memory), keep_(std::move(keep)) {
+  (void)cost_.add(Duration{0});  // The first count may wait for a lock too.
   counting_.start([this](bool /*woken*/) {
-    const auto begun = std::chrono::steady_clock::now();
+    const Duration begun = steady_time();
     look();
-    return pause_after_count(std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - begun));
+    const Duration took = steady_time() - begun;
+    // One slow count does not show that counting is costly, but is not repeated at once either.
+    return std::max(pause_after_count(cost_.add(took)), std::min<Duration>(took, kLongestDoubt));
   });
 }
 
@@ -219,7 +224,7 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
         "This many pending events are delivered but not yet written. They are not in the backlog.", figures->unwritten);
   const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};
   page.metric("waybill_backlog_age_seconds", Type::gauge,
-              "The oldest event of the backlog has this age. It is 0 without a backlog.")
+              "The oldest event of the backlog has this age, a scheduled one from its due time. It is 0 without one.")
       .sample(std::max(0.0, in_seconds(age)));
   page.metric("waybill_table_findings", Type::gauge,
               "Other programs have made this many kinds of mistake in the table. `waybill doctor` names them.");
@@ -227,6 +232,14 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
     const auto is_it = [level](const Finding& finding) { return finding.level == level; };
     page.sample(static_cast<double>(std::count_if(figures->findings.begin(), figures->findings.end(), is_it)),
                 {{"level", level == Finding::Level::error ? "error" : "warning"}});
+  }
+  page.metric("waybill_held_up_events", Type::gauge,
+              "At least this many events and deliveries are blocked by one of their aggregate, leased to a relay that "
+              "is gone, or without a route.");
+  for (const Problem::Kind kind : {Problem::Kind::blocked, Problem::Kind::stale_lease, Problem::Kind::no_route}) {
+    std::uint64_t held = 0;
+    for (const Problem& one : figures->problems) held += one.kind == kind ? one.events + one.deliveries : 0;
+    page.sample(static_cast<double>(held), {{"reason", to_string(kind)}});
   }
   page.metric("waybill_store_counted_timestamp_seconds", Type::gauge,
               "The store's events were last counted at this time.")

@@ -20,11 +20,11 @@
 
 namespace waybill::server {
 
-/// The result of one count, which may take long in a large store.
+/// The result of one count, which may take long in a large store. Its findings are renewed once a minute.
 struct Figures : StoreCounts {
-  std::vector<Finding> findings{};  ///< They say what other writers got wrong, and are renewed once a minute.
   std::vector<SourceLosses> losses{};
   std::vector<RouteState> routes{};
+  std::vector<Problem> problems{};
   std::optional<std::vector<ListedRelay>> relays{};  ///< The list is not set for an account that may read only events.
 };
 
@@ -74,6 +74,7 @@ class StoreFigures {
   Keep keep_;
   std::unique_ptr<IEventRepository> store_;
   Timestamp remembered_{};
+  TypicalCost cost_;
   std::vector<Finding> findings_;
   std::chrono::steady_clock::time_point find_again_{};
 

@@ -7,11 +7,8 @@
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "subscriptions/report.hpp"
-#include "waybill/detail/relay_list.hpp"
-#include "waybill/quoting.hpp"
 
 namespace waybill::cli {
-namespace {
 
 using nlohmann::ordered_json;
 
@@ -28,6 +25,8 @@ ordered_json route_health_json(const DestinationHealth& route) {
                       {"paused", pause_json(route.paused)},
                       {"advice", state.down_since ? ordered_json(cure_for(state.last_error)) : ordered_json()},
                       {"status", to_string(route.status)}};
+  if (!route.label.empty()) object["label"] = route.label;
+  if (!route.rate.empty()) object["rate"] = route.rate;
   if (state.endpoints_paused == 0) return object;
   object["endpoints_paused"] = state.endpoints_paused;
   for (const PausedEndpoint& one : state.endpoints)
@@ -38,6 +37,24 @@ ordered_json route_health_json(const DestinationHealth& route) {
   return object;
 }
 
+std::string advice_for(const Problem& problem, const Session& session) {
+  return cure_for(problem, [&](std::string_view verb) { return command_for(session, verb); });
+}
+
+std::string details_of(const std::vector<Explanation>& reasons) {
+  std::string text;
+  for (const Explanation& one : reasons) text.append(text.empty() ? "" : "; ").append(one.detail);
+  return text;
+}
+
+std::string cures_of(const std::vector<Explanation>& reasons, const Session& session) {
+  std::string text;
+  for (const Explanation& one : reasons)
+    if (const std::string cure = advice_for(one, session); !cure.empty())
+      text.append(text.empty() ? "" : "; ").append(cure);
+  return text;
+}
+
 ordered_json problem_json(const Problem& problem) {
   ordered_json object{{"kind", to_string(problem.kind)},
                       {"name", problem.name},
@@ -45,44 +62,31 @@ ordered_json problem_json(const Problem& problem) {
                       {"events", problem.events},
                       {"deliveries", problem.deliveries},
                       {"reason", problem.reason},
-                      {"detail", problem.detail}};
-  if (const auto& one = problem.destination) object[one->is_subscription ? "subscription" : "pattern"] = one->key;
+                      {"detail", problem.detail},
+                      {"fault", is_fault(problem.kind)}};
+  if (const auto& one = problem.destination) {
+    object[one->is_subscription ? "subscription" : "pattern"] = one->key;
+    if (!one->label.empty()) object["label"] = one->label;
+  }
+  if (problem.until) object["until"] = format_time(*problem.until);
+  if (!problem.event_no.empty()) object["event_no"] = problem.event_no;
+  if (!problem.holder.empty()) object["holder"] = problem.holder;
+  if (problem.is_sampled) object["at_least"] = true;
   if (problem.kind == Problem::Kind::down) object["advice"] = cure_for(problem.reason);
+  if (!problem.advice.empty()) object["advice"] = problem.advice;
+  if (const std::string cure = cure_for(problem); !cure.empty()) object["cure"] = cure;
   return object;
 }
 
-std::string advice_for_destination(const Problem& problem, const DestinationHealth& one, const Session& session) {
-  const auto command = [&](std::string_view verb, const std::string& words) {
-    return "`" + command_for(session, verb) + " " + words + shell_operand(one.key) + "`";
-  };
-  if (problem.kind == Problem::Kind::dead)
-    return command("list", "--status dead --group-by reason --subscription ") + " says why; then retry or cancel them";
-  const std::string resume = one.is_subscription ? command("subscriptions", "resume ") : command("resume", "");
-  if (problem.kind == Problem::Kind::paused) return resume + " lets it deliver again";
-  const std::string cure{cure_for(problem.reason)};
-  if (one.paused) return cure + "; a probe that gets through resumes it, and so does " + resume;
-  return cure + "; a running relay keeps trying, at once after " +
-         command("try", one.is_subscription ? "subscription:" : "");
+ordered_json problems_json(const std::vector<Problem>& problems) {
+  ordered_json list = ordered_json::array();
+  for (const Problem& problem : problems) list.push_back(problem_json(problem));
+  return list;
 }
 
-}  // namespace
-
-std::string advice_for(const Problem& problem, const Session& session) {
-  if (problem.destination) return advice_for_destination(problem, *problem.destination, session);
-  switch (problem.kind) {
-    case Problem::Kind::no_relay:
-      return "start `waybill relay`, unless one runs on a schedule or with profile=device";
-    case Problem::Kind::relay_lost:
-      return "see its log, and start it again";
-    case Problem::Kind::relay_conflict:
-      return kCureForConflict;
-    case Problem::Kind::source_failing:
-      return "check the broker and the source's URL; the source keeps trying";
-    case Problem::Kind::source_lagging:
-      return "messages come faster than they are stored: check the store's load, or add a consumer";
-    default:
-      return "waybill list --status dead --group-by reason,destination says why; then waybill retry, or waybill cancel";
-  }
+void add_reasons(const std::vector<Explanation>& reasons, std::string& event_json) {
+  if (reasons.empty()) return;
+  event_json.insert(event_json.size() - 1, R"(,"reasons":)" + json_text(problems_json(reasons)));
 }
 
 std::uint64_t backlog_of(const StoreCounts& counts) {
@@ -118,6 +122,7 @@ ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, co
   if constexpr (kWithSubscriptions)
     if (!counts.subscriptions.empty()) object["subscriptions"] = subscription_counts_json(counts, health);
   for (const Problem& problem : health.problems) object["problems"].push_back(problem_json(problem));
+  if (!health.waits.empty()) object["waits"] = problems_json(health.waits);
   return object;
 }
 

@@ -83,6 +83,11 @@ ordered_json group_json(const FailureGroup& group) {
           {"subscription", group.subscription.empty() ? ordered_json() : ordered_json(group.subscription)}};
 }
 
+void add_dead_for(const FoundEvents& found, const Event& event, std::string& event_json) {
+  if (const auto names = found.dead_for.find(event.id); names != found.dead_for.end())
+    event_json.insert(event_json.size() - 1, R"(,"dead_for":)" + json_text(names->second));
+}
+
 std::string json_text(const ordered_json& object) {
   return object.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
 }

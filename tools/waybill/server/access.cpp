@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "waybill/detail/choice.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/text_file.hpp"
 #include "waybill/url.hpp"
@@ -20,10 +21,16 @@ namespace {
 
 constexpr std::size_t kShortestToken = 16;
 
-std::optional<Role> role_named(const std::string& name) {
-  for (const Role role : {Role::read, Role::ingest, Role::operate, Role::manage})
-    if (!detail::find_choice(name, to_string(role)).empty()) return role;
-  return std::nullopt;
+/// Returns no role if one of the names is unknown.
+std::set<Role> roles_named(std::string_view names) {
+  std::set<Role> roles;
+  for (const std::string_view name : detail::split_at(',', names)) {
+    const auto is_it = [&](Role role) { return !detail::find_choice(name, to_string(role)).empty(); };
+    const auto* role = std::find_if(kRoles.begin(), kRoles.end(), is_it);
+    if (role == kRoles.end()) return {};
+    roles.insert(*role);
+  }
+  return roles;
 }
 
 std::array<unsigned char, 32> digest_of(std::string_view token) {
@@ -63,14 +70,23 @@ std::string_view bearer_token(std::string_view header) {
 std::vector<std::string> words_before_comment(const std::string& line) {
   std::istringstream stream(line);
   std::vector<std::string> words;
-  for (std::string word; stream >> word && !word.starts_with('#');) words.push_back(word);
+  for (std::string word; stream >> word && !word.starts_with('#');) {
+    const bool goes_on = words.size() == 1 && words.front().ends_with(',');  // As in `operate, manage`.
+    (goes_on ? words.front() : words.emplace_back()) += word;
+  }
   return words;
 }
 
 }  // namespace
 
 bool Caller::may(Role needed) const noexcept {
-  return is_local || role == needed || (needed == Role::read && role != Role::ingest);
+  return roles.contains(needed) || (needed == Role::read && roles.size() > roles.count(Role::ingest));
+}
+
+Role Caller::main_role() const noexcept {
+  for (const Role role : {Role::operate, Role::manage, Role::read})
+    if (roles.contains(role)) return role;
+  return Role::ingest;
 }
 
 bool is_this_machine(std::string_view host) { return host == "localhost" || host == "127.0.0.1" || host == "::1"; }
@@ -90,26 +106,28 @@ Access Access::from_file(const std::string& path) { return from_text(read_text_f
 Access Access::from_text(const std::string& text, const std::string& path) {
   std::istringstream stream(text);
   Access access;
-  std::map<std::string, std::pair<int, Role>> first_lines;  // by token
+  std::map<std::string, std::pair<int, std::set<Role>>> first_lines;  // by token
   std::string line;
   for (int number = 1; std::getline(stream, line); ++number) {
     const std::vector<std::string> words = words_before_comment(line);
     if (words.empty()) continue;
     const std::string where = path + ", line " + std::to_string(number) + ": ";
-    const std::optional<Role> role = role_named(words[0]);
-    if (words.size() != 3 || !role)
+    const std::set<Role> roles = roles_named(words[0]);
+    if (words.size() != 3 || roles.empty())
       throw ConfigError(
           where +
-          "must be ROLE NAME TOKEN, ROLE being read, ingest, operate or manage; a # behind a blank begins a comment");
+          "must be ROLE NAME TOKEN, ROLE being read, ingest, operate or manage, or several as in operate,manage; "
+          "a # behind a blank begins a comment");
     const std::string& token = words[2];
     if (token.size() < kShortestToken)
       throw ConfigError(where + "a token has at least " + std::to_string(kShortestToken) +
                         " characters; `openssl rand -hex 32` makes one");
-    const auto [first_line, first_role] = first_lines.try_emplace(token, number, *role).first->second;
-    if (first_role != *role)
-      throw ConfigError(where + "the same token has the role " + std::string{to_string(first_role)} + " on line " +
-                        std::to_string(first_line) + "; give each role a token of its own");
-    access.tokens_.push_back({digest_of(token), {words[1], *role}});
+    const auto& [first_line, first_roles] = first_lines.try_emplace(token, number, roles).first->second;
+    if (first_roles != roles)
+      throw ConfigError(where + "the same token has the role " + std::string{to_string(*first_roles.begin())} +
+                        " on line " + std::to_string(first_line) +
+                        "; give all its roles on one line, as in operate,manage");
+    access.tokens_.push_back({digest_of(token), {words[1], roles}});
   }
   if (access.tokens_.empty()) throw ConfigError(path + " has no tokens: lines of ROLE NAME TOKEN");
   return access;
@@ -122,7 +140,7 @@ std::variant<Caller, HttpResponse> Access::check(const HttpRequest& request, Rol
                             std::string{cause} +
                                 ", which a server without tokens refuses; start it with --tokens FILE, or set up the "
                                 "proxy as the manual does in serve.md, 'Behind a reverse proxy'");
-    return Caller{"local", Role::operate, true};
+    return Caller{"local", {kRoles.begin(), kRoles.end()}};
   }
   // A proxy that asks for a password needs the Authorization header for itself.
   const std::string_view own = request.header("Waybill-Token");

@@ -2,6 +2,7 @@
 // Decides who may ask a server for what.
 
 #include <array>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -14,9 +15,11 @@ namespace waybill::server {
 enum class Role {
   read,     ///< look at events
   ingest,   ///< put events in
-  operate,  ///< look, retry, cancel, archive
+  operate,  ///< look, retry, cancel, send, archive
   manage,   ///< look, and manage subscriptions
 };
+
+inline constexpr std::array kRoles{Role::read, Role::ingest, Role::operate, Role::manage};
 
 /// Returns the name that a token file uses.
 [[nodiscard]] std::string_view to_string(Role role);
@@ -26,10 +29,11 @@ enum class Role {
 
 struct Caller {
   std::string name;
-  Role role{Role::read};
-  bool is_local{false};  ///< The server has no tokens, so this caller may do everything.
+  std::set<Role> roles{};
 
   [[nodiscard]] bool may(Role needed) const noexcept;
+  /// Returns the one role that says most of what the caller may do with events.
+  [[nodiscard]] Role main_role() const noexcept;
 };
 
 /// Bearer tokens and the roles behind them. Thread-safe.
@@ -38,8 +42,8 @@ class Access {
   /// Nobody needs a token: for a server that only this machine reaches. Requests that a page of another origin made a
   /// browser send are refused.
   Access() = default;
-  /// Lines of `ROLE NAME TOKEN`, ROLE being read, ingest, operate or manage; `#` begins a comment at the start of a
-  /// line or behind a blank. Throws ConfigError, which names `path`.
+  /// Lines of `ROLE NAME TOKEN`, ROLE being read, ingest, operate or manage, or several with commas between them.
+  /// `#` begins a comment at the start of a line or behind a blank. Throws ConfigError, which names `path`.
   [[nodiscard]] static Access from_text(const std::string& text, const std::string& path);
   [[nodiscard]] static Access from_file(const std::string& path);
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "config/command_line.hpp"
+#include "output/health_report.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "subscriptions/fields.hpp"
@@ -56,54 +56,32 @@ std::string wants_text(const Subscription& subscription) {
   return text.empty() ? "all events" : text;
 }
 
-bool is_on_its_way(const Delivery& delivery) {
-  using DeliveryState = Delivery::State;
-  return delivery.state == DeliveryState::waiting || delivery.state == DeliveryState::behind ||
-         delivery.state == DeliveryState::retrying;
-}
-
-/// Counting is costly, and tells nothing about deliveries that have ended.
-std::vector<SubscriptionStats> stats_if_on_the_way(IEventRepository& store, const std::vector<Delivery>& deliveries) {
-  if (std::none_of(deliveries.begin(), deliveries.end(), is_on_its_way)) return {};
-  return Subscriptions{store}.stats();
+std::vector<Explanation> reasons_for(const Delivery& delivery, std::vector<Explanation> reasons) {
+  std::erase_if(reasons, [&](const Explanation& one) {
+    return !one.destination || !one.destination->is_subscription || one.destination->key != delivery.subscription;
+  });
+  return reasons;
 }
 
 /// Returns why the destination is down, or an empty text if it is up or the delivery does not wait for it.
-std::string why_down(const Delivery& delivery, const std::vector<SubscriptionStats>& all) {
-  for (const SubscriptionStats& one : all) {
-    if (one.subscription.name != delivery.subscription || !is_on_its_way(delivery)) continue;
-    if (one.outage) return one.last_error + "; paused since " + format_short(pause_of(*one.outage).since);
-    if (one.down_since) return one.last_error;
+std::string why_down(const std::vector<Explanation>& reasons) {
+  for (const Explanation& one : reasons) {
+    if (!one.destination || (one.kind != Problem::Kind::down && one.kind != Problem::Kind::paused)) continue;
+    const DestinationHealth& to = *one.destination;
+    if (to.paused && to.paused->down_since)
+      return to.state.last_error + "; paused since " + format_short(to.paused->since);
+    if (to.state.down_since) return to.state.last_error;
   }
   return {};
 }
 
-std::string delivery_outlook(const Delivery& delivery, const std::string& down, const Event& event, Timestamp now,
-                             const Session& session) {
+std::string delivery_outlook(const Delivery& delivery, const std::vector<Explanation>& reasons) {
   const std::string why = delivery.reason.empty() ? "" : " (" + delivery.reason + ")";
-  const std::string failed = "failed " + counted(static_cast<std::uint64_t>(delivery.attempts), "time") +
-                             (delivery.last_try ? ", last at " + format_short(*delivery.last_try) : "") + why;
-  const bool is_later = delivery.next_try && *delivery.next_try > now;
-  std::string held = down.empty() ? "" : "; but its destination is down: " + down;
-  if (delivery.paused) held = "; but the subscription is paused";
-  switch (delivery.state) {
-    case Delivery::State::waiting:
-      return (is_later ? "not due before " + format_short(*delivery.next_try) : "due now") + why + held;
-    case Delivery::State::behind:
-      return "an earlier event of its aggregate has to go first" + held;
-    case Delivery::State::retrying:
-      return failed + "; next attempt " + (is_later ? "at " + format_short(*delivery.next_try) : "now") + held;
-    case Delivery::State::dead:
-      return failed + "; `" + command_for(session, "retry") + " --subscription " + delivery.subscription + " " +
-             shell_operand(event.event_no) + "` gives it a fresh start";
-    case Delivery::State::delivered:
-      return delivery.last_try ? "at " + format_short(*delivery.last_try) : "";
-    case Delivery::State::cancelled:
-      return "given up" + why;
-    case Delivery::State::expired:
-      break;
-  }
-  return "it waited longer than the subscription's max_age" + why;
+  if (delivery.state == Delivery::State::delivered)
+    return delivery.last_try ? "at " + format_short(*delivery.last_try) : "";
+  if (delivery.state == Delivery::State::cancelled) return "given up" + why;
+  if (delivery.state == Delivery::State::expired) return "it waited longer than the subscription's max_age" + why;
+  return details_of(reasons) + (delivery.last_try ? "; last tried at " + format_short(*delivery.last_try) : "") + why;
 }
 
 Reported reported_history(const std::vector<DeliveryAttempt>& history, const std::string& subscription) {
@@ -165,12 +143,7 @@ nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const
   return list;
 }
 
-void add_deliveries(IEventRepository& store, const Event& event, std::string& event_json) {
-  const EventDeliveries known = deliveries_of_event(store, event);
-  add_deliveries(known, stats_if_on_the_way(store, known.deliveries), event_json);
-}
-
-void add_deliveries(const EventDeliveries& known, const std::vector<SubscriptionStats>& all, std::string& event_json) {
+void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, std::string& event_json) {
   if (known.deliveries.empty()) return;
   Reported list = Reported::array();
   for (const Delivery& one : known.deliveries)
@@ -181,7 +154,7 @@ void add_deliveries(const EventDeliveries& known, const std::vector<Subscription
                     {"next_try", time_or_null(one.next_try)},
                     {"reason", reported_text(one.reason)},
                     {"paused", one.paused},
-                    {"down", reported_text(why_down(one, all))},
+                    {"down", reported_text(why_down(reasons_for(one, reasons)))},
                     {"history", reported_history(known.history, one.subscription)}});
   event_json.back() = ',';
   event_json += R"("deliveries":)" + list.dump(-1, ' ', false, Reported::error_handler_t::replace) + '}';
@@ -239,18 +212,17 @@ void print_subscription_counts(const StoreCounts& counts, const StoreHealth& hea
   table.print();
 }
 
-void print_deliveries(IEventRepository& store, const Event& event, const Session& session) {
-  const auto [deliveries, history] = deliveries_of_event(store, event);
-  if (deliveries.empty()) return;
-  const std::vector<SubscriptionStats> all = stats_if_on_the_way(store, deliveries);
-  const Timestamp now = store.now();
+void print_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, const Session& session) {
+  if (known.deliveries.empty()) return;
   print_line("");
   Table table{{{"SUBSCRIPTION", 0}, {"DELIVERY", 0}, {"", 0}}};
-  for (const Delivery& one : deliveries)
-    table.add({one.subscription, std::string{to_string(one.state)},
-               delivery_outlook(one, why_down(one, all), event, now, session)});
+  for (const Delivery& one : known.deliveries) {
+    const std::vector<Explanation> own = reasons_for(one, reasons);
+    table.add({one.subscription, std::string{to_string(one.state)}, delivery_outlook(one, own)});
+    if (const std::string cures = cures_of(own, session); !cures.empty()) table.add({"", "", "-> " + cures});
+  }
   table.print();
-  print_history(history);
+  print_history(known.history);
 }
 
 }  // namespace waybill::cli

@@ -31,11 +31,9 @@ struct EventDeliveries {
                                                        bool with_template);
 /// Returns the name, pause, statistics and status of each subscription, for `stats`.
 [[nodiscard]] nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const StoreHealth& health);
-/// Reads the event's deliveries from the store, and adds them as the overload below does.
-void add_deliveries(IEventRepository& store, const Event& event, std::string& event_json);
 /// Gives an event's JSON object the member `deliveries`, if there are any. Its payload stays as it was written.
-/// `all` tells whose destination is down.
-void add_deliveries(const EventDeliveries& known, const std::vector<SubscriptionStats>& all, std::string& event_json);
+/// `reasons` are those of explain_event().
+void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, std::string& event_json);
 
 /// Prints a line for each. The store tells whether a relay runs.
 void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository& store);
@@ -43,6 +41,6 @@ void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventReposi
 void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository& store);
 void print_subscription_counts(const StoreCounts& counts, const StoreHealth& health);
 /// Prints what happened to each delivery and what comes next, and then the history of attempts.
-void print_deliveries(IEventRepository& store, const Event& event, const Session& session);
+void print_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, const Session& session);
 
 }  // namespace waybill::cli

@@ -9,7 +9,8 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/wait.hpp"
 #include "waybill/writer_findings.hpp"
 
@@ -20,7 +21,8 @@ constexpr const char* kCheckExamples =
     R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
 Zabbix and whatever else runs monitoring plug-ins. A destination that is down or paused is always named; one that is
 down changes the state by --down-warn and --down-crit. The deliveries of subscriptions count as events do.
-A missing, lost or conflicting relay and a source that fails or lags are named, and do not change the state.
+A missing, lost or conflicting relay, blocked or unroutable events, a lease of a relay that is gone and a source that
+fails or lags are named, and do not change the state. A scheduled event ages from its due time.
 What other programs have done to the table is named too: it is critical where events are held up or lost by it.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
@@ -89,11 +91,21 @@ std::string plugin_text(std::string text) {
   return safe_text(text);
 }
 
-std::vector<Problem> problems_if_allowed(IEventRepository& store, const StoreCounts& counts) {
+/// An account for monitoring may have been granted the events alone. What it can't see is said.
+std::vector<Problem> problems_if_allowed(IEventRepository& store, const StoreCounts& counts,
+                                         std::vector<Measure>& measures) {
+  const auto say_unwatched = [&](const std::string& what) {
+    measures.push_back(
+        measure("unwatched", what + " not checked: this account may not read them", "", std::size_t{1}, {}));
+  };
   try {
-    return read_health(store, counts).problems;
+    std::vector<Problem> problems = read_health(store, counts).problems;
+    if (kWithSubscriptions && counts.subscriptions.empty() && !store.note(notes::kSubscriptions).value_or("").empty())
+      say_unwatched("subscriptions");
+    return problems;
   } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied) throw;  // An account for monitoring may have been granted the events alone.
+    if (error.code() != ErrorCode::denied) throw;
+    say_unwatched("relays, routes and subscriptions");
     return {};
   }
 }
@@ -104,7 +116,7 @@ std::string title_of(const Problem& problem) {
 }
 
 /// Explains only the problem of this kind that has lasted longest, because a plug-in's line is short. The value is
-/// that time for a destination, and otherwise the number of problems.
+/// that time for an outage or a pause, the number of events that are held up, or else the number of problems.
 void measure_problems(std::vector<Problem> problems, Problem::Kind kind, const Thresholds<Duration>& limits,
                       Timestamp now, const Session& session, std::vector<Measure>& measures) {
   std::erase_if(problems, [&](const Problem& one) { return one.kind != kind; });
@@ -115,9 +127,13 @@ void measure_problems(std::vector<Problem> problems, Problem::Kind kind, const T
   std::string text = worst.detail + " -> " + advice_for(worst, session);
   for (const Problem& one : problems)
     if (&one != &worst) text += "; also " + (one.destination ? name + ": " + title_of(one) : one.name);
-  measures.push_back(worst.destination
+  std::size_t events = 0;
+  for (const Problem& one : problems) events += static_cast<std::size_t>(one.events + one.deliveries);
+  using enum Problem::Kind;
+  const bool counts_events = kind == blocked || kind == stale_lease || kind == no_route;
+  measures.push_back(kind == down || kind == paused
                          ? measure(name, plugin_text(text), "s", age_of(worst.since.value_or(now), now), limits)
-                         : measure(name, plugin_text(text), "", problems.size(), {}));
+                         : measure(name, plugin_text(text), "", counts_events ? events : problems.size(), {}));
 }
 
 /// All findings count towards a warning, and the errors among them towards critical. The first of the worst is named.
@@ -134,18 +150,13 @@ void measure_table(const std::vector<Finding>& findings, const Thresholds<std::s
   measures.push_back(measure("table", plugin_text(text), "", findings.size(), reached));
 }
 
-/// A loss can't be mended, so it warns for a while only. The last one is named.
-void measure_losses(IEventRepository& store, Duration within, std::vector<Measure>& measures) {
-  std::vector<SourceLosses> losses = read_losses(store);
-  const Timestamp now = store.now();
-  std::erase_if(losses, [&](const SourceLosses& one) { return age_of(one.last_time, now) >= within; });
+/// A loss can't be mended, so it warns for a while only.
+void measure_losses(IEventRepository& store, const StoreCounts& counts, Duration within,
+                    std::vector<Measure>& measures) {
+  const std::vector<Problem> losses = recent_losses(store, counts, within);
   if (losses.empty()) return;
-  const SourceLosses& last =
-      *std::max_element(losses.begin(), losses.end(),
-                        [](const SourceLosses& a, const SourceLosses& b) { return a.last_time < b.last_time; });
-  measures.push_back(measure("lost",
-                             plugin_text(loss_in_words(last.messages, last.uncounted) + ": " + last.last_reason), "",
-                             losses.size(), {1, 0}));
+  const std::string more = losses.size() > 1 ? "; and " + counted(losses.size() - 1, "earlier case") : "";
+  measures.push_back(measure("lost", plugin_text(losses.front().detail + more), "", losses.size(), {1, 0}));
 }
 
 /// Returns why the backlog's age can't be trusted, or an empty text. An event may be a day ahead, because producers may
@@ -153,12 +164,10 @@ void measure_losses(IEventRepository& store, Duration within, std::vector<Measur
 std::string doubt_of_ages(IEventRepository& store) {
   const Timestamp now = store.now();
   if (now < kEarliestSetClock) return "the clock is not set: it says " + format_day(day_of(now));
-  EventFilter pending;
-  pending.statuses = {Status::pending};
-  for (const bool newest : {false, true})
-    for (const Event& event :
-         store.query(pending, {.limit = 1, .newest_first = newest, .after_id = {}, .payloads = false}))
-      if (event.create_time > now + std::chrono::days{1})
+  constexpr std::size_t kNewestRead = 100;
+  for (const std::vector<Event>& events : {store.sample_backlog(1), store.query({}, {kNewestRead, true, {}, false})})
+    for (const Event& event : events)
+      if (event.publish_status == Status::pending && event.create_time > now + std::chrono::days{1})
         return "an event is from the future: " + format_day(day_of(event.create_time));
   return {};
 }
@@ -183,7 +192,7 @@ std::vector<Measure> ask(const CheckOptions& options, IEventRepository& store, c
                                ahead, options.ahead));
   if (std::string doubt = doubt_of_ages(store); !doubt.empty())
     measures.push_back(measure("clock", std::move(doubt), "", std::size_t{1}, options.ahead));
-  measure_losses(store, options.lost_within, measures);
+  measure_losses(store, counts, options.lost_within, measures);
   return measures;
 }
 
@@ -205,7 +214,7 @@ void print_json(const std::vector<Measure>& measures, const std::vector<Problem>
     object[m.name] = {
         {"value", m.value}, {"warn", m.warn}, {"crit", m.crit}, {"state", kStateNames[static_cast<int>(m.state)]}};
   for (const Problem& one : problems)
-    if (one.kind != Problem::Kind::dead)
+    if (one.kind != Problem::Kind::dead && one.kind != Problem::Kind::lost)
       object[std::string{to_string(one.kind)}][one.destination ? "routes" : "findings"].push_back(
           {{one.destination ? "route" : "name", title_of(one)},
            {"detail", one.detail},
@@ -221,9 +230,9 @@ int run(const CheckOptions& options, const Session& session) {
   std::vector<Measure> measures;
   std::vector<Problem> problems;
   try {
-    const StoreCounts counts = count_store(*store);
+    const StoreCounts counts = count_unfinished(*store);
     measures = ask(options, *store, counts);
-    problems = problems_if_allowed(*store, counts);
+    problems = problems_if_allowed(*store, counts, measures);
   } catch (const StorageError& error) {
     // The state is unknown all the same, but a missing index or column has a cause worth telling.
     if (findings.empty()) throw;
@@ -232,7 +241,8 @@ int run(const CheckOptions& options, const Session& session) {
   measure_table(findings, options.table, measures);
   using enum Problem::Kind;
   const Timestamp now = store->now();
-  for (const Problem::Kind kind : {down, paused, no_relay, relay_lost, relay_conflict, source_failing, source_lagging})
+  for (const Problem::Kind kind : {down, paused, blocked, stale_lease, no_route, no_relay, relay_lost, relay_conflict,
+                                   source_failing, source_lagging})
     measure_problems(problems, kind, kind == down ? options.down : Thresholds<Duration>{}, now, session, measures);
   State state = State::ok;
   for (const Measure& m : measures) state = std::max(state, m.state);
@@ -256,7 +266,8 @@ Action define_check(CLI::App& app, Session& session) {
   add_duration(app, "--down-crit", options->down.crit, "critical from here on");
   add_count(app, "--table-warn", options->table.warn, "findings about the table's writers: warning from here on");
   add_count(app, "--table-crit", options->table.crit, "those of them that hold up events: critical from here on");
-  add_duration(app, "--lost-within", options->lost_within, "warn for so long after a source has lost messages");
+  add_duration(app, "--lost-within", options->lost_within,
+               "warn for so long after events or messages were dropped or lost");
   app.footer(kCheckExamples);
   return [options, &session] { return run(*options, session); };
 }

@@ -22,9 +22,9 @@ constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of find
 
 constexpr const char* kDoctorExamples =
     R"(Exit status, as that of check: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage).
-Warnings of a destination that is down or paused, of a lost or conflicting relay and of a source count only with
---strict. That no relay is seen is said at once, but is a warning only when the backlog is an hour old: a relay may
-run on a schedule.
+Warnings of a destination that is down or paused, of events that are held up, of a lost or conflicting relay and of a
+source count only with --strict. That no relay is seen is said at once, but is a warning only when the backlog is an
+hour old: a relay may run on a schedule.
 
 Examples:
   waybill doctor --store sqlite:events.db
@@ -79,15 +79,6 @@ Finding ahead_finding(IEventRepository& store) {
           "if that time is right, let a relay run: each of them then waits for its own length at most"};
 }
 
-Finding route_finding(IEventRepository& store) {
-  const auto routes = saved_routes(store);
-  if (!routes) return {Level::ok, "routes", "no relay has run yet", {}};
-  const std::uint64_t count = count_unroutable(store, filter_of(*routes));
-  if (count == 0) return {Level::ok, "routes", "every unfinished event has one", {}};
-  return {Level::warning, "routes", counted(count, "event") + " unroutable: no --to of the last relay takes them",
-          "give the relay a route for them; waybill list --status pending shows channel and topic"};
-}
-
 /// Describes a check that can't run, or a store that can't be opened.
 Finding failure(const char* name, const StorageError& error, const Session& session) {
   const bool init_helps = std::string_view(error.what()).find("`waybill init`") != std::string_view::npos;
@@ -111,12 +102,24 @@ class Examination {
     });
     guarded({"in-progress"}, true, [&] { add(progress_finding(store), true); });
     guarded({"clock-step"}, true, [&] { add(ahead_finding(store), true); });
-    guarded({"routes"}, true, [&] { add(route_finding(store), true); });
+    StoreHealth health;
+    std::exception_ptr unread;
+    guarded({"routes"}, true, [&] {
+      try {
+        health = read_health(store, counts);
+      } catch (const StorageError&) {
+        unread = std::current_exception();
+        throw;
+      }
+      add_problems(health.problems, "routes", {no_route},
+                   health.routes.empty() ? "no relay has run yet" : "every unfinished event has one", true);
+    });
     guarded({"destination"}, strict, [&] {
-      const StoreHealth health = read_health(store, counts);
+      if (unread) std::rethrow_exception(unread);
       add_problems(health.problems, "destination", {down, paused}, "none is noted as down or paused", strict);
       add_problems(health.problems, "relays", {no_relay, relay_lost, relay_conflict},
                    counted(health.relays, "relay") + " listed as running", strict);
+      add_problems(health.problems, "held-up", {blocked, stale_lease}, "", strict);
       add_problems(health.problems, "source", {source_failing, source_lagging}, "", strict);
     });
   }

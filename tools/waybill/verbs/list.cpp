@@ -40,9 +40,17 @@ struct ListOptions {
   bool no_payload{false};
 };
 
+std::string status_cell(const FoundEvents& found, const Event& event) {
+  std::string names;
+  if (const auto dead_for = found.dead_for.find(event.id); dead_for != found.dead_for.end())
+    for (const std::string& name : dead_for->second) names.append(names.empty() ? " for " : ", ").append(name);
+  return std::string{to_string(event.publish_status)} + (is_dead(event) ? " (dead" + names + ")" : "");
+}
+
 int list_events(const ListOptions& options, const Session& session) {
   const auto store = session.open(OpenMode::read_only);
-  const Search search = options.filter.search(*store);
+  Search search = options.filter.search(*store);
+  search.with_deliveries = true;
   Table table{{{"ID", 0, true},
                {"EVENT NO", 0},
                {"STATUS", 0},
@@ -60,14 +68,17 @@ int list_events(const ListOptions& options, const Session& session) {
     page.limit = std::min(page.payloads ? kPayloadRows : kPageRows, limit - shown);
     const FoundEvents found = find_events(*store, search, page);
     for (const Event& event : found.events) {
-      if (session.common.json)
-        print_json_line(to_json(event, !options.no_payload));
-      else
-        table.add({std::to_string(static_cast<std::uint64_t>(event.id)), shown_number(event.event_no),
-                   std::string{to_string(event.publish_status)} + (is_dead(event) ? " (dead)" : ""),
-                   std::to_string(event.retry_count), event.event_type, event.aggregate_type + "/" + event.aggregate_id,
-                   event.publish_channel + ":" + event.topic.value_or(""), format_short(event.create_time),
-                   event.fail_reason.value_or("")});
+      if (session.common.json) {
+        std::string line = to_json(event, !options.no_payload);
+        add_dead_for(found, event, line);
+        print_json_line(line);
+        continue;
+      }
+      table.add({std::to_string(static_cast<std::uint64_t>(event.id)), shown_number(event.event_no),
+                 status_cell(found, event), std::to_string(event.retry_count), event.event_type,
+                 event.aggregate_type + "/" + event.aggregate_id,
+                 event.publish_channel + ":" + event.topic.value_or(""), format_short(event.create_time),
+                 event.fail_reason.value_or("")});
     }
     if (!session.common.json && (!found.events.empty() || !found.next)) table.print();
     shown += found.events.size();

@@ -21,7 +21,7 @@ Exit status: 1 when there is no such subscription.
 
 Examples:
   waybill replay billing --store sqlite:events.db --since 2h
-  waybill replay billing --store sqlite:events.db --since 2026-11-30 --type ORDER_PAID --dry-run
+  waybill replay billing --store sqlite:events.db --since 2026-11-30 --until 2026-12-01 --type ORDER_PAID --dry-run
   waybill replay billing --store sqlite:events.db --event-no ORDER-4711-PAID)";
 
 struct ReplayOptions {

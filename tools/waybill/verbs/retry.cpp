@@ -1,4 +1,4 @@
-// `waybill retry` and `waybill cancel`: what an operator does by hand, by number or filter.
+// `waybill retry`, `cancel` and `send`: what an operator does by hand, by number or filter.
 
 #include <unistd.h>
 
@@ -17,7 +17,7 @@ namespace {
 
 constexpr const char* kRetryExamples =
     R"(Failed events, dead or not, go back to pending: due now, with a fresh budget. With a filter and without numbers
-every failed event that matches.
+every failed event that matches. A number, and --status dead, cover the dead deliveries of subscriptions too.
 
 Exit status: 1 when one of the numbers is not there or not failed.
 
@@ -28,8 +28,8 @@ Examples:
   waybill retry --store sqlite:events.db --all)";
 
 constexpr const char* kCancelExamples =
-    R"(Pending and failed events are given up for good: nothing leaves the state cancelled. Events in progress are
-not touched.
+    R"(Pending and failed events are given up: only `waybill send --again` brings them back. Events in progress are
+not touched. Dead deliveries of subscriptions are cancelled with --subscription, or with --deliveries include.
 
 Exit status: 1 when one of the numbers is not there or can't be cancelled.
 
@@ -38,37 +38,73 @@ Examples:
   waybill cancel --store sqlite:events.db --status dead --older-than 30d --dry-run
   waybill cancel --store sqlite:events.db --type ORDER_PAID --aggregate ORDER/4711)";
 
+constexpr const char* kSendExamples =
+    R"(Scheduled and failed events become due now, with a fresh budget. With --again, delivered and cancelled events go
+to their route once more, under their own number; subscriptions have `waybill replay` for that. A filter without
+--status takes only the scheduled events, or with --again only the delivered ones.
+
+Exit status: 1 when one of the numbers is not there or can't be sent.
+
+Examples:
+  waybill send --store sqlite:events.db ORDER-4711-REMINDER
+  waybill send --store sqlite:events.db --again ORDER-4711-PAID
+  waybill send --store sqlite:events.db --again --topic order.paid --since 3h --until 2h --dry-run)";
+
+/// Describes one of the three verbs.
+struct ManualVerb {
+  const char* name;
+  const char* done;
+  const char* examples;
+  ChangeResult (*run)(IEventRepository&, const ChangeRequest&);
+};
+constexpr ManualVerb kRetry{"retry", "requeued", kRetryExamples, retry_events};
+constexpr ManualVerb kCancel{"cancel", "cancelled", kCancelExamples, cancel_events};
+constexpr ManualVerb kSend{"send", "queued", kSendExamples, send_events};
+
+std::string deliveries_text(std::size_t count) {
+  return std::to_string(count) + (count == 1 ? " delivery" : " deliveries");
+}
+
 struct ManualOptions {
   FilterOptions filter;
   ChangeRequest request;
   bool all{false};
 };
 
-int run_change(const ManualOptions& options, bool cancels, const Session& session) {
+int run_change(const ManualOptions& options, const ManualVerb& manual, const Session& session) {
   ChangeRequest request = options.request;
   if (request.numbers.empty() != (options.filter.any() || options.all))
     throw ConfigError(request.numbers.empty()
                           ? "which events? Give event numbers, a filter such as --status dead, or --all for every one"
                           : "give either event numbers or a filter, not both");
-  const char* verb = cancels ? "cancel" : "retry";
-  const char* done = cancels ? "cancelled" : "requeued";
+  const char* verb = manual.name;
+  const char* done = manual.done;
   const auto store = session.open(request.dry_run ? OpenMode::read_only : OpenMode::read_write);
   request.search = options.filter.search(*store);
+  // Scripts of earlier releases must not begin to give up deliveries, so `cancel` has to be told.
+  if (&manual == &kRetry) request.search.with_deliveries = true;
   if (::isatty(STDERR_FILENO) == 1 && !session.common.quiet && request.numbers.empty())
     request.progress = [&](std::size_t changed) { std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", verb, changed, done); };
-  const auto [changed, refused] = cancels ? cancel_events(*store, request) : retry_events(*store, request);
+  const auto [changed, refused, deliveries, left_out] = manual.run(*store, request);
   for (const auto& [number, why] : refused) session.complain(verb, shown_number(number) + ": " + why);
-  if (changed == 0) options.filter.advise(session, verb);
-  if (session.common.json)
-    print_line(
-        nlohmann::ordered_json{{done, changed}, {"failed", refused.size()}, {"dry_run", request.dry_run}}.dump());
-  else
-    print_line(counted(changed, "event") + (request.dry_run ? " would be " : " ") + done +
-               (request.search.subscription.empty() ? "" : " for " + request.search.subscription));
+  if (left_out > 0)
+    session.tell(verb + (": left out " + deliveries_text(left_out)) +
+                 " of subscriptions, also dead; --deliveries include takes them too");
+  else if (changed == 0)
+    options.filter.advise(session, verb);
+  nlohmann::ordered_json answer{{done, changed}, {"failed", refused.size()}, {"dry_run", request.dry_run}};
+  if (deliveries > 0) answer["deliveries"] = deliveries;
+  if (left_out > 0) answer["left_out"] = left_out;
+  std::string what = counted(changed - deliveries, "event");
+  if (deliveries > 0) what = (changed > deliveries ? what + " and " : "") + deliveries_text(deliveries);
+  print_line(session.common.json
+                 ? answer.dump()
+                 : what + (request.dry_run ? " would be " : " ") + done +
+                       (request.search.subscription.empty() ? "" : " for " + request.search.subscription));
   return refused.empty() ? kDone : kFailed;
 }
 
-Action define_change(CLI::App& app, Session& session, bool cancels) {
+Action define_change(CLI::App& app, Session& session, const ManualVerb& manual) {
   const auto options = std::make_shared<ManualOptions>();
   ChangeRequest& request = options->request;
   add_operands(app, "EVENT_NO", request.numbers, "numbers of events");
@@ -76,16 +112,19 @@ Action define_change(CLI::App& app, Session& session, bool cancels) {
   app.add_flag("--all", options->all, "every event, when no number or filter is given");
   app.add_flag("--dry-run", request.dry_run, "only say how many");
   add_count(app, "--batch", request.batch, "events changed in one transaction", {1, 10000});
-  if (cancels)
+  if (&manual == &kSend) app.add_flag("--again", request.again, "also events that are delivered or cancelled");
+  if (&manual == &kCancel)
     app.add_option("--reason", request.reason, "kept with what is cancelled")->type_name("TEXT")->capture_default_str();
-  app.footer(cancels ? kCancelExamples : kRetryExamples);
-  return [options, cancels, &session] { return run_change(*options, cancels, session); };
+  app.footer(manual.examples);
+  return [options, &manual, &session] { return run_change(*options, manual, session); };
 }
 
 }  // namespace
 
-Action define_retry(CLI::App& app, Session& session) { return define_change(app, session, false); }
+Action define_retry(CLI::App& app, Session& session) { return define_change(app, session, kRetry); }
 
-Action define_cancel(CLI::App& app, Session& session) { return define_change(app, session, true); }
+Action define_cancel(CLI::App& app, Session& session) { return define_change(app, session, kCancel); }
+
+Action define_send(CLI::App& app, Session& session) { return define_change(app, session, kSend); }
 
 }  // namespace waybill::cli

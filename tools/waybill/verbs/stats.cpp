@@ -106,6 +106,16 @@ void print_events(const StoreCounts& counts, std::optional<std::uint64_t> unrout
   table.print();
 }
 
+std::vector<Finding> log_findings(IEventRepository& store, const Session& session) try {
+  std::vector<Finding> findings = writer_findings(store);
+  for (const Finding& finding : findings)
+    session.log()(finding.level == Finding::Level::error ? LogLevel::error : LogLevel::warning,
+                  finding.detail + " -> " + finding.advice);
+  return findings;
+} catch (const StorageError&) {
+  return {};  // The count tells what is wrong with the store.
+}
+
 void print_stats(const StatsOptions& options, const Session& session) {
   const auto store = session.open(OpenMode::read_only);
   const Timestamp now = store->now();
@@ -114,8 +124,10 @@ void print_stats(const StatsOptions& options, const Session& session) {
   if (!options.topic.empty()) request.topic = options.topic;
   if (!options.since.empty()) request.created_from = resolve_time(options.since, now);
   if (!options.until.empty()) request.created_until = resolve_time(options.until, now);
-  log_writer_findings(*store, session.log());  // Rows without a status are in none of the counts.
-  const StoreCounts counts = count_store(*store, request);
+  // The findings are logged first, because a fault of the table may be why the count fails.
+  std::vector<Finding> findings = log_findings(*store, session);
+  StoreCounts counts = count_store(*store, request);
+  counts.findings = std::move(findings);
   StoreHealth health = read_health(*store, counts, routes_to_count(options, session, *store));
   const std::vector<SourceLosses> losses = read_losses(*store);
   if (session.common.json) {
@@ -125,17 +137,21 @@ void print_stats(const StatsOptions& options, const Session& session) {
   print_events(counts, health.unroutable);
   print_routes(health.routes);
   if constexpr (kWithSubscriptions) print_subscription_counts(counts, health);
-  // The tables have shown what is down or paused.
-  std::erase_if(health.problems, [](const Problem& one) {
-    return one.kind == Problem::Kind::down || one.kind == Problem::Kind::paused;
+  // The tables have shown what is down or paused, the log the findings, and all losses of sources follow.
+  std::erase_if(health.problems, [&](const Problem& one) {
+    using enum Problem::Kind;
+    const auto is_its_source = [&](const SourceLosses& source) { return source.source == one.name; };
+    return one.kind == down || one.kind == paused || one.kind == table ||
+           (one.kind == lost && std::any_of(losses.begin(), losses.end(), is_its_source));
   });
+  health.problems.insert(health.problems.end(), health.waits.begin(), health.waits.end());
   if (!losses.empty() || !health.problems.empty()) print_line("");
   for (const SourceLosses& one : losses)
     print_line(printable_line(one.source + ": " + loss_in_words(one.messages, one.uncounted) + ", last at " +
                               format_short(one.last_time) + ": " + one.last_reason));
   for (const Problem& problem : health.problems) {
     print_line(safe_text(problem.detail));
-    print_line("  -> " + safe_text(advice_for(problem, session)));
+    if (const std::string cure = advice_for(problem, session); !cure.empty()) print_line("  -> " + safe_text(cure));
   }
 }
 

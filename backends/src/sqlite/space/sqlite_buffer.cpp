@@ -28,6 +28,7 @@ void remove_finished(Statements& statements, backends::EventTable table, std::sp
 std::uint64_t count_dropped(Statements& statements, const Ids& ids) {
   if (ids.empty()) return 0;
   add_to_counter(statements, "dropped", std::ssize(ids));
+  set_counter_to_now(statements, backends::kLastDropCounter);
   if (statements.texts().is_outbox() && backends::has_subscriptions(statements, {}))
     for (const std::string_view text : {texts::count_lost, texts::drop_queued})
       statements.get(text).add_list(ids).run();

@@ -65,7 +65,7 @@ inline constexpr std::string_view kMaker = "maker of biz_message_event";
 
 /// JSON with the running relays, which each renew their entry. Write-once relays find their rivals there.
 inline constexpr std::string_view kRelays = "relays";
-/// JSON with the state of each route, by relays.
+/// JSON with the state, the ordering and the rate of each route, by relays.
 inline constexpr std::string_view kRoutes = "routes";
 /// + a number. JSON with ten minutes or ten hours of the routes' history, by relays.
 inline constexpr std::string_view kMinutes = "minutes ";

@@ -2,6 +2,7 @@
 // The one rule by which repeated work leaves a store's time to others.
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <utility>
 
@@ -18,6 +19,19 @@ struct Pacing {
   [[nodiscard]] constexpr Duration pause_after(Duration took) const noexcept {
     return std::min(std::max(factor * took, shortest), longest);
   }
+};
+
+/// Tells the cost of repeated work from a wait for a lock or for a server, which must not set the next pause.
+class TypicalCost {
+ public:
+  /// Returns the shortest of the last three durations, this one included.
+  [[nodiscard]] Duration add(Duration took) noexcept {
+    last_ = {last_[1], last_[2], took};
+    return *std::min_element(last_.begin(), last_.end());
+  }
+
+ private:
+  std::array<Duration, 3> last_{Duration::max(), Duration::max(), Duration::max()};
 };
 
 /// Reads the time since some moment, which never goes back.

@@ -89,6 +89,7 @@ class ThrottledTask {
 
  private:
   Pacer pacer_;
+  TypicalCost cost_;
   bool wanted_{true};
 };
 

@@ -25,13 +25,24 @@ struct RouteState {
   DestinationState destination{};
   Duration longest_pause{0};  ///< The longest wait of its breaker; 0 when the relay has ended.
   std::optional<Pause> paused{};
+  // Relays of earlier releases do not record these three.
+  Ordering ordering{Ordering::none};
+  DeadHead dead_head{DeadHead::block};
+  std::string rate{};
+
+  /// Returns the route's label, or else its URL without secrets.
+  [[nodiscard]] std::string target() const;
+  /// Returns whether the text is its pattern, its label, its URL or its whole name.
+  [[nodiscard]] bool goes_by(const std::string& text) const;
   bool operator==(const RouteState&) const = default;
 };
 
 /// Moves a route without a pattern to the end. Throws ConfigError for a route that would never get an event; before
 /// that, `check_url` gets the URLs that the message will name, unless it is empty.
 void arrange_routes(std::vector<RouteOptions>& routes, const std::function<void(const std::string&)>& check_url);
-[[nodiscard]] std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes);
+[[nodiscard]] std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes,
+                                                Ordering ordering = Ordering::none,
+                                                DeadHead dead_head = DeadHead::block);
 
 template <class AnyRoute>
 [[nodiscard]] RouteFilter filter_of(const std::vector<AnyRoute>& routes) {

@@ -1,0 +1,175 @@
+// Counts a store for the views, and finds how long its backlog has waited.
+
+#include <algorithm>
+#include <map>
+#include <numeric>
+
+#include "admin/holdups.hpp"
+#include "queries.hpp"
+#include "waybill/backlog_age.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
+#include "waybill/store_care.hpp"
+#include "waybill/subscriptions.hpp"
+#include "write_once/delivery_record.hpp"
+
+namespace waybill {
+namespace {
+
+/// Returns since when the first of some events has waited. `counted` is the store's answer, which is the create_time
+/// of the smallest id, and `sample` has the front of those events.
+std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const std::vector<Event>& sample,
+                                      Timestamp now) {
+  if (!counted || sample.empty()) return counted;
+  // A store that finds its writers west of the zone in which it reads them has moved the first event's time by that.
+  const Timestamp first = sample.front().create_time;
+  Duration moved = *counted > first && first > Timestamp{} ? *counted - first : Duration{0};
+  if (moved % std::chrono::minutes{15} != Duration{0}) moved = {};
+  // The smallest id may lie beyond the sample. Its time counts unless it may be that of a scheduled event.
+  const auto is_timed = [](const Event& one) { return one.publish_status == Status::pending && one.next_retry_time; };
+  const bool may_be_scheduled =
+      std::any_of(sample.begin(), sample.end(), is_scheduled) ||
+      static_cast<std::size_t>(std::count_if(sample.begin(), sample.end(), is_timed)) >= admin::kBacklogSampled;
+  std::optional<Timestamp> oldest = may_be_scheduled ? std::nullopt : counted;
+  for (const Event& event : sample) {
+    if (is_scheduled(event) && !is_due(event, now)) continue;
+    const Timestamp since = std::min(waiting_since(event), Timestamp::max() - moved) + moved;
+    oldest = std::min(since, oldest.value_or(since));
+  }
+  return oldest;
+}
+
+/// Returns when the event was created that follows the recorded ones, unless an unfinished event precedes them.
+/// Finding the events between them would mean reading up to half a million rows.
+std::optional<Timestamp> oldest_after(IEventRepository& store, const std::vector<write_once::RecordName>& records) {
+  const auto [first, last] = std::minmax_element(records.begin(), records.end(),
+                                                 [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
+  if (!store.query(unfinished_events(), {1, true, first->first.id, false}).empty()) return std::nullopt;
+  const auto count = static_cast<std::size_t>(last->events);
+  const std::vector<Event> events = store.query(unfinished_events(), {count, false, last->first.id, false});
+  if (events.empty() || events.size() < count) return std::nullopt;
+  return waiting_since(events.back());
+}
+
+void leave_out_unwritten(IEventRepository& store, const std::vector<write_once::RecordName>& records,
+                         StoreCounts& counts) {
+  Backlog& backlog = counts.backlog;
+  counts.unwritten = 0;
+  for (const write_once::RecordName& record : records) counts.unwritten += record.events;
+  counts.unwritten = std::min(counts.unwritten, backlog.pending);
+  if (counts.unwritten == 0) return;
+  backlog.pending -= counts.unwritten;
+  std::optional<Timestamp>& oldest_pending = counts.stats.oldest_pending;
+  if (backlog.pending == 0) oldest_pending.reset();
+  if (backlog.depth() == 0) return backlog.oldest.reset();
+  const std::optional<Timestamp> next = oldest_after(store, records);
+  backlog.oldest = std::max(backlog.oldest, next);
+  if (oldest_pending) oldest_pending = std::max(oldest_pending, next);
+}
+
+/// Runs `count`, which fills in the store's own figures, and corrects them. Returns the front of the backlog.
+std::vector<Event> count_and_correct(IEventRepository& store, StoreCounts& counts, const std::function<void()>& count) {
+  // The records are read first, so that rows which are written meanwhile do not show as a backlog.
+  const std::vector<write_once::RecordName> records = write_once::pending_record_names(store);
+  count();
+  std::vector<Event> sample;
+  if (counts.backlog.depth() > 0) sample = store.sample_backlog(admin::kBacklogSampled);
+  const Timestamp now = store.now();
+  counts.backlog.oldest = longest_wait(counts.backlog.oldest, sample, now);
+  std::vector<Event> pending;
+  std::copy_if(sample.begin(), sample.end(), std::back_inserter(pending),
+               [](const Event& event) { return event.publish_status == Status::pending; });
+  counts.stats.oldest_pending = longest_wait(counts.stats.oldest_pending, pending, now);
+  leave_out_unwritten(store, records, counts);
+  return sample;
+}
+
+void count_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unused]] StoreCounts& counts) {
+  if constexpr (kWithSubscriptions)
+    if (has_readable_subscriptions(store)) counts.subscriptions = Subscriptions{store}.stats();
+}
+
+}  // namespace
+
+Backlog aged_backlog(IEventQueries& store) {
+  Backlog backlog = store.backlog();
+  if (backlog.depth() == 0) return backlog;
+  auto* const with_clock = dynamic_cast<IDeliveryStore*>(&store);
+  const Timestamp now = with_clock != nullptr ? with_clock->now() : SystemClock{}.now();
+  backlog.oldest = longest_wait(backlog.oldest, store.sample_backlog(admin::kBacklogSampled), now);
+  return backlog;
+}
+
+bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
+  try {
+    if constexpr (kWithSubscriptions) return Subscriptions{store}.any();
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
+  }
+  return false;
+}
+
+void count_backlog(IEventRepository& store, StoreCounts& counts) {
+  count_and_correct(store, counts, [&] {
+    counts.backlog = store.backlog();
+    counts.by_channel = store.backlog_by_channel();
+  });
+}
+
+StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
+  StoreCounts counts{store.now()};
+  count_and_correct(store, counts, [&] {
+    EventCounts all = store.count_all();
+    counts.stats = all.stats;
+    counts.backlog = all.backlog;
+    counts.by_channel = std::move(all.by_channel);
+  });
+  if (request.event_type || request.topic || request.created_from || request.created_until) {
+    // The chosen events have waited no longer than the oldest of all, which is corrected.
+    const std::optional<Timestamp> of_all = counts.stats.oldest_pending;
+    counts.stats = store.stats(request);
+    if (counts.stats.oldest_pending)
+      counts.stats.oldest_pending = of_all ? std::max(counts.stats.oldest_pending, of_all) : std::nullopt;
+  }
+  count_subscriptions(store, counts);
+  return counts;
+}
+
+StoreCounts count_unfinished(IEventRepository& store) {
+  StoreCounts counts{store.now()};
+  Stats& stats = counts.stats;
+  const std::vector<Event> sample = count_and_correct(store, counts, [&] {
+    const Backlog& backlog = counts.backlog = store.backlog();
+    IStoreCare* const care = store.care();
+    if (!backlog.dead || care == nullptr || !care->read_counters(stats)) stats = store.stats({});
+    stats.dead = backlog.dead.value_or(stats.dead);
+    stats.by_status = {backlog.pending, backlog.in_progress, 0, backlog.retryable + stats.dead, 0};
+  });
+  std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t> by_channel;
+  for (const Event& event : sample) ++by_channel[{event.publish_channel, event.topic}];
+  for (const auto& [place, depth] : by_channel) counts.by_channel.push_back({place.first, place.second, depth});
+  counts.is_sampled = sample.size() < counts.backlog.depth() + counts.unwritten;
+  count_subscriptions(store, counts);
+  return counts;
+}
+
+std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes) {
+  std::vector<std::uint64_t> backlog = count_by_route(counts.by_channel, routes);
+  const std::uint64_t rows = std::accumulate(backlog.begin(), backlog.end() - 1, std::uint64_t{0});
+  for (std::size_t at = 0; at < routes.size(); ++at)
+    backlog[at] = std::min(backlog[at], rows - std::min(rows, counts.unwritten));
+  return backlog;
+}
+
+StoreTotals totals_of(const StoreCounts& counts) {
+  StoreTotals totals{counts.backlog.depth(), counts.stats.dead, counts.backlog.oldest};
+  for (const SubscriptionStats& one : counts.subscriptions) {
+    totals.backlog += one.waiting + one.retrying;
+    totals.dead += one.dead;
+    if (!one.oldest || (totals.oldest && *totals.oldest <= *one.oldest)) continue;
+    totals.oldest = one.oldest;
+    totals.oldest_of = one.subscription.name;
+  }
+  return totals;
+}
+
+}  // namespace waybill

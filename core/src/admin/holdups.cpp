@@ -1,0 +1,373 @@
+#include "admin/holdups.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+
+#include "queries.hpp"
+#include "subscriptions/inspection.hpp"
+#include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/with_subscriptions.hpp"
+#include "waybill/detail/wording.hpp"
+
+namespace waybill::admin {
+namespace {
+
+using Kind = Problem::Kind;
+
+constexpr Duration kRecentDelivery = std::chrono::seconds{10};
+constexpr std::size_t kRowsBeforeBacklog = 100;
+constexpr std::size_t kPredecessorsRead = 20;
+constexpr std::size_t kMostAggregatesAsked = 50;
+
+std::string title_of(const DestinationHealth& one) { return (one.is_subscription ? "subscription " : "") + one.name; }
+
+/// Counts an event towards the first problem of its kind, destination and holder, or makes it that problem.
+void tally(Problem one, const DestinationHealth& destination, std::vector<Problem>& problems) {
+  const auto known = std::find_if(problems.begin(), problems.end(), [&](const Problem& other) {
+    return other.kind == one.kind && other.name == destination.name && other.holder == one.holder;
+  });
+  if (known != problems.end()) return static_cast<void>(++known->events);
+  one.name = destination.name;
+  one.destination = destination;
+  one.events = 1;
+  problems.push_back(std::move(one));
+}
+
+/// Makes the explanation of the first event one of all that were counted.
+void speak_of_all(Problem& problem, const DestinationHealth& destination) {
+  const bool is_one = problem.events + problem.deliveries == 1;
+  problem.detail = (problem.is_sampled ? "at least " : "") + owed_text(problem.events, problem.deliveries) + " for " +
+                   title_of(destination) + (is_one ? " is " : " are ") +
+                   (problem.kind == Kind::blocked ? "blocked" : "held up") + (is_one ? ": it " : "; the first ") +
+                   problem.detail.substr(problem.detail.find(' ') + 1);
+}
+
+}  // namespace
+
+Situation::Situation(IEventRepository& store, std::vector<RouteState> routes)
+    : store_(store), now_(store.now()), routes_(std::move(routes)), relays_(listed_relays(store)) {
+  if (routes_.empty()) routes_ = saved_routes(store).value_or(routes_);
+}
+
+const std::vector<Event>& Situation::sample() {
+  if (!sample_) sample_ = store_.sample_backlog(kBacklogSampled);
+  return *sample_;
+}
+
+const RouteState* Situation::route_of(const Event& event) const {
+  const std::size_t place = first_match(routes_, event.publish_channel, event.topic);
+  return place < routes_.size() ? &routes_[place] : nullptr;
+}
+
+bool Situation::is_served(const RouteState* route) const {
+  for (const ListedRelay& relay : relays_)
+    for (const ListedRoute& own : relay.routes)
+      if (relay.running && (route == nullptr ? relay.serves_subscriptions : own.pattern == route->pattern.to_string()))
+        return true;
+  return false;
+}
+
+// A worker's name is its relay's with a suffix, or else one that unique_owner() has made in the same process.
+const ListedRelay* Situation::relay_of(const std::string& owner) const {
+  const ListedRelay* found = nullptr;
+  for (const ListedRelay& relay : relays_) {
+    if (owner == relay.owner || owner == relay.partition_owner || owner.starts_with(relay.owner + '/')) return &relay;
+    if (owner.starts_with(relay.owner.substr(0, relay.owner.rfind(':')) + ':')) found = &relay;
+  }
+  return found;
+}
+
+// A delivery does not tell who made it, so it counts only if no listed relay can have.
+bool Situation::is_progress(std::optional<Timestamp> delivered, Timestamp waits_since) const {
+  return delivered > std::max(waits_since, now_ - kRecentDelivery) && delivered <= now_ &&
+         std::all_of(relays_.begin(), relays_.end(), [](const ListedRelay& relay) { return relay.routes.empty(); });
+}
+
+bool Situation::do_unlisted_relays_deliver() {
+  const std::vector<Event>& waiting = sample();
+  if (waiting.empty()) return false;
+  for (const Event& event : waiting)
+    if (event.publish_status == Status::in_progress && event.lock_until > now_ &&
+        relay_of(event.locked_by.value_or("")) == nullptr)
+      return true;
+  // A relay that works through the backlog has just delivered an event before the first one that waits.
+  for (const Event& event : store_.query({}, {kRowsBeforeBacklog, true, waiting.front().id, false}))
+    if (event.publish_status == Status::succeeded)
+      return is_progress(event.published_time, waiting.front().create_time);
+  return false;
+}
+
+bool Situation::does_unlisted_relay_serve(const SubscriptionStats& one) const {
+  return (!one.served_by.empty() && relay_of(one.served_by) == nullptr) ||
+         (one.oldest && is_progress(one.last_delivery, *one.oldest));
+}
+
+// A living holder renews within a third of the lease. A relay that starts takes its predecessor off the list.
+bool Situation::is_abandoned(const ListedRelay* holder, const Lease& lease) const {
+  if (lease.until - now_ < now_ - lease.since) return true;
+  const auto is_newer = [&](const ListedRelay& relay) { return relay.delivers() && relay.started > lease.since; };
+  return holder != nullptr ? !holder->running || is_newer(*holder)
+                           : std::any_of(relays_.begin(), relays_.end(), is_newer);
+}
+
+Explanation Situation::explain_lease(const Event& event) const {
+  Explanation lease{.kind = Kind::in_progress, .since = event.last_publish_time, .until = event.lock_until};
+  const std::string& owner = lease.holder = event.locked_by.value_or("?");
+  const std::string until = event.lock_until ? format_time(*event.lock_until) : "an unknown time";
+  lease.detail = owner + " is delivering it and holds it until " + until;
+  if (const auto length = length_if_ahead(event, now_)) {
+    lease.detail = "the lease of " + owner + " began in the future, so the clock was set back; it runs out " +
+                   format_age(std::chrono::ceil<std::chrono::seconds>(*length)) + " after a relay has seen that";
+    return lease;
+  }
+  if (!event.lock_until) return lease;
+  // The row does not tell when the lease was last extended, but a relay tells how long its leases are.
+  const ListedRelay* holder = relay_of(owner);
+  const ListedRelay* alike = holder == nullptr && !relays_.empty() ? &relays_.front() : holder;
+  Timestamp since = event.last_publish_time.value_or(now_);
+  if (alike != nullptr && alike->lease > Duration{0}) since = std::max(since, *event.lock_until - alike->lease);
+  if (*event.lock_until > now_ && !is_abandoned(holder, {since, *event.lock_until})) return lease;
+  lease.kind = Kind::stale_lease;
+  lease.detail = *event.lock_until > now_
+                     ? "it is leased until " + until + " to " + owner + ", which seems to be gone"
+                     : "the lease of " + owner + " ran out at " + until +
+                           ": the next relay takes it back, which counts as a failure, and tries again";
+  return lease;
+}
+
+const std::vector<PartitionLease::Holder>& Situation::partition_holders(const RouteState& route) {
+  const auto [known, is_new] = partitions_.try_emplace(&route);
+  std::vector<std::string> groups;
+  for (const ListedRelay& relay : relays_) {
+    const std::string& group = relay.partition_group;
+    if (!is_new || group.empty() || std::count(groups.begin(), groups.end(), group) != 0) continue;
+    groups.push_back(group);
+    for (std::size_t at = 0; at < relay.routes.size(); ++at)
+      if (relay.routes[at].pattern == route.pattern.to_string())
+        for (PartitionLease::Holder& one : PartitionLease::holders(store_, group, at))
+          known->second.push_back(std::move(one));
+  }
+  return known->second;
+}
+
+std::optional<Explanation> Situation::explain_partition(const Event& event, const RouteState& route) {
+  for (const PartitionLease::Holder& one : partition_holders(route)) {
+    if (!one.lease.holds_at(now_) || !one.partitions.has(event.aggregate_id)) continue;
+    // Each start of a relay has another name for its partitions, even in the same process.
+    const auto relay = std::find_if(relays_.begin(), relays_.end(),
+                                    [&](const ListedRelay& listed) { return listed.partition_owner == one.owner; });
+    const bool is_gone = is_abandoned(relay == relays_.end() ? nullptr : &*relay, one.lease);
+    Explanation held{.kind = is_gone ? Kind::stale_lease : Kind::partition, .until = one.lease.until};
+    held.holder = relay == relays_.end() ? one.owner : relay->owner;
+    held.detail = "it is in a partition that is leased until " + format_time(one.lease.until) + " to " + held.holder +
+                  (is_gone ? ", which seems to be gone" : "");
+    return held;
+  }
+  return std::nullopt;
+}
+
+std::optional<Problem> Situation::stale_lease_of(const subscribed::Condition& subscription) const {
+  const std::string& owner = subscription.stats.served_by;
+  if (owner.empty() || !is_abandoned(relay_of(owner), subscription.lease)) return std::nullopt;
+  Problem problem{.kind = Kind::stale_lease, .until = subscription.lease.until, .holder = owner};
+  problem.detail = "subscription " + subscription.stats.subscription.name + " is leased until " +
+                   format_time(subscription.lease.until) + " to " + owner + ", which seems to be gone";
+  return problem;
+}
+
+bool Situation::blocks(const Event& predecessor) const {
+  return predecessor.publish_status != Status::in_progress && !is_claimable(predecessor, now_);
+}
+
+// Rows that a write-once relay has delivered still say pending, so the first predecessor need not be the one in the
+// way.
+std::optional<Event> Situation::predecessor_of(const Event& event, const RouteState& route) {
+  if (route.ordering == Ordering::none) return std::nullopt;
+  EventFilter filter = unfinished_events();
+  if (route.dead_head == DeadHead::block) filter.dead.reset();
+  filter.aggregate_type = event.aggregate_type;
+  filter.aggregate_id = event.aggregate_id;
+  std::vector<Event> events = store_.query(filter, {kPredecessorsRead, false, {}, false});
+  events.erase(std::find_if(events.begin(), events.end(), [&](const Event& one) { return one.id == event.id; }),
+               events.end());
+  if (events.empty()) return std::nullopt;
+  const auto blocker = std::find_if(events.begin(), events.end(), [&](const Event& one) { return blocks(one); });
+  return std::move(blocker != events.end() ? *blocker : events.front());
+}
+
+Explanation Situation::explain_order(const Event& predecessor) const {
+  Explanation order{.kind = blocks(predecessor) ? Kind::blocked : Kind::behind, .event_no = predecessor.event_no};
+  order.detail = "it waits behind " + shown_number(predecessor.event_no) + " of its aggregate";
+  if (order.kind == Kind::behind) return order;
+  if (predecessor.publish_status == Status::failed) order.reason = predecessor.fail_reason.value_or("");
+  if (!is_dead(predecessor)) order.until = predecessor.next_retry_time;
+  const std::string then = format_time(order.until.value_or(now_));
+  if (predecessor.publish_status == Status::pending)
+    order.detail += ", which is not due before " + then;
+  else
+    order.detail += is_dead(predecessor)
+                        ? ", which is dead"
+                        : ", which has " + failures_text(predecessor) + " and is tried again at " + then;
+  if (!order.reason.empty()) order.detail += " (" + order.reason + ")";
+  return order;
+}
+
+void Situation::add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems) {
+  // Dead events are not in the sample, so the store is asked about some aggregates if it may have one.
+  std::optional<bool> may_have_dead;
+  const auto has_failed = [&] {
+    const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
+    EventFilter failed;
+    failed.statuses = {Status::failed};
+    return std::any_of(sample().begin(), sample().end(), is_failed) ||
+           !store_.query(failed, {1, false, {}, false}).empty();
+  };
+  std::map<std::pair<std::string_view, std::string_view>, std::optional<Event>> blockers;
+  std::size_t asked = 0;
+  std::vector<Problem> found;
+  for (const Event& event : sample()) {
+    const RouteState* route = route_of(event);
+    const auto [known, is_first] = blockers.try_emplace({event.aggregate_type, event.aggregate_id});
+    std::optional<Event>& blocker = known->second;
+    if (!blocker && blocks(event)) blocker = event;
+    if (route == nullptr || blocks(event)) continue;
+    std::optional<Explanation> holdup;
+    if (event.publish_status == Status::in_progress) {
+      if (event.lock_until > now_) holdup = explain_lease(event);  // Any relay takes back one that has run out.
+    } else {
+      if (is_first && route->ordering == Ordering::aggregate && route->dead_head == DeadHead::block) {
+        if (!may_have_dead) may_have_dead = has_failed();
+        if (*may_have_dead && asked++ < kMostAggregatesAsked) blocker = predecessor_of(event, *route);
+      }
+      const bool is_blocked = route->ordering == Ordering::aggregate && blocker && blocks(*blocker);
+      holdup = is_blocked ? explain_order(*blocker) : explain_partition(event, *route);
+    }
+    if (holdup && is_fault(holdup->kind))
+      tally(*std::move(holdup), destinations[static_cast<std::size_t>(route - routes_.data())], found);
+  }
+  for (Problem& problem : found) {
+    problem.is_sampled = is_partial(sample()) || (problem.kind == Kind::blocked && asked > kMostAggregatesAsked);
+    speak_of_all(problem, problem.destination.value_or(DestinationHealth{}));
+    problems.push_back(std::move(problem));
+  }
+}
+
+void Situation::add_holdups(const subscribed::Condition& subscription, const DestinationHealth& destination,
+                            std::vector<Problem>& problems) const {
+  const auto add = [&](Problem problem, std::uint64_t deliveries) -> Problem& {
+    problem.name = destination.name;
+    problem.destination = destination;
+    problem.deliveries = deliveries;
+    return problems.emplace_back(std::move(problem));
+  };
+  if (std::optional<Problem> lease = stale_lease_of(subscription)) add(*std::move(lease), destination.backlog);
+  if (!subscription.blocker || !blocks(*subscription.blocker)) return;
+  Problem& blocked = add(explain_order(*subscription.blocker), subscription.behind);
+  blocked.is_sampled = subscription.may_have_more;
+  speak_of_all(blocked, destination);
+}
+
+DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timestamp now) {
+  estimate_next_tries(route, now);
+  if (route.paused && !route.paused->down_since) route.destination.next_try.reset();
+  DestinationHealth one{
+      false,       route.name, route.pattern.to_string(), DestinationHealth::Status::up, backlog, route.destination,
+      route.paused};
+  if (route.target().find(':') == std::string::npos) one.label = route.target();
+  one.rate = route.rate;
+  if (one.state.down_since) one.status = DestinationHealth::Status::down;
+  if (one.paused) one.status = DestinationHealth::Status::paused;
+  return one;
+}
+
+// A destination that Waybill has paused for being down counts as down, so that `pause_after` silences no check.
+std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now) {
+  const DestinationState& state = one.state;
+  if (!one.paused && !state.down_since && state.endpoints.empty()) return std::nullopt;
+  Problem problem{Kind::down, one.name, one, state.down_since};
+  (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
+  problem.reason = state.last_error;
+  problem.until = state.next_try;
+  if (one.paused && one.paused->down_since) {
+    problem.since = one.paused->down_since;
+  } else if (one.paused) {
+    problem.kind = Kind::paused;
+    problem.since = one.paused->since;
+    problem.reason = one.paused->reason;
+  } else if (!state.down_since) {
+    const PausedEndpoint& first =
+        *std::min_element(state.endpoints.begin(), state.endpoints.end(),
+                          [](const PausedEndpoint& a, const PausedEndpoint& b) { return a.since < b.since; });
+    const std::size_t more = state.endpoints_paused - 1;
+    problem.name += " (" + first.name + (more > 0 ? " and " + std::to_string(more) + " more)" : ")");
+    problem.since = first.since;
+    problem.reason = first.error;
+    problem.until = first.next_try;
+  }
+  problem.detail =
+      (one.is_subscription ? "subscription " : "") + problem.name + " is " +
+      (one.paused ? pause_text(*one.paused)
+                  : "down for " + format_age(age_of(problem.since.value_or(now), now)) + ": " + problem.reason);
+  return problem;
+}
+
+std::optional<Explanation> rate_of(const DestinationHealth& one, bool is_for_event) try {
+  if (one.rate.empty()) return std::nullopt;
+  const double seconds = static_cast<double>(one.backlog) / RateLimit::parse(one.rate).per_second();
+  if (!is_for_event && seconds <= 1) return std::nullopt;
+  Explanation rate{Kind::rate, one.name, one};
+  (one.is_subscription ? rate.deliveries : rate.events) = one.backlog;
+  rate.reason = one.rate;
+  rate.detail = title_of(one) + " takes at most " + one.rate;
+  if (!is_for_event)
+    rate.detail += ", so its backlog needs " + format_age(std::chrono::seconds{std::llround(seconds)}) + " or more";
+  return rate;
+} catch (const ConfigError&) {
+  return std::nullopt;  // A later release has recorded the rate.
+}
+
+Problem unroutable_problem(std::uint64_t events, bool is_sampled) {
+  return {.kind = Kind::no_route,
+          .events = events,
+          .detail = (is_sampled ? "at least " : "") + counted(events, "event") +
+                    " unroutable: no route takes their channel and topic",
+          .is_sampled = is_sampled};
+}
+
+Problem table_problem(const Finding& finding) {
+  return {.kind = Kind::table,
+          .name = finding.name,
+          .reason = finding.detail,
+          .detail = finding.detail,
+          .advice = finding.advice};
+}
+
+std::vector<Problem> find_holdups(IEventRepository& store, const std::vector<RouteState>& routes) {
+  Situation situation(store, routes);
+  std::vector<DestinationHealth> destinations;
+  destinations.reserve(routes.size());
+  for (const RouteState& route : routes) destinations.push_back(destination_of(route, 0, situation.now()));
+  std::vector<Problem> problems;
+  situation.add_holdups(destinations, problems);
+  if constexpr (kWithSubscriptions)
+    if (has_readable_subscriptions(store))
+      for (const subscribed::Condition& one : subscribed::read_conditions(store))
+        situation.add_holdups(one, waybill::destination_of(one.stats), problems);
+  return problems;
+}
+
+std::string owed_text(std::uint64_t events, std::uint64_t deliveries) {
+  if (deliveries == 0) return counted(events, "event");
+  return (events > 0 ? counted(events, "event") + " and " : "") + std::to_string(deliveries) +
+         (deliveries == 1 ? " delivery" : " deliveries");
+}
+
+std::string failures_text(const Event& event) {
+  return "failed " + std::to_string(event.retry_count) + " of " + std::to_string(event.max_retry_count) +
+         (event.max_retry_count == 1 ? " time" : " times");
+}
+
+std::string with_cure(const Problem& problem) { return problem.detail + " -> " + cure_for(problem); }
+
+}  // namespace waybill::admin

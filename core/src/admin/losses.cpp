@@ -1,0 +1,49 @@
+// Lists the events and messages that were dropped or lost lately. Nobody can mend a loss, so it is told for a while
+// only.
+
+#include <algorithm>
+
+#include "waybill/detail/notes.hpp"
+#include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/wording.hpp"
+#include "waybill/health.hpp"
+
+namespace waybill {
+namespace {
+
+Problem loss_at(std::string name, std::optional<Timestamp> time, std::uint64_t events, const std::string& detail,
+                std::string advice) {
+  return {Problem::Kind::lost, std::move(name), {}, time, events, 0, detail, detail, {}, {}, {}, std::move(advice)};
+}
+
+/// An account for monitoring may have been granted the events alone.
+std::string noted_losses(IEventQueries& store) try {
+  return store.note(notes::kLosses).value_or("");
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::denied) throw;
+  return {};
+}
+
+}  // namespace
+
+std::vector<Problem> recent_losses(IEventRepository& store, const StoreCounts& counts, Duration period) {
+  std::vector<Problem> losses;
+  for (const SourceLosses& one : read_losses(store))
+    losses.push_back(loss_at(one.source, one.last_time, one.messages,
+                             loss_in_words(one.messages, one.uncounted) + ": " + one.last_reason,
+                             "let the broker keep messages for longer, or keep the source running"));
+  if (const Stats& stats = counts.stats; stats.last_drop)
+    losses.push_back(loss_at("buffer", stats.last_drop, stats.dropped,
+                             "the full buffer has dropped " + counted(stats.dropped, "undelivered event") + " in all",
+                             "raise max_events or max_bytes, or see why the relay falls behind"));
+  const std::string note = noted_losses(store);
+  if (const std::size_t end = note.find(": "); end != std::string::npos)
+    losses.push_back(loss_at("file", parse_time(note.substr(0, end)), 0, note.substr(end + 2),
+                             "put again what producers still have of that time"));
+  const Timestamp now = store.now();
+  std::erase_if(losses, [&](const Problem& one) { return !one.since || age_of(*one.since, now) >= period; });
+  std::sort(losses.begin(), losses.end(), [](const Problem& a, const Problem& b) { return a.since > b.since; });
+  return losses;
+}
+
+}  // namespace waybill

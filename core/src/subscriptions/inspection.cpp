@@ -1,0 +1,131 @@
+#include "inspection.hpp"
+
+#include <algorithm>
+
+#include "deliveries.hpp"
+#include "waybill/subscriptions.hpp"
+
+namespace waybill::subscribed {
+namespace {
+
+constexpr std::size_t kHeldSampled = 1000;
+
+bool is_behind_another(const Held& row) { return !row.dead && row.due == Held::kNever; }
+
+SubscriptionStats uncounted_stats(const Definition& definition, const Progress& progress, Timestamp now) {
+  return {.subscription = definition.subscription,
+          .created = definition.created,
+          .delivered = progress.delivered,
+          .cancelled = progress.cancelled,
+          .expired = progress.expired,
+          .lost = progress.lost,
+          .last_delivery = progress.last_delivery,
+          .down_since = progress.down_since,
+          .last_error = progress.error,
+          .last_error_time = progress.error_time,
+          .served_by = progress.is_leased(now) ? progress.owner : std::string{}};
+}
+
+void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {
+  const std::string key = Outage::key_of_subscription(one.subscription.name);
+  for (const Outage& outage : paused)
+    if (outage.key == key) one.outage = outage;
+}
+
+// The delivery before this one that is not dead goes first. A dead one blocks only if there is no such delivery.
+std::optional<Event> find_blocker(Transaction& txn, const Definition& definition, const Held& waiting) {
+  for (const DeadHead dead : {DeadHead::skip, DeadHead::block})
+    for (const Held& head : txn.tables.held_of(definition.id, waiting.aggregate, dead, 1)) {
+      if (is_behind_another(head) || !txn.tables.is_before(head.event, waiting.event)) continue;
+      std::vector<Event> events = events_among(txn.tables, {}, std::span(&head.event, 1), false);
+      if (events.empty()) continue;
+      show_delivery(events.front(), delivery_of(head), definition.subscription);
+      return std::move(events.front());
+    }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::vector<Condition> read_conditions(IEventRepository& store, const Event* event) {
+  Catalog catalog;
+  std::vector<Condition> all;
+  read_txn(store, catalog, [&](Transaction& txn) {
+    all.clear();
+    for (const Definition& one : catalog.all()) {
+      const Progress* progress = txn.progress(one.id);
+      if (progress == nullptr) continue;
+      Condition& condition = all.emplace_back(Condition{uncounted_stats(one, *progress, txn.now), progress->lease()});
+      if (one.subscription.order.value_or(txn.head.ordered ? Ordering::aggregate : Ordering::none) == Ordering::none)
+        continue;
+      std::vector<Held> held = event != nullptr ? txn.tables.held_among(one.id, std::span(&event->id, 1))
+                                                : txn.tables.held(one.id, {kHeldSampled});
+      condition.may_have_more = held.size() == kHeldSampled;
+      std::erase_if(held, [](const Held& row) { return !is_behind_another(row); });
+      condition.behind = held.size();
+      if (!held.empty()) condition.blocker = find_blocker(txn, one, held.front());
+    }
+  });
+  if (all.empty()) return all;
+  const std::vector<Outage> paused = paused_destinations(store);
+  for (Condition& one : all) add_outage(paused, one.stats);
+  return all;
+}
+
+std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
+  Catalog catalog;
+  std::vector<std::string> names;
+  read_txn(store, catalog, [&](Transaction& txn) {
+    names.clear();
+    for (const Definition& one : catalog.all())
+      if (!txn.tables.held(one.id, {1}).empty()) names.push_back(one.subscription.name);
+  });
+  return names;
+}
+
+void visit_history(IEventRepository& store, std::string_view name, const std::function<void()>& start,
+                   const HistoryVisitor& visit) {
+  Catalog catalog;
+  read_txn(store, catalog, [&](Transaction& txn) {
+    start();
+    visit_history(txn, catalog.get(name), visit);
+  });
+}
+
+}  // namespace waybill::subscribed
+
+namespace waybill {
+
+std::vector<SubscriptionStats> Subscriptions::stats() {
+  using namespace subscribed;
+  Catalog catalog;
+  std::vector<SubscriptionStats> all;
+  read_txn(store_, catalog, [&](Transaction& txn) {
+    all.clear();
+    const std::map<Id, Tables::Counts> coming = count_coming(txn);
+    for (const Definition& one : catalog.all()) {
+      Tables::Counts counts = txn.tables.count(one.id);
+      if (const auto more = coming.find(one.id); more != coming.end()) {
+        counts.waiting += more->second.waiting;
+        if (!counts.oldest || (more->second.oldest && more->second.oldest < counts.oldest))
+          counts.oldest = more->second.oldest;
+      }
+      // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
+      if (counts.oldest && *counts.oldest < kEarliestSetClock)
+        counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
+      const Progress* progress = txn.progress(one.id);
+      if (progress == nullptr) continue;
+      SubscriptionStats& stats = all.emplace_back(uncounted_stats(one, *progress, txn.now));
+      stats.waiting = counts.waiting;
+      stats.retrying = counts.retrying;
+      stats.dead = counts.dead;
+      stats.oldest = counts.oldest;
+    }
+  });
+  if (all.empty()) return all;
+  const std::vector<Outage> paused = paused_destinations(store_);
+  for (SubscriptionStats& one : all) add_outage(paused, one);
+  return all;
+}
+
+}  // namespace waybill

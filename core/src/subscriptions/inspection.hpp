@@ -1,0 +1,26 @@
+#pragma once
+// Tells the views what holds up a subscription. Each function reads a bounded number of rows for a subscription.
+
+#include "history.hpp"
+
+namespace waybill::subscribed {
+
+/// Describes a subscription without counting its deliveries, so the statistics' backlog is 0.
+struct Condition {
+  SubscriptionStats stats{};
+  Lease lease{};  ///< The lease is that of `stats.served_by`.
+  /// So many of the first held deliveries wait behind another one, and the first of them behind `blocker`.
+  std::size_t behind{0};
+  bool may_have_more{false};
+  std::optional<Event> blocker{};  ///< The event has the state of its delivery.
+};
+
+/// Returns the conditions sorted by name. With an `event`, `blocker` is the one that this event's delivery waits for.
+[[nodiscard]] std::vector<Condition> read_conditions(IEventRepository& store, const Event* event = nullptr);
+/// Returns the subscriptions that have deliveries which have failed or have to wait.
+[[nodiscard]] std::vector<std::string> names_with_held_deliveries(IEventRepository& store);
+/// Calls `start` before each try at reading the history. Throws StorageError `invalid` for an unknown name.
+void visit_history(IEventRepository& store, std::string_view name, const std::function<void()>& start,
+                   const HistoryVisitor& visit);
+
+}  // namespace waybill::subscribed

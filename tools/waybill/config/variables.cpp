@@ -1,0 +1,95 @@
+#include "config/variables.hpp"
+
+#include <cctype>
+#include <cstdlib>
+#include <functional>
+#include <optional>
+
+#include "waybill/error.hpp"
+
+namespace waybill::cli {
+namespace {
+
+constexpr std::string_view kExpandKey = "expand-env";
+
+struct VariableReference {
+  std::string name;
+  std::optional<std::string> fallback;
+  std::size_t size;
+};
+
+/// Reads the reference with which the text begins, if it does.
+std::optional<VariableReference> reference_at(std::string_view text) {
+  const std::size_t end = text.find('}');
+  if (!text.starts_with("${") || end == std::string_view::npos) return std::nullopt;
+  const std::string_view inner = text.substr(2, end - 2);
+  const std::string_view name = inner.substr(0, inner.find(":-"));
+  const auto fits = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; };
+  if (name.empty() || !std::all_of(name.begin(), name.end(), fits)) return std::nullopt;
+  VariableReference reference{std::string{name}, std::nullopt, end + 1};
+  if (name.size() < inner.size()) reference.fallback = inner.substr(name.size() + 2);
+  return reference;
+}
+
+/// A variable's value is not searched for further references, because it may be a password.
+std::string expanded(std::string_view text, const std::string& place) {
+  std::string result;
+  for (std::size_t at = 0; (at = text.find("${")) != std::string_view::npos;) {
+    const bool is_escaped = text.substr(0, at).ends_with('$');
+    const std::optional<VariableReference> reference = is_escaped ? std::nullopt : reference_at(text.substr(at));
+    if (!is_escaped && !reference)
+      throw ConfigError(place + ": a variable is written ${NAME} or ${NAME:-default}, and a plain ${ as $${");
+    result += text.substr(0, is_escaped ? at - 1 : at);
+    text.remove_prefix(at + (reference ? reference->size : 2));
+    if (!reference) {
+      result += "${";
+    } else if (const char* value = std::getenv(reference->name.c_str()); value != nullptr && *value != '\0') {
+      result += value;
+    } else if (reference->fallback) {
+      result += *reference->fallback;
+    } else {
+      throw ConfigError(place + ": the variable " + reference->name + " is not set or is empty; set it, or write ${" +
+                        reference->name + ":-default}");
+    }
+  }
+  return result.append(text);
+}
+
+void for_each_text(toml::node& root, const std::function<void(toml::value<std::string>&)>& visit) {
+  for (std::vector<toml::node*> nodes{&root}; !nodes.empty();) {
+    toml::node* node = nodes.back();
+    nodes.pop_back();
+    if (auto* text = node->as_string()) visit(*text);
+    if (toml::table* table = node->as_table())
+      for (auto&& entry : *table) nodes.push_back(&entry.second);
+    if (toml::array* list = node->as_array())
+      for (toml::node& item : *list) nodes.push_back(&item);
+  }
+}
+
+}  // namespace
+
+void expand_variables(toml::table& root, const std::string& path, std::vector<std::string>& warnings) {
+  const auto place_of = [&](const toml::node& node) { return path + ":" + std::to_string(node.source().begin.line); };
+  if (const toml::node* choice = root.get(kExpandKey)) {
+    const std::optional<bool> expands = choice->value_exact<bool>();
+    if (!expands) throw ConfigError(place_of(*choice) + ": expand-env is true or false, without quotes");
+    root.erase(kExpandKey);
+    if (*expands) for_each_text(root, [&](auto& text) { text.get() = expanded(text.get(), place_of(text)); });
+    return;
+  }
+  // The name is not repeated, because the text may be a password.
+  const toml::node* first = nullptr;
+  for_each_text(root, [&](toml::value<std::string>& text) {
+    const std::string_view value = text.get();
+    for (std::size_t at = value.find("${"); at != std::string_view::npos; at = value.find("${", at + 1))
+      if (reference_at(value.substr(at)) && (first == nullptr || text.source().begin < first->source().begin))
+        first = &text;
+  });
+  if (first != nullptr)
+    warnings.push_back(place_of(*first) +
+                       ": ${…} is taken as text; `expand-env = true` at the top of the file takes it from the "
+                       "environment, and `expand-env = false` ends this warning");
+}
+
+}  // namespace waybill::cli
