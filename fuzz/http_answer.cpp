@@ -6,6 +6,7 @@
 
 #include "fuzz.hpp"
 #include "http/answer_text.hpp"
+#include "http/html_text.hpp"
 #include "http/http_outcome.hpp"
 
 namespace waybill::fuzz {
@@ -22,7 +23,10 @@ transports::Ended read_answer(std::string_view input) {
   answer.location = take_line(input);
   const std::string_view type = take_line(input);
   const bool is_cut = input.size() % 2 == 1;
-  transports::MaskedAnswer text(transports::answer_in_utf8(input.substr(0, transports::kHead), type, is_cut), is_cut);
+  const std::string body = transports::answer_in_utf8(input.substr(0, transports::kHeadOfPage), type, is_cut);
+  const std::string words = transports::words_of_html(body);
+  must(words.size() <= body.size() + 2, "a page has no more words than bytes");
+  transports::MaskedAnswer text(transports::is_html(body) ? words : body, is_cut);
   text.hide_body(input.substr(input.size() / 2));
   text.hide_secret(answer.location);
   answer.reason = text.shown();

@@ -9,6 +9,8 @@ from datetime import datetime
 from ledger import OLDER, OPTIONAL, OWED, RESUMED
 
 QUEUED_WITHIN = 3  # On a busy machine, a relay may take so many seconds to find an event with a low id.
+NO_OBSTACLES = {"queued", "partition", "rate"}
+LONGEST_TURN = 20  # A due event that nothing holds up is taken within so many seconds, even on a busy machine.
 CLOCK_TOLERANCE = 0.05  # Due times are wall-clock times, and the ledger's are monotonic.
 
 
@@ -236,9 +238,26 @@ def check_tells(ledger):
             yield f"check was OK when {event.number} had waited {waited:.1f} s for {destination.name}", event.number
 
 
+def waits_are_explained(ledger):
+    """`show` has a reason for a delivery that has not arrived. "It is due" is none once nothing arrives for long."""
+    first_asked = {}
+    for inquiry in ledger.inquiries:
+        event, destination = inquiry.event, inquiry.destination
+        if not ledger.missing([(event, destination)], inquiry.end):
+            continue
+        key = event.number, destination
+        if not inquiry.kinds:
+            yield f"show had no reason why {event.number} had not reached {destination.name}", event.number
+        elif set(inquiry.kinds) - NO_OBSTACLES:
+            first_asked.pop(key, None)
+        elif (waited := inquiry.start - first_asked.setdefault(key, inquiry.end)) > LONGEST_TURN:
+            yield f"for {waited:.0f} s show knew of nothing that held {event.number} up", event.number
+
+
 CHECKS = {"lost": none_lost, "unwanted": none_unwanted, "older": none_older, "order": in_order,
           "repeated": none_repeated, "early": none_early, "late": none_late, "counts": counts_add_up,
-          "check": check_tells, "source": stored_as_published, "outage": outages_are_told}
+          "check": check_tells, "explained": waits_are_explained, "source": stored_as_published,
+          "outage": outages_are_told}
 
 
 def audit(ledger):

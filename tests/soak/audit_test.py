@@ -8,7 +8,21 @@ from dataclasses import replace
 from audit import audit, check_tells, none_repeated, story
 from gauges import MIB, Gauges
 from incidents import causes_of_mixed_versions
-from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Event, Ledger, Outage, Pause, Probe, Replay
+from ledger import (
+    PAUSED,
+    RESUMED,
+    Arrival,
+    Cause,
+    Deadline,
+    Destination,
+    Event,
+    Inquiry,
+    Ledger,
+    Outage,
+    Pause,
+    Probe,
+    Replay,
+)
 
 ROUTE, ALL = Destination("a", "route"), Destination("a", "all", adding=1, added=2)
 
@@ -52,6 +66,20 @@ class Deliveries(History):
         del self.ledger.arrivals["E2", "all"]
         self.expect("lost")
         self.assertIn("* reached route", story(self.ledger, audit(self.ledger)[0].number)[-1])
+
+    def test_a_delivery_that_stands_still_has_a_reason(self):
+        late = self.write(3, 30)
+        for name in ("route", "all"):
+            self.arrive("E3", name, 100)
+
+        def expect_after(answers, *checks):
+            self.ledger.inquiries = [Inquiry(late, ROUTE, time, time + 1, kinds) for time, kinds in answers]
+            self.expect(*checks)
+
+        expect_after([(40, ["down"]), (70, ["down"]), (99.5, [])])
+        expect_after([(40, [])], "explained")
+        expect_after([(40, ["queued"]), (50, ["blocked"]), (70, ["queued"])])
+        expect_after([(40, ["queued"]), (70, ["queued", "partition"])], "explained")
 
     def test_an_event_in_doubt_or_deleted_need_not_arrive_unless_it_was_put_back(self):
         self.write(3, 12, "in doubt")

@@ -148,6 +148,17 @@ class Probe:
 
 
 @dataclass
+class Inquiry:
+    """A run of `waybill show` for a delivery that stood still, with the kinds of reason that it gave for it."""
+
+    event: Event
+    destination: Destination
+    start: float
+    end: float
+    kinds: list
+
+
+@dataclass
 class Ledger:
     """Threads only add to it, and each event has one writer, so it needs no lock."""
 
@@ -168,6 +179,7 @@ class Ledger:
     announcements: list = field(default_factory=list)  # These CloudEvents about outages have arrived anywhere.
     deadlines: list = field(default_factory=list)
     probes: list = field(default_factory=list)
+    inquiries: list = field(default_factory=list)
     stats: dict = field(default_factory=dict)  # This is the latest `stats --json` of each store.
     notes: list = field(default_factory=list)  # Time and text of what was done, for the story of an event.
 

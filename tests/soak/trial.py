@@ -15,7 +15,7 @@ import audit
 from cases import fits, name_of
 from gauges import Gauges, use_of
 from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS, causes_of_mixed_versions
-from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Ledger, Probe, announcement_number
+from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Inquiry, Ledger, Probe, announcement_number
 from processes import BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain, eventually
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
@@ -28,6 +28,7 @@ from wrong_clock import wrong_clock  # noqa: E402
 
 LONG_LEASE = 120 * max(1, SLOWNESS)  # An event that waits for this lease is late however the patience is scaled.
 AGE_WARN = 0.3
+STANDSTILL = 1  # After so many seconds without an arrival at a destination, `show` is asked why.
 IDLE = 1.2  # After so many seconds without work a relay has finished every look that earlier events set off.
 LONGEST_BACKOFF = 5  # A source that has found its store full looks again after so many seconds at most.
 # The subscription "late" is added while events flow, and wants one type only.
@@ -338,7 +339,7 @@ class Trial:
     # --- waiting and looking
 
     def until(self, condition, seconds, interval=0.05):
-        """Polls, and meanwhile watches the processes and asks `check`. Returns whether the condition came true."""
+        """Polls, and meanwhile watches the processes and asks the views. Returns whether the condition came true."""
         def look_around():
             if self.interrupted.is_set():
                 raise InterruptedError
@@ -409,7 +410,27 @@ class Trial:
             self.collect()
             self.ledger.probes.append(Probe(store.name, start, time.monotonic(), AGE_WARN, done.returncode == 0))
             self.allow_for_overload(start, self.lease / 5)
+        self.inquire()
         self.next_look = time.monotonic() + 1.5
+
+    def inquire(self):
+        """Asks `show` about the delivery that has waited longest, of those whose destination has got nothing lately."""
+        ledger, start = self.ledger, time.monotonic()
+        busy = {name for (_, name), arrivals in list(ledger.arrivals.items())
+                if arrivals and arrivals[-1].time > start - STANDSTILL}
+        waiting = [(event, destination) for event, destination in ledger.missing(ledger.owed())
+                   if destination.acknowledges and destination.name not in busy and event.deleted is None
+                   and event.committed < start - STANDSTILL]
+        if not waiting or ledger.may_drop:
+            return
+        event, destination = min(waiting, key=lambda delivery: delivery[0].committed)
+        done = self.command(next(store for store in self.stores if store.name == event.store), "show", event.number)
+        self.collect()
+        if done.returncode == 0:  # A source may not have stored the event yet, and an incident may cut the store off.
+            wanted = None if destination.is_route else destination.name
+            kinds = [one["kind"] for one in json.loads(done.stdout).get("reasons", [])
+                     if one.get("subscription") == wanted]
+            ledger.inquiries.append(Inquiry(event, destination, start, time.monotonic(), kinds))
 
     def probe_soon(self):
         """Asks `check` as soon as it has to warn of what waits now."""

@@ -55,6 +55,16 @@ groups:
           action: Look after the database; `waybill doctor` says more.
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillstoreaway
 
+      - alert: WaybillFiguresStale
+        # The longest pause between two counts is 10 minutes. A store that is away has an alert of its own.
+        expr: time() - waybill_store_counted_timestamp_seconds > 20 * 60 and waybill_store_up == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The figures of {{ $labels.instance }} are {{ $value | humanizeDuration }} old"
+          action: Look for a lock or a hanging statement in the database.
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillfiguresstale
+
       - alert: WaybillDestinationDown
         # The relay keeps probing the destination, and its events wait.
         expr: >-
@@ -156,6 +166,15 @@ groups:
             {{ $value | humanizeDuration }}
           action: "`waybill show EVENT_NO` says what happens to it next."
           runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsstuck
+
+      - alert: WaybillEventsBlocked
+        expr: max without (instance, reason) (waybill_held_up_events{reason="blocked"}) > 0
+        for: 15m # The first two waits of the default --retry are shorter.
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} events wait behind one of their aggregate"
+          action: "`waybill stats` names the event that is in the way."
+          runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsblocked
 
       - alert: WaybillDeadEvents
         # Nobody tries them again by itself, so a single one is worth a look.

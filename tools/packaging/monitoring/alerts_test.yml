@@ -205,6 +205,37 @@ tests:
               action: "`waybill show EVENT_NO` says what happens to it next."
               runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsstuck
 
+  - name: figures that are no longer renewed
+    interval: 1m
+    input_series:
+      - { series: 'waybill_store_counted_timestamp_seconds{instance="a"}', values: 0+60x30 1800x30 }
+      - { series: 'waybill_store_up{instance="a"}', values: 1x61 }
+    alert_rule_test:
+      - { eval_time: 50m, alertname: WaybillFiguresStale }
+      - eval_time: 55m
+        alertname: WaybillFiguresStale
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "The figures of a are 25m 0s old"
+              action: "Look for a lock or a hanging statement in the database."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybillfiguresstale
+
+  - name: events that stay blocked
+    interval: 1m
+    input_series:
+      - { series: 'waybill_held_up_events{instance="a",reason="blocked"}', values: 9x6 0x3 253x30 }
+    alert_rule_test:
+      - { eval_time: 20m, alertname: WaybillEventsBlocked }
+      - eval_time: 30m
+        alertname: WaybillEventsBlocked
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "253 events wait behind one of their aggregate"
+              action: "`waybill stats` names the event that is in the way."
+              runbook_url: file:///usr/share/doc/waybill/docs/alerts.md#waybilleventsblocked
+
   - name: one dead event
     interval: 1m
     input_series:
