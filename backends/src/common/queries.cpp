@@ -51,7 +51,8 @@ std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit) 
 }
 
 std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
-  const std::string columns = view.texts().listed_columns(false);
+  // Every relay takes samples, also on a device, and each event may have 64 KiB of headers.
+  const std::string columns = replaced_everywhere(view.texts().listed_columns(false), "event_headers", "NULL");
   Statement& parts = view.get(view.text("sample_backlog"), nullptr, {{"columns", columns}});
   std::vector<Event> events = rows_of(parts.add(limit, limit, limit, limit), read_event);
   std::erase_if(events, [](const Event& event) { return is_dead(event); });
