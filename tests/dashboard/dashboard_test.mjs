@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
+import { night, slowStore } from "./night.mjs";
 import { deadDelivery, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import { begin, close, end, event, inspect, kTokens, open, picture, put, run, see, server, waybill } from "./world.mjs";
 
@@ -223,7 +224,7 @@ test("awkward numbers and aggregates open, and no mark turns text round", async 
 
 test("an edited copy keeps every digit, and a mistake in it is told", async () => {
   const page = await open(`#/event/${encodeURIComponent("BIG/1 é")}`);
-  await page.getByRole("button", { name: "Edit and resend" }).click();
+  await page.getByRole("button", { name: "Send a copy" }).click();
   await page.getByLabel("role ingest").fill(kTokens.ingest);
   const draft = await page.locator("textarea").inputValue();
   const send = async (text) => {
@@ -238,6 +239,9 @@ test("an edited copy keeps every digit, and a mistake in it is told", async () =
 });
 
 test("Now says each way of being stuck, with routes only and with subscriptions only", everyWayOfBeingStuck);
+
+test("each reason for waiting is told with its cure, and the night's jobs are done", night);
+test("old counts tell their age, and a slow search is not repeated", slowStore);
 
 test("conflicting relays and unwritten events are named", writeOnce);
 

@@ -51,7 +51,7 @@ async function stuck(context, kind) {
   const page = await open("", { server });
   const says = (text) => see(page, ".problems li", text);
   const row = (text) => see(page, `.${kind}s tr`, text);
-  await says(new RegExp(`The ${kind} gone.* is down for .*can't start.*Install the program`));
+  await says(new RegExp(`The ${kind} gone.* is down for .*can't start.*install the program`));
   await says(new RegExp(`The ${kind} held.* is paused for .*moving house`));
   await says(isRoute ? "2 events are dead" : "The subscription bad has 2 dead deliveries");
   await says(/The source nats:.* is failing/);

@@ -40,11 +40,11 @@ async function lookAsOthers() {
   await see(page, ".subscriptions tr", "bill.*, <b>");
   assert.equal(await page.locator("main button").count(), 0);
   await page.evaluate(() => (location.hash = "#/event/E900"));
-  await see(page, ".deliveries tr", "the subscription is paused");
+  await see(page, ".reasons li", "The subscription billing is paused");
   await picture(page, "deliveries-phone");
   await click(page, "Cancel… billing");
   await click(page, "Cancel 1 event");
-  await see(page, ".deliveries tr", "it was given up");
+  await see(page, ".deliveries tr", "cancelled");
   await page.setViewportSize({ width: 1280, height: 900 });
   await inspect(page, "deliveries");
   await close(page);
@@ -137,7 +137,7 @@ export async function deadDelivery() {
   await inspect(page, "delivery-dead");
   await page.evaluate(() => (location.hash = "#/dead?topic=books.due"));
   await see(page, ".groups tr", "subscription:books");
-  await see(page, "main p", "These failures are deliveries");
+  await see(page, ".events tr", /E902.*dead for books/);
   await inspect(page, "delivery-groups");
   await page.locator(".groups a").click();
   await see(page, ".events tr", "E902");
@@ -146,7 +146,8 @@ export async function deadDelivery() {
   await click(page, "Retry 1 event");
   await see(page, "#notice", "1 event");
   await page.evaluate(() => (location.hash = "#/event/E902"));
-  await see(page, ".outlook", /waiting.*No running relay is listed/);
+  await see(page, ".outlook", "waiting");
+  await see(page, ".reasons li", "Subscription books: No relay is seen");
   await picture(page, "delivery-no-relay");
   await close(page);
   waybill("subscriptions", ["remove", "books"]);

@@ -20,6 +20,7 @@ export const kTokens = {
   read: "a-reader's-token--",
   ingest: "a-producer's-token",
   manage: "a-manager's-token-",
+  "operate,manage": "a-token-for-the-night",
 };
 
 export const folder = mkdtempSync(join(tmpdir(), "waybill-dashboard."));
@@ -27,7 +28,7 @@ mkdirSync(WAYBILL_SCREENSHOTS, { recursive: true });
 writeFileSync(
   join(folder, "tokens"),
   Object.entries(kTokens)
-    .map(([role, text]) => `${role} ${role}-name ${text}\n`)
+    .map(([role, text]) => `${role} ${role.replace(",", "-")}-name ${text}\n`)
     .join(""),
 );
 

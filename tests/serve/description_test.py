@@ -17,6 +17,8 @@ EXAMPLES = {
     ("get", "/api/v1/events/{event_no}"): [({"path": "/api/v1/events/E1"}, 200),
                                            ({"path": "/api/v1/events/no/such"}, 404)],
     ("get", "/api/v1/event"): [({"query": {"event_no": "E1"}}, 200), ({"query": {"event_no": ".."}}, 404), ({}, 400)],
+    ("get", "/api/v1/destination"): [({"query": {"route": "*"}}, 200), ({"query": {"subscription": "hook"}}, 200),
+                                     ({"query": {"route": "no.such"}}, 404), ({}, 400)],
     ("get", "/api/v1/stats"): [({}, 200)],
     ("get", "/api/v1/timeline"): [({"query": {"by": by}}, 200) for by in ("minute", "hour", "day")],
     ("get", "/api/v1/groups"): [({}, 200), ({"query": {"by": "colour"}}, 400)],
@@ -29,6 +31,9 @@ EXAMPLES = {
     ("post", "/api/v1/retry"): [({"body": {"event_no": ["E1", "no-such"]}}, 200), ({"body": {}}, 400)],
     ("post", "/api/v1/cancel"): [({"body": {"filter": {"topic": "none"}, "reason": "why not"}}, 200),
                                  ({"body": {}}, 400)],
+    ("post", "/api/v1/send"): [({"body": {"event_no": ["E1", "no-such"], "again": True, "dry_run": True}}, 200),
+                               ({"body": {"filter": {"topic": "none"}}}, 200),
+                               ({"body": {"filter": {"status": "succeeded"}}}, 400)],
     ("post", "/api/v1/archive"): [({"body": {"older_than": "7d"}}, 200), ({"body": {}}, 400)],
     ("get", ALL): [({}, 200)],
     ("post", ALL): [({"body": {"name": "new", "to": HOOK, "topic": "a.*", "order": "aggregate"}}, 201),
@@ -121,6 +126,30 @@ class DescriptionTest(unittest.TestCase):
                     answer = self.world.ask(method.upper(), request.get("path", path), request.get("body"), role,
                                             request.get("headers"), **request.get("query", {}))
                     self.check(operation, answer, status)
+
+    def test_reasons_and_dead_deliveries_are_described(self):
+        routes = '[[route]]\nto = "exec:false"\nname = "shop"\nrate = "1000/s"\n'
+        (self.world.folder / "routes.toml").write_text(routes, encoding="utf-8")
+        for name in ("hook", "program"):  # The relay may not deliver to them, which would fail its drain.
+            self.world.waybill("subscriptions", "remove", name)
+        self.world.waybill("subscriptions", "add", "books", "--to", "exec:false", "--attempts", "1")
+        self.world.put([event(number, aggregate="same") for number in (4, 5)])
+        self.world.waybill("relay", "--config", "routes.toml", "--order", "aggregate", "--drain",
+                           "--allow-destination", "exec:false")
+        dead = {"filter": {"status": "dead"}, "dry_run": True}
+        for method, path, body, query, keys in [
+            ("get", "event", None, {"event_no": "E5"}, ["reasons", "until", "cure", "label"]),
+            ("get", "events", None, {"status": "dead"}, ["dead_for"]),
+            ("get", "stats", None, {}, ["problems", "label", "rate"]),
+            ("get", "destination", None, {"route": "shop"}, ["kind", "cause", "outcome", "label", "rate"]),
+            ("post", "retry", dead, {}, ["deliveries"]),
+            ("post", "cancel", dead, {}, ["left_out"]),
+        ]:
+            with self.subTest(path):
+                answer = self.world.ask(method.upper(), f"/api/v1/{path}", body, "operate", **query)
+                self.check(self.description.document["paths"][f"/api/v1/{path}"][method], answer, 200)
+                for key in keys:
+                    self.assertIn(f'"{key}":', answer.text)
 
     def test_each_operation_refuses_whom_it_says(self):
         for method, path, operation in self.operations():

@@ -14,8 +14,11 @@ export class ApiError extends Error {
   }
 }
 
-/** Who asks: {name, role, manages, payloads, table, version}; undefined before `openSession`. */
+/** Who asks: {name, roles, manages, payloads, table, version}; undefined before `openSession`. */
 export let session;
+
+/** @param {"operate" | "manage" | "ingest"} role */
+export const may = (role) => session.roles.includes(role);
 
 export const token = {
   get: () => sessionStorage.getItem("waybill.token"),

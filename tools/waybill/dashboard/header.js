@@ -14,14 +14,13 @@ const kPages = {
   relays: "relays",
 };
 const kThemes = ["system", "light", "dark"];
+const kParents = { event: "events", route: "now", subscription: "subscriptions" };
 
-const counts = { dead: h("span", { class: "count" }), subscriptions: h("span", { class: "count" }) };
+const counts = { dead: h("span", { class: "count" }) };
 
 export function setDead({ dead, subscriptions = [] }) {
-  const set = (element, n) => setText(element, n > 0 ? count(n) : "");
-  const deliveries = subscriptions.reduce((sum, one) => sum + one.figures.dead, 0);
-  set(counts.dead, dead);
-  set(counts.subscriptions, deliveries);
+  const n = subscriptions.reduce((sum, one) => sum + one.figures.dead, dead);
+  setText(counts.dead, n > 0 ? count(n) : "");
 }
 
 function choice(id, options, chosen, onchoose) {
@@ -51,11 +50,8 @@ function settings({ redraw, leave }) {
 }
 
 export function drawHeader(options) {
-  const page =
-    location.hash
-      .slice(2)
-      .split(/[/?]/)[0]
-      .replace(/^event$/, "events") || "now";
+  const opened = location.hash.slice(2).split(/[/?]/)[0] || "now";
+  const page = kParents[opened] ?? opened;
   const link = ([name, text]) =>
     h("a", { href: `#/${name}`, "aria-current": name === page && "page" }, t(text), counts[name]);
   const pages = Object.entries(kPages).filter(([name]) => name !== "subscriptions" || session?.manages !== null);

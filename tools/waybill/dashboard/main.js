@@ -1,6 +1,7 @@
 // The page: which view is open, who asks, and the loop that keeps it true.
 
 import { ApiError, ask, openSession, session, takeTokenFromAddress, token } from "./api.js";
+import { destinationView } from "./destination.js";
 import { h, setText, visible } from "./dom.js";
 import { eventView } from "./event.js";
 import { eventsView } from "./events.js";
@@ -13,7 +14,6 @@ import { subscriptionsView } from "./subscriptions.js";
 import { t } from "./texts.js";
 
 const kPause = 2000; // ms between two looks
-const kRest = 4; // a search that takes the server long is repeated after four times as long
 const kNotice = 6000; // ms
 
 const part = (id) => document.getElementById(id);
@@ -44,6 +44,7 @@ function viewOfAddress() {
   const [path, query = ""] = location.hash.slice(1).split(/\?(.*)/);
   const [, page, name] = path.split("/");
   if (page === "event") return eventView(decode(name), tell);
+  if (["route", "subscription"].includes(page)) return destinationView(page, decode(name), tell);
   const values = Object.fromEntries(new URLSearchParams(query));
   if (["events", "failed", "dead"].includes(page)) return eventsView(page, values, tell);
   if (page === "subscriptions") return subscriptionsView(tell);
@@ -102,7 +103,6 @@ function tellTrouble(error) {
 async function keepLooking(signal) {
   while (!signal.aborted) {
     if (document.hidden) await shown();
-    const begun = performance.now();
     try {
       await look(signal);
     } catch (error) {
@@ -110,7 +110,7 @@ async function keepLooking(signal) {
       if (error.status === 401 || (error.status === 403 && !session && token.get())) return askForToken(error);
       tellTrouble(error);
     }
-    await pause(view?.searches ? Math.max(kPause, kRest * (performance.now() - begun)) : kPause);
+    await pause(kPause);
   }
 }
 

@@ -40,5 +40,6 @@ export function stateOf(event) {
 export const badge = (state) =>
   h("span", { class: `status ${state}` }, h("span", { class: "mark", "aria-hidden": "true" }, kMarks[state]), t(state));
 
+export const isFinished = (event) => [2, 4].includes(event.publish_status);
 export const canRetry = (event) => event.publish_status === 3;
 export const canCancel = (event) => !event.recorded_delivery && [0, 3].includes(event.publish_status);

@@ -21,7 +21,7 @@ export function replaceRows(body, rows) {
  * @param {HTMLElement} body
  * @param {(item: Item) => HTMLElement} row
  */
-function drawer(body, row) {
+export function drawer(body, row) {
   let shown = "";
   return (/** @type {Item[]} */ items) => {
     const text = JSON.stringify(items);

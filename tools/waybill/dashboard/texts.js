@@ -1,8 +1,10 @@
 // The texts of the page in each of its languages. {n} and the like are filled in; "one|many" goes by {n}.
 
+import { kReasonTexts } from "./reason_texts.js";
 import { kSubscriptionTexts } from "./subscription_texts.js";
 
 const kTexts = {
+  ...kReasonTexts,
   ...kSubscriptionTexts,
 
   // The frame
@@ -39,6 +41,8 @@ const kTexts = {
   duration_min: ["{n} min", "{n} 分"],
   duration_s: ["{n} s", "{n} 秒"],
   duration_ms: ["{n} ms", "{n} 毫秒"],
+  and: [" and ", "和 "],
+  n_deliveries: ["{n} delivery|{n} deliveries", "{n} 个投递"],
   for_time: ["for {time}", "已持续 {time}"],
   ago: ["{time} ago", "{time}前"],
   in_time: ["in {time}", "{time}后"],
@@ -61,52 +65,6 @@ const kTexts = {
   no_relay: ["no relay seen", "未发现 relay"],
   failing: ["failing", "故障"],
   lagging: ["lagging", "滞后"],
-
-  // What is stuck
-  problems: ["Needs attention", "需要处理"],
-  the_route: ["The route {name}", "路由 {name} "],
-  the_subscription: ["The subscription {name}", "订阅 {name} "],
-  and: [" and ", "和 "],
-  n_deliveries: ["{n} delivery|{n} deliveries", "{n} 个投递"],
-  n_messages: ["{n} message|{n} messages", "{n} 条消息"],
-  problem_waiting: ["Waiting: {amount}.", "等待中：{amount}。"],
-  problem_no_relay: ["No relay is seen at work", "未发现正在工作的 relay"],
-  problem_relay_lost: ["The relay {name} is lost", "relay {name} 已失联"],
-  problem_relay_conflict: ["The relays {name} may deliver events twice", "relay {name} 可能重复投递事件"],
-  problem_down: ["{what} is down", "{what}中断"],
-  problem_paused: ["{what} is paused", "{what}已暂停"],
-  problem_dead: ["{n} event is dead|{n} events are dead", "{n} 个事件已成为死信"],
-  problem_dead_deliveries: [
-    "{what} has {n} dead delivery|{what} has {n} dead deliveries",
-    "{what}有 {n} 个死信投递",
-  ],
-  problem_source_failing: ["The source {name} is failing", "来源 {name} 出现故障"],
-  problem_source_lagging: ["The source {name} is lagging", "来源 {name} 滞后"],
-  help_no_relay: [
-    "Start waybill relay, unless one runs on a schedule or with profile=device.",
-    "请启动 waybill relay，除非已有定时运行或使用 profile=device 的 relay。",
-  ],
-  help_relay_lost: [
-    "It ended without signing off. See its log, and start it again.",
-    "它未正常退出。请查看其日志并重新启动。",
-  ],
-  help_relay_conflict: [
-    "Give all relays of the same events --write-once and the same route patterns in the same order, or none the flag.",
-    "处理相同事件的 relay 应全部使用 --write-once 且路由模式及顺序相同，或者全部不使用。",
-  ],
-  help_paused: ["It delivers nothing until it is resumed.", "恢复之前不会投递。"],
-  help_dead: [
-    "Nothing tries them again: retry what was mended, and cancel the rest.",
-    "它们不会自动重试：问题修复后请重试，其余的请取消。",
-  ],
-  help_source_failing: [
-    "Check the broker and the source's URL. The source keeps trying.",
-    "请检查消息代理和来源的 URL。来源会持续重试。",
-  ],
-  help_source_lagging: [
-    "Messages come faster than they are stored. Check the store's load, or add a consumer.",
-    "消息到达的速度超过写入速度。请检查存储负载，或增加消费者。",
-  ],
 
   // Now
   backlog: ["Backlog", "积压"],
@@ -214,28 +172,9 @@ const kTexts = {
   was_delivered: ["Delivered", "送达"],
   was_cancelled: ["Cancelled", "取消"],
   lease_ends: ["Lease ends", "租约到期"],
-  next_pending: ["It is due; the next relay with a route for it takes it.", "已到期，等待有匹配路由的 relay 领取。"],
   next_unwritten: [
     "It was delivered at {time}; its row is not written yet, and says pending until a relay writes it.",
     "已于 {time} 送达；数据行尚未写入，在 relay 写入之前仍显示为待发布。",
-  ],
-  next_scheduled: ["It is not due yet.", "尚未到期。"],
-  next_in_progress: ["{who} is delivering it.", "{who} 正在投递。"],
-  next_lease_over: [
-    "The lease ran out: the next relay takes it back and tries again.",
-    "租约已过期，将由下一个 relay 收回并重试。",
-  ],
-  next_failed: [
-    "It failed {n} time and will be tried again.|It failed {n} times and will be tried again.",
-    "已失败 {n} 次，将再次尝试。",
-  ],
-  next_dead: [
-    "Its attempts are used up ({n} failed): it is tried again only by hand.",
-    "已失败 {n} 次，重试次数用尽，需人工重试。",
-  ],
-  next_refused: [
-    "The destination refused it for good: it is tried again only by hand.",
-    "目标已永久拒绝，需人工重试。",
   ],
   next_succeeded: ["It was delivered.", "已送达。"],
   next_cancelled: ["It was given up and will not be delivered.", "已放弃，不再投递。"],
@@ -269,36 +208,68 @@ const kTexts = {
   cancel_title: ["Cancel events", "取消事件"],
   counting: ["Counting…", "正在统计…"],
   retry_question: [
-    "{n} event will be due now, with all its attempts anew.|{n} events will be due now, with all their attempts anew.",
-    "{n} 个事件将立即重新投递，重试次数重新计算。",
+    "{amount} will be due now, with all its attempts anew.|{amount} will be due now, with all their attempts anew.",
+    "{amount}将立即重新投递，重试次数重新计算。",
   ],
   retry_question_more: [
-    "At least {n} events will be due now, with all their attempts anew.",
-    "至少 {n} 个事件将立即重新投递，重试次数重新计算。",
+    "At least {amount} will be due now, with all their attempts anew.",
+    "至少 {amount}将立即重新投递，重试次数重新计算。",
   ],
   retry_none: ["None of them has failed: there is nothing to retry.", "其中没有失败的事件，无需重试。"],
-  retry_go: ["Retry {n} event|Retry {n} events", "重试 {n} 个事件"],
-  retry_done: ["{n} event will be tried again.|{n} events will be tried again.", "{n} 个事件将重新投递。"],
-  cancel_question: [
-    "{n} event will never be delivered. This is final.|{n} events will never be delivered. This is final.",
-    "{n} 个事件将永不投递。此操作无法撤销。",
-  ],
+  retry_go: ["Retry {amount}", "重试 {amount}"],
+  retry_done: ["{amount} will be tried again.", "{amount}将重新投递。"],
+  cancel_question: ["{amount} will never be delivered. This is final.", "{amount}将永不投递。此操作无法撤销。"],
   cancel_question_more: [
-    "At least {n} events will never be delivered. This is final.",
-    "至少 {n} 个事件将永不投递。此操作无法撤销。",
+    "At least {amount} will never be delivered. This is final.",
+    "至少 {amount}将永不投递。此操作无法撤销。",
   ],
   cancel_none: [
     "None of them can be cancelled: only pending and failed events can.",
     "其中没有可取消的事件：只有待发布和发布失败的事件可以取消。",
   ],
-  cancel_go: ["Cancel {n} event|Cancel {n} events", "取消 {n} 个事件"],
-  cancel_done: ["{n} event was cancelled.|{n} events were cancelled.", "已取消 {n} 个事件。"],
+  cancel_go: ["Cancel {amount}", "取消 {amount}"],
+  cancel_done: ["{amount} was cancelled.|{amount} were cancelled.", "已取消 {amount}。"],
   left_out: ["Left out: {names}.", "不包括：{names}。"],
   changed_so_far: ["{n} done…", "已处理 {n} 个…"],
   reason_why: ["Reason (optional)", "原因（可选）"],
   back: ["Back", "返回"],
 
+  // Send now and send again
+  send_one: ["Send now…", "立即发送…"],
+  send_all: ["Send all scheduled now…", "立即发送全部未到期的…"],
+  send_chosen: ["Send {n} chosen now…", "立即发送所选 {n} 个…"],
+  send_title: ["Send now", "立即发送"],
+  send_question: [
+    "{amount} will be due now, ahead of its time.|{amount} will be due now, ahead of their time.",
+    "{amount}将提前到期，立即投递。",
+  ],
+  send_question_more: ["At least {amount} will be due now, ahead of their time.", "至少 {amount}将提前到期，立即投递。"],
+  send_none: ["None of them waits for a later time.", "其中没有未到期的事件。"],
+  send_go: ["Send {amount} now", "立即发送 {amount}"],
+  send_done: ["{amount} is due now.|{amount} are due now.", "{amount}已到期。"],
+  again_one: ["Send again…", "再次发送…"],
+  again_all: ["Send all again…", "再次发送全部…"],
+  again_chosen: ["Send {n} chosen again…", "再次发送所选 {n} 个…"],
+  again_title: ["Send again", "再次发送"],
+  again_question: [
+    "{amount} will go to its route once more.|{amount} will go to their routes once more.",
+    "{amount}将再次发往其路由。",
+  ],
+  again_question_more: [
+    "At least {amount} fit, which is too many for this page. Narrow the filter, or use waybill send --again.",
+    "至少 {amount}符合条件，超出此页面的上限。请缩小筛选范围，或使用 waybill send --again。",
+  ],
+  again_help: [
+    "Number and content stay the same, so a receiver may ignore it as a duplicate; a copy gets a new number.",
+    "编号和内容保持不变，接收方可能将其视为重复而忽略；副本则使用新编号。",
+  ],
+  again_none: ["None of them can be sent again.", "其中没有可再次发送的事件。"],
+  again_go: ["Send {amount} again", "再次发送 {amount}"],
+  again_done: ["{amount} will be sent again.", "{amount}将再次发送。"],
+
   // Search and groups
+  refresh: ["Refresh", "刷新"],
+  not_repeated: ["This search is slow, so it is not repeated by itself.", "此查询较慢，不再自动刷新。"],
   find: ["Find", "查询"],
   search_hint: ["any text (press /)", "任意文本（按 /）"],
   name_hint: ["prefix or glob*", "前缀或通配符 *"],
@@ -338,7 +309,7 @@ const kTexts = {
   pause_title: ["Pause {name}", "暂停 {name}"],
   pause_help: [
     "No relay delivers its events until it is resumed. They wait, and use up no attempts.",
-    "恢复之前，所有 relay 都不再投递此路由的事件。事件保持等待，不消耗重试次数。",
+    "恢复之前，所有 relay 都不再投递它的事件。事件保持等待，不消耗重试次数。",
   ],
   pause_go: ["Pause", "暂停"],
   paused_while_down: ["It resumes by itself when a probe gets through.", "探测成功后将自动恢复。"],
@@ -363,8 +334,8 @@ const kTexts = {
     "It is a real event: the first route that matches delivers it.",
     "这是真实事件，将由第一个匹配的路由投递。",
   ],
-  resend: ["Edit and resend…", "编辑并重发…"],
-  resend_title: ["Edit and resend", "编辑并重发"],
+  resend: ["Send a copy…", "发送副本…"],
+  resend_title: ["Edit and send a copy", "编辑并发送副本"],
   resend_help: [
     "This makes a new event with a new number. The original stays as it is.",
     "将以新编号创建新事件，原事件保持不变。",
@@ -432,11 +403,22 @@ export const short = (n) => n.toLocaleString(language, { notation: "compact" });
 /** 12,345.6 */
 export const count = (n) => n.toLocaleString(language, { maximumFractionDigits: n < 10 ? 1 : 0 });
 
-export function t(key, values = {}) {
+export const hasText = (key) => Object.hasOwn(kTexts, key);
+
+/** Returns a text in parts, so that a value may be an element, or the parts of another text. */
+export function phrase(key, values = {}) {
   const text = kTexts[key]?.[codes.indexOf(language)];
   if (text === undefined) throw new Error(`no text '${key}'`);
   const [one, many = one] = text.split("|");
-  return (values.n === 1 ? one : many).replace(/\{(\w+)\}/g, (_, name) =>
-    typeof values[name] === "number" ? count(values[name]) : values[name],
-  );
+  const fill = (name) => (typeof values[name] === "number" ? count(values[name]) : values[name]);
+  return (values.n === 1 ? one : many).split(/\{(\w+)\}/).flatMap((part, at) => (at % 2 ? fill(part) : part));
 }
+
+/** @type {(key: string, values?: object) => string} */
+export const t = (key, values) => phrase(key, values).join("");
+
+/** Returns a text like "1 event and 2 deliveries". */
+export const amount = (events, deliveries) =>
+  [(events > 0 || !deliveries) && t("n_events", { n: events }), deliveries > 0 && t("n_deliveries", { n: deliveries })]
+    .filter(Boolean)
+    .join(t("and"));

@@ -1,44 +1,69 @@
-// Retry and cancel by hand. Nothing is changed before the page has said how many events it is about.
+// Retry, cancel, send now and send again. Nothing is changed before the page has said how many events it is about.
 
 import { ask } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { h, setText } from "./dom.js";
-import { t } from "./texts.js";
+import { amount, t } from "./texts.js";
 
 const kNamed = 5; // events at most
+
+const add = (sum, answer) => ({
+  ...answer,
+  changed: sum.changed + answer.changed,
+  deliveries: (sum.deliveries ?? 0) + (answer.deliveries ?? 0),
+});
+
+/** Returns the values for a text. `changed` includes the deliveries. */
+const counted = ({ changed, deliveries = 0 }) => ({ n: changed, amount: amount(changed - deliveries, deliveries) });
+
+/** The API takes numbers or a filter, so a target that has both is asked for number by number. */
+async function call(verb, { event_no, filter, ...rest }) {
+  if (verb === "again") return ask("send", { body: { event_no, filter, ...rest, again: true } });
+  if (!event_no || !filter) return ask(verb, { body: { event_no, filter, ...rest } });
+  let sum = { changed: 0 };
+  for (const one of event_no) sum = add(sum, await call(verb, { ...rest, filter: { ...filter, event_no: one } }));
+  return sum;
+}
 
 /** How many events there are to change. A relay may fail retried events again at once: the work must have an end. */
 async function bound(verb, answer, subscription) {
   if (!answer.more) return answer.changed;
-  const { by_status: now, subscriptions } = await ask("stats");
-  const its = subscriptions?.find(({ name }) => name === subscription)?.figures;
+  // A second call would find the events of the first delivered again, and send them a third time.
+  if (verb === "again") return 0;
+  const { by_status: now, subscriptions = [] } = await ask("stats");
+  const its = subscriptions.find(({ name }) => name === subscription)?.figures;
   if (its) return its.retrying + its.dead + (verb === "cancel" ? its.waiting : 0);
-  return now.failed + (verb === "cancel" ? now.pending : 0);
+  const deliveries = subscriptions.reduce((sum, { figures }) => sum + figures.dead, 0);
+  return now.failed + deliveries + (verb === "retry" ? 0 : now.pending);
 }
 
 /** The server does a part at a time. Answers how many were changed. */
 async function change(verb, target, most, told) {
-  let changed = 0;
-  let answer;
+  let sum = { changed: 0 };
   do {
-    answer = await ask(verb, { body: target });
-    changed += answer.changed;
-    told(changed);
-  } while (answer.more && changed < most);
-  return changed;
+    sum = add(sum, await call(verb, target));
+    told(sum.changed);
+  } while (sum.more && sum.changed < most);
+  return sum;
 }
 
 const names = (numbers) => [...numbers.slice(0, kNamed), ...(numbers.length > kNamed ? ["…"] : [])].join(", ");
 
-function questionOf(verb, { changed: n, more, refused }) {
+function questionOf(verb, answer) {
+  const { changed, more, refused, left_out } = answer;
   const left = names(refused.map((one) => `${one.event_no} (${one.reason})`));
-  const question = n === 0 ? t(`${verb}_none`) : t(more ? `${verb}_question_more` : `${verb}_question`, { n });
-  return left ? `${question} ${t("left_out", { names: left })}` : question;
+  return [
+    t(changed === 0 ? `${verb}_none` : more ? `${verb}_question_more` : `${verb}_question`, counted(answer)),
+    left && t("left_out", { names: left }),
+    left_out && t("left_out", { names: amount(0, left_out) }),
+  ]
+    .filter(Boolean)
+    .join(" ");
 }
 
 /**
- * `target`: {event_no: […]} or {filter: {…}}. Calls `done(text)` when events were changed. `group`: {name, count},
- * where the target is one.
+ * `verb`: retry, cancel, send or again. `target`: {event_no: […]}, {filter: {…}} or both. Calls `done(text)` when
+ * events were changed. `group`: {name, count}, where the target is one.
  */
 export function confirmChange(verb, target, done, group) {
   const isFinal = verb === "cancel";
@@ -49,6 +74,7 @@ export function confirmChange(verb, target, done, group) {
   const subscription = target.subscription ?? target.filter?.subscription;
   const content = [
     question,
+    verb === "again" && h("p", { class: "faint" }, t("again_help")),
     subscription && h("p", { class: "wrap" }, t("only_for", { name: subscription })),
     about && h("p", { class: "code wrap" }, about),
     isFinal && !subscription && [h("label", { for: "reason" }, t("reason_why")), reason],
@@ -59,15 +85,15 @@ export function confirmChange(verb, target, done, group) {
   async function submit() {
     const whole = reason.value.trim() ? { ...target, reason: reason.value.trim() } : target;
     const told = (n) => setText(question, t("changed_so_far", { n }));
-    done(t(`${verb}_done`, { n: await change(verb, whole, most, told) }));
+    done(t(`${verb}_done`, counted(await change(verb, whole, most, told))));
   }
 
   async function prepare() {
-    const answer = await ask(verb, { body: { ...target, dry_run: true } });
+    const answer = await call(verb, { ...target, dry_run: true });
     if (group && answer.more) Object.assign(answer, { changed: group.count, more: false });
     most = await bound(verb, answer, subscription);
     setText(question, questionOf(verb, answer));
-    if (!answer.more) setText(go, t(`${verb}_go`, { n: most }));
+    if (!answer.more) setText(go, t(`${verb}_go`, counted(answer)));
     go.disabled = most === 0;
     (most === 0 ? back : go).focus();
   }

@@ -1,8 +1,9 @@
 // Events written by hand: a test for a route, or a corrected copy. What is stored is never edited.
 
-import { ask, token } from "./api.js";
+import { ask, may } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { h } from "./dom.js";
+import { eventAddress } from "./filter.js";
 import { t } from "./texts.js";
 
 const kCopied = [
@@ -28,11 +29,11 @@ const numbered = (/** @type {string} */ stem) =>
 function compose(kind, draft) {
   const text = h("textarea", { class: "code", rows: 16, required: true, spellcheck: "false" });
   text.value = JSON.stringify(draft, null, 2);
-  // An operator's token does not write events.
-  const other = token.get() && h("input", { type: "password", required: true, autocomplete: "off" });
+  // The role operate does not write events.
+  const other = may("ingest") ? null : h("input", { type: "password", required: true, autocomplete: "off" });
   const send = async () => {
     const { event_no } = await ask("events", { body: text.value, bearer: other?.value.trim() });
-    location.hash = `#/event/${encodeURIComponent(event_no)}`;
+    location.hash = eventAddress(event_no);
   };
   const content = [
     h("p", { id: "question" }, t(`${kind}_help`)),

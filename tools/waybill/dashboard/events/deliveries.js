@@ -1,13 +1,13 @@
-// On an event's page: what became of it for each subscription, what comes next, and the attempts so far.
+// On an event's page: what became of it for each subscription, and the attempts so far.
 
-import { session } from "./api.js";
+import { may } from "./api.js";
 import { confirmChange } from "./change.js";
 import { h } from "./dom.js";
-import { alike } from "./filter.js";
-import { relative, serverTime, span } from "./format.js";
+import { destinationAddress } from "./filter.js";
+import { relative, span } from "./format.js";
 import { badge } from "./status.js";
 import { liveTable, section } from "./table.js";
-import { t } from "./texts.js";
+import { count, t } from "./texts.js";
 
 /**
  * @typedef {{time: string, outcome: string, took_ms: number, answer: ?string}} Attempt
@@ -21,32 +21,24 @@ const kWaiting = ["waiting", "behind", "retrying"];
 /** The text `delivered` is a heading; that of the state is `arrived`. */
 const stateOf = (/** @type {Delivery} */ { state }) => (state === "delivered" ? "arrived" : state);
 
-function outlook(/** @type {Delivery} */ { state, attempts, last_try, next_try, reason, paused, down }) {
-  const waits = kWaiting.includes(state);
-  const isLater = waits && next_try && Date.parse(next_try) > serverTime();
-  return [
-    isLater && state === "waiting" ? t("next_scheduled") : t(`delivery_${state}`, { n: attempts }),
-    waits && paused && ` ${t("delivery_paused")}`,
-    !paused && down && ` ${t("delivery_down", { reason: down })}`,
-    isLater && h("div", {}, t("next_try"), " ", relative(next_try)),
-    (last_try || reason) &&
-      h("div", { class: "faint" }, last_try && relative(last_try), last_try && reason && ": ", reason),
-  ];
-}
+const lastAttempt = (/** @type {Delivery} */ { last_try, reason }) =>
+  last_try || reason ? [last_try && relative(last_try), last_try && reason && ": ", reason] : "–";
 
 /** @type {Record<string, string>} */
 const kBadgeOfOutcome = { delivered: "arrived", failed: "not_taken", unavailable: "down" };
 
+/** @type {[string, string, (attempt: Attempt) => unknown][]} */
+export const attemptColumns = [
+  ["attempt_time", "", ({ time }) => relative(time)],
+  ["attempt_outcome", "", ({ outcome }) => badge(kBadgeOfOutcome[outcome] ?? outcome)],
+  ["attempt_took", "number", ({ took_ms }) => span(took_ms)],
+  ["attempt_answer", "code wrap", ({ answer }) => answer || "–"],
+];
+
 /** Those of each subscription, the newest first. */
 function attemptsTable(/** @type {Delivery[]} */ deliveries) {
   /** @type {[string, string, (attempt: Attempt & {subscription: string}) => unknown][]} */
-  const columns = [
-    ["subscription", "wrap", ({ subscription }) => subscription],
-    ["attempt_time", "", ({ time }) => relative(time)],
-    ["attempt_outcome", "", ({ outcome }) => badge(kBadgeOfOutcome[outcome] ?? outcome)],
-    ["attempt_took", "number", ({ took_ms }) => span(took_ms)],
-    ["attempt_answer", "code wrap", ({ answer }) => answer ?? "–"],
-  ];
+  const columns = [["subscription", "wrap", ({ subscription }) => subscription], ...attemptColumns];
   const table = liveTable("delivery-attempts", columns);
   table.set(
     deliveries.flatMap(({ subscription, history }) => history.map((one) => ({ subscription, ...one })).reverse()),
@@ -68,11 +60,12 @@ export function deliveriesSection({ event_no, deliveries }, done) {
   ];
   /** @type {[string, string, (delivery: Delivery) => unknown][]} */
   const columns = [
-    ["subscription", "wrap", ({ subscription }) => alike({ subscription }, subscription)],
+    ["subscription", "wrap", (one) => h("a", { href: destinationAddress(one) }, one.subscription)],
     ["status", "", (one) => badge(stateOf(one))],
-    ["outlook", "wrap", outlook],
+    ["tries", "number", ({ attempts }) => (attempts > 0 ? count(attempts) : "–")],
+    ["was_tried", "wrap", lastAttempt],
   ];
-  if (session.role === "operate") columns.push(["actions", "actions", controls]);
+  if (may("operate")) columns.push(["actions", "actions", controls]);
   const table = liveTable("deliveries", columns);
   table.set(deliveries);
   const isTried = deliveries.some(({ history }) => history.length > 0);

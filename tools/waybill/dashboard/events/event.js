@@ -1,6 +1,6 @@
-// One event: where it is, how it came there, what it carries.
+// One event: why it waits, where it is, how it came there, what it carries.
 
-import { ApiError, ask, session, token } from "./api.js";
+import { ApiError, ask, may, session, token } from "./api.js";
 import { confirmChange } from "./change.js";
 import { resend } from "./compose.js";
 import { asCommand, asCurl, asSql } from "./copies.js";
@@ -10,11 +10,11 @@ import { h } from "./dom.js";
 import { alike } from "./filter.js";
 import { relative, serverTime, span, tick, zoned } from "./format.js";
 import { jsonTree } from "./json_tree.js";
-import { badge, canCancel, canRetry, kStatuses, stateOf } from "./status.js";
+import { changesFor, reasonList } from "./reasons.js";
+import { badge, canCancel, canRetry, isFinished, stateOf } from "./status.js";
 import { section } from "./table.js";
 import { t } from "./texts.js";
 
-const kWaits = ["pending", "failed", "waiting", "behind", "retrying"];
 const kWorstFirst = ["dead", "retrying", "waiting", "behind", "expired", "cancelled"];
 
 /** Once its route is done with an event, its state is that of its worst delivery. */
@@ -23,27 +23,14 @@ function wholeState(event) {
   return (stateOf(event) === "succeeded" && kWorstFirst.find(has)) || stateOf(event);
 }
 
-/** Says what happens next, and that nothing may happen without a relay. */
-function outlook(event) {
-  const states = (event.deliveries ?? []).map(({ state }) => state);
-  if (!event.recorded_delivery) states.push(stateOf(event));
-  const isStuck = !event.relay_listed && states.some((state) => kWaits.includes(state));
-  return nextStep(event) + (isStuck ? ` ${t("no_relay_listed")}` : "");
-}
-
-function nextStep(event) {
+/** Says what has become of an event that its route is done with. Why another one waits, its reasons say. */
+function outcome(event) {
   const state = stateOf(event);
   const missing = (event.deliveries ?? []).filter((one) => one.state !== "delivered");
   if (state === "succeeded" && missing.length > 0)
     return t("next_undelivered", { names: missing.map((one) => `${one.subscription} (${t(one.state)})`).join(", ") });
   if (event.recorded_delivery) return t("next_unwritten", { time: zoned(event.recorded_delivery) });
-  const past = (time) => time === null || Date.parse(time) <= serverTime();
-  const n = event.retry_count;
-  if (state === "in_progress")
-    return t(past(event.lock_until) ? "next_lease_over" : "next_in_progress", { who: event.locked_by });
-  if (state === "pending") return t(past(event.next_retry_time) ? "next_pending" : "next_scheduled");
-  if (state === "failed") return t("next_failed", { n });
-  if (state === "dead") return t(n >= event.max_retry_count ? "next_dead" : "next_refused", { n });
+  if (!isFinished(event)) return "";
   return t(state === "succeeded" && event.deliveries ? "next_subscribed" : `next_${state}`);
 }
 
@@ -117,9 +104,14 @@ async function copy(text, done) {
   }
 }
 
-function tools(event, done) {
+/** Returns the changes to the event itself that its reasons have a button for. */
+const curesOf = (number, reasons = []) =>
+  reasons.filter((one) => one.event_no === number && !one.subscription).flatMap(changesFor);
+
+function tools(event, cures, done) {
   const change = (verb, can) =>
     can &&
+    !cures.includes(verb) &&
     h(
       "button",
       { type: "button", onclick: () => confirmChange(verb, { event_no: [event.event_no] }, done) },
@@ -130,9 +122,10 @@ function tools(event, done) {
   return h(
     "div",
     { class: "buttons" },
-    session.role === "operate" && [
+    may("operate") && [
       change("retry", canRetry(event)),
       change("cancel", canCancel(event)),
+      change("again", isFinished(event)),
       !lacks.payload && h("button", { type: "button", onclick: () => resend(event) }, t("resend")),
     ],
     copies.map(([name, text]) =>
@@ -150,7 +143,7 @@ function payloadView(payload) {
   return h("div", {}, h("p", {}, t("binary_body", { n, type })), jsonTree(base64));
 }
 
-function content(event, done) {
+function content(event, cures, done) {
   const story = [
     event.fail_reason && section("reason", h("pre", {}, event.fail_reason)),
     section("life", lifeLine(event)),
@@ -158,37 +151,50 @@ function content(event, done) {
     event.event_headers && section("headers", jsonTree(event.event_headers)),
   ];
   return [
-    h("p", { class: "outlook" }, badge(wholeState(event)), h("span", {}, outlook(event))),
-    tools(event, done),
+    tools(event, cures, done),
     event.deliveries ? deliveriesSection(event, done) : "",
     h("div", { class: "columns" }, h("div", {}, story), section("facts", facts(event))),
   ];
 }
 
-export function eventView(number, done) {
-  const element = h("div");
+export function eventView(number, tell) {
   let shown = "";
   let isFinal = false;
+  const done = (text) => {
+    isFinal = false; // The event may have been sent again.
+    tell(text);
+  };
+  const state = h("p", { class: "outlook" });
+  const why = reasonList("event_reasons", { done, event: number });
+  const rest = h("div");
+  const element = h("div", {}, state, why.element, rest);
   return {
     title: number,
     titleKind: "code",
     element,
     async refresh(stats, signal) {
       if (isFinal) return tick(element); // the payload may be large
-      let event;
+      let answer;
       try {
-        event = await ask("event", { query: { event_no: number }, signal });
+        answer = await ask("event", { query: { event_no: number }, signal });
       } catch (error) {
         if (!(error instanceof ApiError) || error.status !== 404) throw error;
         shown = "";
-        return element.replaceChildren(h("p", {}, t("no_such_event")));
+        why.set();
+        rest.replaceChildren();
+        return state.replaceChildren(t("no_such_event"));
       }
+      // Reasons change more often than the event, and drawing that anew folds its payload.
+      const { reasons, ...event } = answer;
+      why.set(reasons);
       // A replay opens finished deliveries again.
-      isFinal = !event.deliveries && ["succeeded", "cancelled"].includes(stateOf(event));
-      const text = JSON.stringify([event, stateOf(event), outlook(event)]);
-      if (text === shown) return tick(element);
+      isFinal = !event.deliveries && isFinished(event);
+      const cures = curesOf(event.event_no, reasons);
+      const text = JSON.stringify([event, cures]);
+      if (text === shown) return tick(rest);
       shown = text;
-      element.replaceChildren(...content(event, done));
+      state.replaceChildren(badge(wholeState(event)), h("span", {}, outcome(event)));
+      rest.replaceChildren(...content(event, cures, done));
     },
   };
 }

@@ -1,17 +1,19 @@
 // The views "Events", "Failures" and "Dead events": a filter, a page of events, and what can be done with them.
 
-import { ask, session } from "./api.js";
+import { ask, may } from "./api.js";
 import { confirmChange } from "./change.js";
 import { h, setText } from "./dom.js";
 import { exportButton } from "./export.js";
-import { filterForm, filterOf, toAddress, without } from "./filter.js";
+import { eventAddress, filterForm, filterOf, toAddress, without } from "./filter.js";
 import { relative, tick } from "./format.js";
 import { groupsOf } from "./groups.js";
+import { repeatedSearch } from "./repeat.js";
 import { badge, stateOf } from "./status.js";
 import { replaceRows } from "./table.js";
 import { t } from "./texts.js";
 
 const kRows = 50;
+const kRest = 4; // A search is repeated after so many times as long as it took.
 const kLists = {
   events: { title: "events", none: "no_events" },
   failed: { title: "failures", none: "no_failed", status: "failed" },
@@ -19,7 +21,7 @@ const kLists = {
 };
 
 const eventLink = (number) =>
-  h("a", { class: "code", href: `#/event/${encodeURIComponent(number)}`, "data-key": number, title: number }, number);
+  h("a", { class: "code", href: eventAddress(number), "data-key": number, title: number }, number);
 
 /** A cell that leaves room for the others. */
 const cut = (text) => h("td", { class: "wide cut", title: text }, text);
@@ -31,6 +33,8 @@ function row(event) {
     "aria-label": t("choose", { name: event.event_no }),
   });
   const tries = `${event.retry_count}/${event.max_retry_count}`;
+  const whose = event.dead_for && t("dead_for", { names: event.dead_for.join(", ") });
+  const reason = [whose, event.fail_reason].filter(Boolean).join(": ");
   return h(
     "tr",
     {},
@@ -39,7 +43,7 @@ function row(event) {
       "th",
       { scope: "row" },
       eventLink(event.event_no),
-      h("div", { class: "narrow faint" }, event.fail_reason ?? event.event_type),
+      h("div", { class: "narrow faint" }, reason || event.event_type),
     ),
     cut(event.event_type),
     cut(`${event.aggregate_type}/${event.aggregate_id}`),
@@ -47,7 +51,7 @@ function row(event) {
     h("td", { class: "of-status" }, badge(stateOf(event))),
     h("td", { class: "number wide" }, tries),
     h("td", { class: "number" }, relative(event.create_time)),
-    cut(event.fail_reason ?? ""),
+    cut(reason),
   );
 }
 
@@ -97,24 +101,40 @@ function table(onchoose) {
   return { element, chosen, set, clear };
 }
 
-/** Retry and cancel: of the chosen events, else of all that the filter finds. */
-function actions(filter, chosen, done) {
+/** Returns the changes that make sense for a list. Events are sent to their routes, so not from a subscription's. */
+function verbsOf({ status = "", subscription }) {
+  const sends = !subscription && ["", "pending", "waiting"].includes(status);
+  const repeats = !subscription && ["", "succeeded", "cancelled"].includes(status);
+  return ["retry", "cancel", sends && "send", repeats && "again"].filter(Boolean);
+}
+
+/** Returns what a button changes: the chosen events, else all that the filter finds. */
+function targetOf(filter, chosen, events) {
+  const { status, subscription, deliveries = "include" } = filter;
+  const dead = status === "dead" && !subscription && { status, deliveries };
+  if (chosen.size === 0) return { filter: { ...filter, ...dead } };
+  // An event that is listed for its dead delivery may be waiting for its route, and must not be cancelled for that.
+  const isMixed = dead && events.some((event) => event.dead_for && chosen.has(event.event_no));
+  if (isMixed) return { event_no: [...chosen], filter: dead };
+  return { event_no: [...chosen], subscription, deliveries: dead ? "exclude" : undefined };
+}
+
+function actions(filter, chosen, listed, done) {
   const isWhole = Object.keys(filter).length === 0; // all there are: not by one click
-  const target = () =>
-    chosen().size > 0 ? { event_no: [...chosen()], subscription: filter.subscription } : { filter };
-  const button = (verb) => h("button", { type: "button", onclick: () => confirmChange(verb, target(), done) });
-  const buttons = { retry: button("retry"), cancel: button("cancel") };
+  const confirm = (verb) => confirmChange(verb, targetOf(filter, chosen(), listed()), done);
+  const button = (verb) => [verb, h("button", { type: "button", onclick: () => confirm(verb) })];
+  const buttons = Object.fromEntries(verbsOf(filter).map(button));
   const still = h("span", { class: "faint" }, t("stands_still"));
-  const set = (any) => {
+  const set = () => {
     const n = chosen().size;
     still.hidden = n === 0;
     for (const [verb, element] of Object.entries(buttons)) {
       setText(element, n > 0 ? t(`${verb}_chosen`, { n }) : t(`${verb}_all`));
-      element.disabled = n === 0 && (isWhole || !any);
+      element.disabled = n === 0 && (isWhole || listed().length === 0);
       element.title = n === 0 && isWhole ? t("choose_first") : "";
     }
   };
-  set(false);
+  set();
   return { elements: [...Object.values(buttons), still], set };
 }
 
@@ -145,19 +165,21 @@ export function eventsView(page, values, done) {
   const filter = filterOf(status ? { ...values, status } : values);
   const changed = (text) => {
     rows.clear();
+    search.forget();
     groups?.forget();
     done(text);
   };
-  let any = false;
-  const groups = status && groupsOf({ page, values: first, filter, done: changed });
-  const rows = table(() => bar?.set(any));
-  const bar = session.role === "operate" ? actions(filter, () => rows.chosen, changed) : undefined;
+  let found; // The last page that was read.
+  const search = repeatedSearch(kRest, () => done(""));
+  const groups = status && groupsOf({ page, values: first, filter, done: changed, wake: () => done("") });
+  const rows = table(() => bar?.set());
+  const listed = () => found?.events ?? [];
+  const bar = may("operate") ? actions(filter, () => rows.chosen, listed, changed) : undefined;
   const nothing = h("p", { class: "faint" }, t("searching"));
   const pages = pager(page, first, values);
   const help = page === "dead" && h("span", { class: "faint wide aside" }, t("dead_help"));
   return {
     title: t(title),
-    searches: true,
     titleKind: "heard", // the line above shows where one is
     element: h(
       "div",
@@ -165,6 +187,7 @@ export function eventsView(page, values, done) {
       filterForm(page, first, status),
       groups?.element,
       h("div", { class: "buttons bar" }, bar?.elements, exportButton(filter, done), help),
+      search.element,
       rows.element,
       nothing,
       pages.element,
@@ -172,15 +195,17 @@ export function eventsView(page, values, done) {
     async refresh(stats, signal) {
       // On a busy store rows would move away under the hand that chooses.
       if (rows.chosen.size > 0) return tick(rows.element);
-      const { events, more } = await pages.read(filter, signal);
-      any = events.length > 0;
       const explain = () =>
-        setText(nothing, t(more ? "none_so_far" : groups?.hasDeliveries() ? "only_deliveries" : none));
-      explain();
-      nothing.hidden = any;
-      rows.element.hidden = !any;
-      rows.set(events);
-      bar?.set(any);
+        setText(nothing, t(found.more ? "none_so_far" : groups?.hasDeliveries() ? "only_deliveries" : none));
+      await search.run(async () => {
+        found = await pages.read(filter, signal);
+        explain();
+      });
+      if (!found) return;
+      nothing.hidden = found.events.length > 0;
+      rows.element.hidden = !nothing.hidden;
+      rows.set(found.events);
+      bar?.set();
       await groups?.refresh(signal);
       explain();
     },

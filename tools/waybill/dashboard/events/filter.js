@@ -23,6 +23,12 @@ export const without = (values, ...names) =>
 /** @type {(page: string, values: Values) => string} */
 export const toAddress = (page, values) => `#/${page}?${new URLSearchParams(without(values))}`;
 
+export const eventAddress = (/** @type {string} */ number) => `#/event/${encodeURIComponent(number)}`;
+
+/** @type {(destination: {pattern?: string, subscription?: string}) => string} */
+export const destinationAddress = ({ pattern = "", subscription }) =>
+  subscription ? `#/subscription/${encodeURIComponent(subscription)}` : `#/route/${encodeURIComponent(pattern)}`;
+
 /**
  * A link to all events that share something.
  * @type {(values: Values, text: string) => HTMLElement}

@@ -1,10 +1,11 @@
 // Why events fail: counted by what they have in common, with a button for each cause.
 
-import { ask, session } from "./api.js";
+import { ask, may } from "./api.js";
 import { confirmChange } from "./change.js";
 import { h, setText } from "./dom.js";
 import { toAddress, without } from "./filter.js";
 import { relative } from "./format.js";
+import { repeatedSearch } from "./repeat.js";
 import { badge } from "./status.js";
 import { liveTable } from "./table.js";
 import { count, t } from "./texts.js";
@@ -14,7 +15,7 @@ import { count, t } from "./texts.js";
  * @typedef {{values: string[], more: boolean}} Some
  * @typedef {{group: string, dead: boolean, count: number, first: string, last: string, example: string,
  *   reason: Some, type: Some, destination: Some, subscription: ?string}} Group
- * @typedef {{page: string, values: Values, filter: Values, done: (text: string) => void}} List
+ * @typedef {{page: string, values: Values, filter: Values, done: (text: string) => void, wake: () => void}} List
  */
 
 const kFields = { reason: "reason", type: "event_type", destination: "destination" };
@@ -52,7 +53,7 @@ function groupTable({ page, values, filter, done }) {
     ["first", "number age", (one) => relative(one.first)],
     ["last", "number age", (one) => relative(one.last)],
   ];
-  if (session.role === "operate") columns.push(["actions", "actions", retry]);
+  if (may("operate")) columns.push(["actions", "actions", retry]);
   return liveTable(
     "groups",
     columns.filter(([name]) => name !== "status" || page !== "dead"),
@@ -96,19 +97,17 @@ export function groupsOf(list) {
   };
   const more = h("button", { type: "button", class: "quiet", hidden: true, onclick: fold });
   const heading = h("div", { class: "heading" }, title, more, groupChoice(list, by.split(",")));
+  const search = repeatedSearch(kRest, list.wake);
   const element = h("section", { class: "causes", "aria-label": t("groups") }, heading, table.element, noRelay);
-  let due = 0;
   return {
-    element,
+    // The section is hidden without groups, which may be out of date too.
+    element: h("div", {}, element, search.element),
     hasDeliveries: () => found.groups.some((one) => one.subscription),
-    forget: () => (due = 0),
+    forget: search.forget,
     async refresh(/** @type {AbortSignal} */ signal) {
-      const begun = performance.now();
-      if (begun >= due) {
-        due = begun;
+      await search.run(async () => {
         found = await ask("groups", { query: { ...list.filter, by }, signal, patient: true });
-        if (due !== 0) due += kRest * (performance.now() - begun); // unless events were changed meanwhile
-      }
+      });
       draw();
     },
   };

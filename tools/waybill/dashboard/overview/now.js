@@ -3,44 +3,26 @@
 import { ask, session } from "./api.js";
 import { dayChart, minuteChart } from "./charts.js";
 import { h, setText } from "./dom.js";
-import { clockTime, duration, serverTime, zoned } from "./format.js";
+import { countAge, figure } from "./figures.js";
+import { duration, zoned } from "./format.js";
 import { askHistory, historyCharts } from "./history.js";
-import { amount, problemList } from "./problems.js";
+import { reasonList, withCountError } from "./reasons.js";
 import { routesTable, waitingFor } from "./routes.js";
 import { badge, kStatuses } from "./status.js";
 import { subscriptionsTable } from "./subscriptions.js";
 import { liveList, section } from "./table.js";
-import { count, t } from "./texts.js";
+import { amount, count, t } from "./texts.js";
 
 const kTrend = 60_000; // ms that the backlog's trend is taken over
 const kMinutes = 10_000; // ms between two looks at the timeline
 const kDays = 60_000;
-const kOldCount = 10; // s; older numbers say how old they are
+const kStuck = ["no_relay", "down", "paused", "blocked", "stale_lease", "no_route"];
 
 /** Adds up a number over all subscriptions. */
 const ofSubscriptions = ({ subscriptions = [] }, read) =>
   subscriptions.reduce((sum, { figures }) => sum + read(figures), 0);
 
 const waitingDeliveries = (stats) => ofSubscriptions(stats, (one) => one.waiting + one.retrying);
-
-/** One number with its name above and a remark below. */
-function figure(name, link) {
-  const value = h("dd", { class: "value" }, "–");
-  const remark = h("dd", { class: "remark" });
-  const element = h(
-    "div",
-    { class: "figure" },
-    h("dt", {}, link ? h("a", { href: link }, t(name)) : t(name)),
-    value,
-    remark,
-  );
-  const set = (text, more = "", tone = "") => {
-    setText(value, text);
-    setText(remark, more);
-    element.className = `figure ${tone}`;
-  };
-  return { element, set };
-}
 
 /** What the backlog did in the last minute. */
 class Trend {
@@ -93,9 +75,7 @@ const sourceLosses = () =>
 
 /** A delivery to a subscription counts as an event does. */
 function setFigures(figures, stats, trend) {
-  const old = (serverTime() - Date.parse(stats.counted_at)) / 1000;
-  const isStuck = stats.problems?.some(({ kind }) => ["no_relay", "down", "paused"].includes(kind));
-  const remark = old > kOldCount ? t("as_of", { time: clockTime(stats.counted_at) }) : trend.text(isStuck);
+  const remark = trend.text(stats.problems?.some(({ kind }) => kStuck.includes(kind)));
   const waiting = waitingDeliveries(stats);
   const unwritten = stats.unwritten && t("unwritten", { n: stats.unwritten });
   const parts = [waiting > 0 && amount(stats.backlog, waiting), remark, unwritten];
@@ -107,7 +87,6 @@ function setFigures(figures, stats, trend) {
   const dead = stats.dead + deliveries;
   const whose = deliveries > 0 ? amount(stats.dead, deliveries) : t("dead_wait");
   figures.dead.set(count(dead), dead > 0 ? whose : "", dead > 0 ? "bad" : "");
-  figures.dead.element.querySelector("a").href = stats.dead === 0 && dead > 0 ? "#/subscriptions" : "#/dead";
   const isUnknown = stats.unroutable === null;
   const lost = stats.unroutable > 0;
   const why = isUnknown ? t("no_relay_yet") : lost ? t("no_route") : "";
@@ -201,20 +180,21 @@ export function nowView({ range }, done) {
   const routes = routesTable(done);
   const losses = sourceLosses();
   const places = accounts();
-  const problems = problemList();
+  const problems = reasonList("problems", { done });
+  const waits = reasonList("waits", { done });
+  const age = countAge();
   const subscriptions = subscriptionParts();
   let minute; // It is the last full one; the last point's minute is not over.
   const charts = timeCharts(range, (points) => (minute = points.at(-2)));
   const trend = new Trend();
+  const tiles = Object.values(figures).map((one) => one.element);
   const element = h(
     "div",
     {},
     problems.element,
-    h(
-      "dl",
-      { class: "figures" },
-      Object.values(figures).map((one) => one.element),
-    ),
+    age.element,
+    h("dl", { class: "figures" }, tiles),
+    waits.element,
     section("routes", routes.element),
     subscriptions.element,
     losses.element,
@@ -229,7 +209,9 @@ export function nowView({ range }, done) {
     async refresh(stats, signal) {
       trend.add(stats);
       setFigures(figures, stats, trend);
-      problems.set(stats.problems);
+      problems.set(withCountError(stats, stats.problems));
+      waits.set(stats.waits);
+      age.set(stats);
       routes.set(stats.routes);
       subscriptions.set(stats.subscriptions);
       losses.set(stats.source_losses);

@@ -1,10 +1,10 @@
 // The routes: how each is doing, the way to its events, and pause, resume and try now.
 
-import { ask, session } from "./api.js";
+import { ask, may } from "./api.js";
 import { sendTest } from "./compose.js";
 import { openDialog, troubleOf } from "./dialog.js";
 import { h } from "./dom.js";
-import { toAddress } from "./filter.js";
+import { destinationAddress, toAddress } from "./filter.js";
 import { lasting, relative } from "./format.js";
 import { badge } from "./status.js";
 import { liveTable } from "./table.js";
@@ -14,7 +14,8 @@ import { count, t } from "./texts.js";
  * @typedef {{since: string, by: string, reason: string, down_since?: string}} Pause
  * @typedef {{route: string, pattern: string, backlog: number, status: string, destination: string, since: ?string,
  *   next_try: ?string, last_error: ?string, last_error_time: ?string, advice: ?string, endpoints_paused?: number,
- *   paused: ?Pause}} Route
+ *   paused: ?Pause, subscription?: string}} Route A subscription has its name in place of a route and a pattern.
+ * @typedef {{pattern?: string, subscription?: string}} Named
  * @typedef {(text: string) => void} Done
  */
 
@@ -46,38 +47,47 @@ export function destinationState({ status, paused, since, next_try, endpoints_pa
   ];
 }
 
-function lastError(/** @type {Route} */ { last_error, last_error_time, advice }) {
+export function lastError(/** @type {Route} */ { last_error, last_error_time, advice }) {
   if (!last_error_time) return h("span", { class: "faint" }, t("none"));
   return [relative(last_error_time), ": ", last_error, advice && note(advice)];
 }
 
-/** @type {(route: Route, done: Done) => unknown[]} */
-function controls({ pattern, paused, destination, endpoints_paused }, done) {
-  /** @type {(verb: string, reason?: string) => Promise<void>} */
-  const order = async (verb, reason) => {
-    await ask(`routes/${verb}`, { body: { route: pattern, reason } });
-    done(t(`${verb}_done`, { name: pattern }));
-  };
-  const atOnce = (/** @type {string} */ verb) => () => order(verb).catch((error) => done(troubleOf(error)));
+/** @type {(verb: string, destination: Named, reason?: string) => Promise<string>} */
+async function order(verb, { pattern, subscription }, reason) {
+  await ask(`routes/${verb}`, { body: { route: subscription ? `subscription:${subscription}` : pattern, reason } });
+  return t(`${verb}_done`, { name: subscription ?? pattern });
+}
+
+/** @type {(verb: "try" | "resume", destination: Named, done: Done) => Promise<void>} */
+export const orderAtOnce = (verb, destination, done) => order(verb, destination).catch(troubleOf).then(done);
+
+/**
+ * Returns an operator's buttons for a route or a subscription.
+ * @type {(route: Route, done: Done, withPause?: boolean) => unknown[]}
+ */
+export function destinationControls(route, done, withPause = true) {
+  const { pattern, subscription, paused, destination, endpoints_paused } = route;
+  const name = subscription ?? pattern;
+  const atOnce = (/** @type {"try" | "resume"} */ verb) => () => orderAtOnce(verb, route, done);
   const pause = () => {
     const reason = h("input", { maxlength: 200, autocomplete: "off" });
     const content = [h("p", { id: "question" }, t("pause_help")), h("label", {}, t("reason_why"), reason)];
     const go = h("button", { class: "primary" }, t("pause_go"));
-    openDialog(t("pause_title", { name: pattern }), content, go, () =>
-      order("pause", reason.value.trim() || undefined),
+    openDialog(t("pause_title", { name }), content, go, () =>
+      order("pause", route, reason.value.trim() || undefined).then(done),
     );
   };
   /** @type {(verb: string, onclick: () => unknown, place?: string) => HTMLElement} */
   const button = (verb, onclick, place = verb) =>
     h(
       "button",
-      { type: "button", onclick, "data-key": `${place} ${pattern}`, "aria-label": `${t(verb)} ${pattern}` },
+      { type: "button", onclick, "data-key": `${place} ${name}`, "aria-label": `${t(verb)} ${name}` },
       t(verb),
     );
   return [
     (paused ? paused.down_since : destination === "down" || endpoints_paused) && button("try", atOnce("try")),
-    paused ? button("resume", atOnce("resume"), "pause") : button("pause", pause),
-    button("test", () => sendTest(pattern)),
+    withPause && (paused ? button("resume", atOnce("resume"), "pause") : button("pause", pause)),
+    !subscription && button("test", () => sendTest(pattern)),
   ];
 }
 
@@ -85,12 +95,12 @@ function controls({ pattern, paused, destination, endpoints_paused }, done) {
 export function routesTable(done) {
   /** @type {[string, string, (route: Route) => unknown][]} */
   const columns = [
-    ["route", "code wrap", ({ route, pattern }) => link(toAddress("events", { route: pattern }), route)],
+    ["route", "code wrap", (one) => link(destinationAddress(one), one.route)],
     ["backlog", "number", ({ backlog, pattern }) => link(waitingFor(pattern), count(backlog))],
     ["failures", "", ({ pattern }) => link(toAddress("failed", { route: pattern }), t("show"))],
     ["destination", "state", destinationState],
     ["last_error", "wrap", lastError],
   ];
-  if (session.role === "operate") columns.push(["actions", "actions", (route) => controls(route, done)]);
+  if (may("operate")) columns.push(["actions", "actions", (route) => destinationControls(route, done)]);
   return liveTable("routes", columns, t("no_routes"));
 }

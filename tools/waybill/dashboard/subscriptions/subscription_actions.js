@@ -28,8 +28,8 @@ function pause({ name }, done) {
   });
 }
 
-/** @type {Action} */
-function resume({ name }, done) {
+/** @type {(subscription: {name: string}, done: Done) => void} */
+export function resume({ name }, done) {
   ask(`subscriptions/${name}/resume`, { body: {} })
     .then(() => t("resume_done", { name }), troubleOf)
     .then(done);
@@ -69,12 +69,17 @@ function replay({ name }, done) {
     .slice(0, 16)
     .replace(" ", "T");
   const since = h("input", { type: "datetime-local", required: true, value, oninput: () => recount() });
+  const until = h("input", { type: "datetime-local", oninput: () => recount() });
   const type = h("input", { placeholder: t("name_hint"), autocomplete: "off", oninput: () => recount() });
   const counted = question(t("counting"));
   const go = h("button", { class: "primary" }, t("replay_go"));
   /** @type {(dry_run: boolean, signal?: AbortSignal) => Promise<{queued: number}>} */
   const send = (dry_run, signal) => {
-    const filter = { created_from: new Date(since.value).toJSON(), event_type_like: type.value.trim() || undefined };
+    const filter = {
+      created_from: new Date(since.value).toJSON(),
+      created_until: until.value ? new Date(until.value).toJSON() : undefined,
+      event_type_like: type.value.trim() || undefined,
+    };
     return ask(`subscriptions/${name}/replay`, { body: { filter, dry_run }, signal });
   };
   let counting = new AbortController();
@@ -94,7 +99,12 @@ function replay({ name }, done) {
       if (!signal.aborted) setText(counted, troubleOf(/** @type {Error} */ (error)));
     }
   }
-  const content = [h("label", {}, t("created_since"), since), h("label", {}, t("event_type"), type), counted];
+  const content = [
+    h("label", {}, t("created_since"), since),
+    h("label", {}, t("created_before"), until),
+    h("label", {}, t("event_type"), type),
+    counted,
+  ];
   openDialog(t("replay_title", { name }), content, go, async () =>
     done(t("replay_done", { n: (await send(false)).queued, name })),
   );

@@ -101,6 +101,7 @@ export const kSubscriptionTexts = {
   replay: ["Replay…", "重放…"],
   replay_title: ["Replay to {name}", "向 {name} 重放"],
   created_since: ["Events created since", "事件创建时间起点"],
+  created_before: ["And before (optional)", "事件创建时间终点（可选）"],
   replay_question: [
     "{n} event will be sent, even if it arrived before.|{n} events will be sent, even if they arrived before.",
     "将向它发送 {n} 个事件，无论此前是否已送达。",
@@ -126,22 +127,6 @@ export const kSubscriptionTexts = {
   retrying: ["retrying", "重试中"],
   arrived: ["delivered", "已送达"],
   expired: ["expired", "已过期"],
-  outlook: ["What comes next", "后续"],
-  delivery_waiting: ["It is due.", "已到期。"],
-  delivery_behind: ["An earlier event of its aggregate has to go first.", "须先投递同一聚合中更早的事件。"],
-  delivery_retrying: [
-    "It failed {n} time and will be tried again.|It failed {n} times and will be tried again.",
-    "已失败 {n} 次，将再次尝试。",
-  ],
-  delivery_dead: [
-    "It failed {n} time and is tried again only by hand.|It failed {n} times and is tried again only by hand.",
-    "已失败 {n} 次，需人工重试。",
-  ],
-  delivery_delivered: ["Nothing: it has arrived.", "无：已送达。"],
-  delivery_cancelled: ["Nothing: it was given up.", "无：已放弃。"],
-  delivery_expired: ["Nothing: it waited too long.", "无：等待时间过长。"],
-  delivery_paused: ["But the subscription is paused.", "但该订阅已暂停。"],
-  delivery_down: ["But the destination is down: {reason}", "但目标已中断：{reason}"],
   next_subscribed: [
     "Its route is done with it. Each subscription has a delivery of its own.",
     "路由已处理完毕。每个订阅各自独立投递。",
@@ -166,5 +151,6 @@ export const kSubscriptionTexts = {
   lease_expired: ["relay lost", "relay 失联"],
   retry_delivery: ["Retry…", "重试…"],
   cancel_delivery: ["Cancel…", "取消…"],
+  dead_for: ["dead for {names}", "{names} 的死信"],
   only_for: ["Only for the subscription {name}.", "仅针对订阅 {name}。"],
 };

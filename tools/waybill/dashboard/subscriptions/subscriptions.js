@@ -2,7 +2,8 @@
 
 import { ask, session } from "./api.js";
 import { h } from "./dom.js";
-import { toAddress } from "./filter.js";
+import { countAge } from "./figures.js";
+import { destinationAddress, toAddress } from "./filter.js";
 import { duration, relative } from "./format.js";
 import { destinationState } from "./routes.js";
 import { subscriptionActions } from "./subscription_actions.js";
@@ -62,7 +63,7 @@ const kColumns = [
     "subscription",
     "wrap",
     ({ name, to, configured }) => [
-      h("b", {}, name),
+      h("a", { href: destinationAddress({ subscription: name }), "data-key": name }, h("b", {}, name)),
       to && h("div", { class: "code faint" }, to),
       configured && note(t("configured")),
     ],
@@ -105,15 +106,17 @@ export function subscriptionsView(done) {
   const table = liveTable("subscriptions", columns, t("no_subscriptions"));
   const onclick = () => editSubscription(undefined, allowed, done);
   const add = h("button", { type: "button", class: "primary", disabled: true, onclick }, t("add_subscription"));
+  const age = countAge();
   return {
     title: t("subscriptions"),
     titleKind: "heard",
-    element: h("div", {}, h("div", { class: "buttons bar" }, session.manages && add), table.element),
-    /** @type {(stats: {subscriptions?: Subscription[]}, signal: AbortSignal) => Promise<void>} */
+    element: h("div", {}, h("div", { class: "buttons bar" }, session.manages && add), age.element, table.element),
+    /** @type {(stats: {subscriptions?: Subscription[], counted_at: string}, signal: AbortSignal) => Promise<void>} */
     async refresh(stats, signal) {
       const answer = await ask("subscriptions", { signal });
       allowed = answer.allow_destination ?? [];
       add.disabled = false;
+      age.set(stats);
       const statuses = new Map(stats.subscriptions?.map(({ name, status }) => [name, status]));
       /** @type {Subscription[]} */
       const all = answer.subscriptions;

@@ -1,0 +1,93 @@
+// The texts about why events wait and about a destination's page, as texts.js has the others.
+
+/** @type {Record<string, [english: string, chinese: string]>} */
+export const kReasonTexts = {
+  // Lists of reasons
+  problems: ["Needs attention", "需要处理"],
+  waits: ["Waiting without a fault", "正常等待"],
+  event_reasons: ["Why it has not arrived", "尚未送达的原因"],
+  destination_reasons: ["Why events wait", "事件等待的原因"],
+  the_route: ["The route {name}", "路由 {name} "],
+  the_subscription: ["The subscription {name}", "订阅 {name} "],
+  at_route: ["Route {name}: ", "路由 {name}："],
+  at_subscription: ["Subscription {name}: ", "订阅 {name}："],
+  n_messages: ["{n} message|{n} messages", "{n} 条消息"],
+  problem_waiting: ["Waiting: {amount}.", "等待中：{amount}。"],
+  problem_waiting_more: ["Waiting: at least {amount}.", "等待中：至少 {amount}。"],
+  until_due: ["Due {time}.", "{time}到期。"],
+  until_tried: ["Next try {time}.", "下次尝试：{time}。"],
+  until_free: ["End of the lease: {time}.", "租约到期：{time}。"],
+
+  // Each kind, said of a store or a destination
+  problem_no_relay: ["No relay is seen at work", "未发现正在工作的 relay"],
+  problem_relay_lost: ["The relay {name} is lost", "relay {name} 已失联"],
+  problem_relay_conflict: ["The relays {name} may deliver events twice", "relay {name} 可能重复投递事件"],
+  problem_down: ["{what} is down", "{what}中断"],
+  problem_paused: ["{what} is paused", "{what}已暂停"],
+  problem_dead: ["{n} event is dead|{n} events are dead", "{n} 个事件已成为死信"],
+  problem_dead_deliveries: ["{what} has {n} dead delivery|{what} has {n} dead deliveries", "{what}有 {n} 个死信投递"],
+  problem_source_failing: ["The source {name} is failing", "来源 {name} 出现故障"],
+  problem_source_lagging: ["The source {name} is lagging", "来源 {name} 滞后"],
+  problem_blocked: ["{what} has blocked events, the first behind {event}", "{what}有事件被阻塞，第一个排在 {event} 之后"],
+  problem_stale_lease: ["{what} waits for {holder}, which seems to be gone", "{what}正在等待似已失联的 {holder}"],
+  problem_no_route: ["Events have no route", "有事件没有匹配的路由"],
+  problem_table: ["The table has a fault", "数据表存在问题"],
+  problem_lost: ["Events were lost ({name})", "有事件丢失（{name}）"],
+  problem_not_due: ["{what} has no event that is due", "{what}没有到期的事件"],
+  problem_rate: ["{what} takes at most {rate}", "{what}的速率上限为 {rate}"],
+  problem_count_error: ["The events can't be counted, so the figures are old", "无法统计事件，以下数字已过时"],
+
+  // The kinds that are said differently of one event
+  reason_no_relay: ["No relay is seen that would deliver it", "未发现可投递它的 relay"],
+  reason_dead: ["It is dead, and is tried again only by hand", "已成为死信，需人工重试"],
+  reason_blocked: ["It is blocked behind {event} of its aggregate", "被同一聚合中的 {event} 阻塞"],
+  reason_stale_lease: ["It is held by {holder}, which seems to be gone", "被似已失联的 {holder} 持有"],
+  reason_no_route: ["No route takes it", "没有匹配的路由"],
+  reason_not_due: ["It is not due yet", "尚未到期"],
+  reason_behind: ["It waits behind {event} of its aggregate", "排在同一聚合中的 {event} 之后"],
+  reason_in_progress: ["{holder} is delivering it", "{holder} 正在投递"],
+  reason_partition: ["It is in a partition of {holder}", "位于 {holder} 持有的分区中"],
+  reason_queued: ["It is due, and waits for its turn", "已到期，正在排队"],
+  earlier_event: ["an earlier event", "较早事件"],
+
+  // The server words a cure in English. Other languages keep its {advice} and its first {command}.
+  cure: ["What to do: ", "处理方法："],
+  cure_no_relay: ["{cure}", "请启动 `waybill relay`，除非已有定时运行或使用 profile=device 的 relay。"],
+  cure_relay_lost: ["{cure}", "它未正常退出。请查看其日志并重新启动。"],
+  cure_relay_conflict: [
+    "{cure}",
+    "处理相同事件的 relay 应全部使用 --write-once 且路由模式及顺序相同，或者全部不使用。",
+  ],
+  cure_down: ["{cure}", "{advice}。运行中的 relay 会持续重试。{command}"],
+  cure_paused: ["{cure}", "恢复之后才会投递。{command}"],
+  cure_dead: ["{cure}", "问题修复后请重试，不再需要的请取消。{command}"],
+  cure_source_failing: ["{cure}", "请检查消息代理和来源的 URL。来源会持续重试。"],
+  cure_source_lagging: ["{cure}", "消息到达的速度超过写入速度。请检查存储负载，或增加消费者。"],
+  cure_blocked: ["{cure}", "让该事件立即到期，或将其取消，其后的事件即可继续。{command}"],
+  cure_stale_lease: ["{cure}", "租约到期后将由其他 relay 接手；缩短 --lease 可减少此类等待。"],
+  cure_no_route: ["{cure}", "请为 relay 添加匹配的路由。{command}"],
+  cure_not_due: ["{cure}", "如不想等待，可让它立即到期。{command}"],
+  cure_behind: ["{cure}", "请查看该事件等待的原因。{command}"],
+  cure_rate: ["{cure}", "如果目标能承受更多，请提高其速率上限。"],
+
+  // The buttons that cure
+  retry_other: ["Retry {name}…", "重试 {name}…"],
+  send_other: ["Send {name} now…", "立即发送 {name}…"],
+  cancel_other: ["Cancel {name}…", "取消 {name}…"],
+
+  // A destination's page
+  route_title: ["Route {name}", "路由 {name}"],
+  subscription_title: ["Subscription {name}", "订阅 {name}"],
+  no_such_destination: ["There is no such route or subscription.", "没有此路由或订阅。"],
+  in_a_minute: ["in the last minute", "最近一分钟"],
+  no_limit: ["none", "无"],
+  its_events: ["Its events", "它的事件"],
+  recent_causes: ["Recent failures by cause", "近期失败（按原因）"],
+  all_failures: ["All that are failed or dead now, in groups", "按分组查看当前全部失败和死信"],
+  no_failures: ["No attempt has failed lately.", "近期没有失败的尝试。"],
+  recent_attempts: ["Recent attempts", "近期尝试"],
+  no_attempts: ["No attempt is recorded.", "没有尝试记录。"],
+  only_failed_attempts: ["A route records only the attempts that failed.", "路由只记录失败的尝试。"],
+  and_more: ["and {n} more", "及另外 {n} 个"],
+  counted: ["The figures were counted {time}.", "以下数字统计于 {time}。"],
+};
