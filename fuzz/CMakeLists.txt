@@ -66,6 +66,7 @@ if(WAYBILL_BUILD_COMMAND)
   find_package(tomlplusplus REQUIRED)
   # The command is a program, not a library; these of its files read the configuration.
   set(config_sources config/arguments.cpp config/config_file.cpp config/store_list.cpp config/time_spellings.cpp
+    config/variables.cpp
     config/toml_text.cpp output/text.cpp)
   list(TRANSFORM config_sources PREPEND "${PROJECT_SOURCE_DIR}/tools/waybill/")
   add_library(waybill_config_text OBJECT config_text.cpp ${config_sources})

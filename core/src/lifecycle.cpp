@@ -85,11 +85,13 @@ bool apply(DeliveryState& state, const CommandInput& input) {
 
 bool reschedule(DeliveryState& state, Timestamp now) {
   if (state.publish_status == Status::in_progress) return false;
-  state.publish_status = Status::pending;
-  state.retry_count = 0;
-  state.next_retry_time = now;
+  // Whatever it was, the event goes on as a failed one that is retried by hand.
+  state.publish_status = Status::failed;
   state.published_time.reset();
-  return true;
+  CommandInput retry;
+  retry.command = Command::requeue;
+  retry.now = now;
+  return apply(state, retry);
 }
 
 std::string clip_reason(std::string_view reason) {

@@ -195,6 +195,37 @@ TEST_CASE_METHOD(WithoutStatus, "a restore brings back the rows and their copies
   CHECK(deliver_all(*shop->open(model)) == Numbers{"news:a"});
 }
 
+TEST_CASE_METHOD(WithoutStatus, "a restore brings back the state of the table's other filter too") {
+  TableModel theirs = model;
+  model.filter = "t.kind = 'ours'";
+  theirs.filter = "t.kind = 'theirs'";
+  ShopCommand command(*shop);
+  command.configure(model);
+  (void)command.ok({"init"});
+  (void)shop->adopt(theirs);
+  shop->run("INSERT INTO news VALUES ('kept', '{}', 'theirs')");
+  (void)command.ok({"backup", "copy"});
+  shop->run("INSERT INTO news VALUES ('undone', '{}', 'theirs')");
+  CHECK(deliver_all(*shop->open(theirs)).size() == 2);
+  shop->disconnect();
+  (void)command.ok({"restore", "--force", "copy"});
+  CHECK(deliver_all(*shop->open(theirs)) == Numbers{"news:kept"});
+}
+
+TEST_CASE_METHOD(WithoutStatus, "a purge leaves a row that the application has locked, and does not wait for it") {
+  if (shop->is_sqlite()) return;
+  const auto store = shop->adopt(model);
+  write("a");
+  CHECK(deliver_all(*store).size() == 2);
+  const auto application = shop->connect();
+  application->run("BEGIN");
+  application->run("SELECT id FROM news WHERE id = 'a' FOR UPDATE");
+  CHECK(store->purge(store->now() + 1min, 10) == 1);
+  application->run("COMMIT");
+  CHECK(store->purge(store->now() + 1min, 10) == 1);
+  CHECK(shop->rows("SELECT id FROM news").empty());
+}
+
 TEST_CASE_METHOD(InShops, "after a restore, a row with a key that the backup lacks repeats no number") {
   create_local_message_table(*shop);
   const ShopCommand command(*shop);

@@ -37,6 +37,7 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   subscription_test.cpp
   twins.cpp
   upkeep_test.cpp
+  views_test.cpp
   wakeup_test.cpp
   write_once_test.cpp)
 

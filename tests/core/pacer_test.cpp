@@ -4,6 +4,14 @@
 
 namespace waybill::test {
 
+TEST_CASE("work counts as costly only when it was slow three times in a row") {
+  TypicalCost cost;
+  CHECK(cost.add(Duration{5}) == Duration{5});
+  CHECK(cost.add(Duration{900}) == Duration{5});
+  CHECK(cost.add(Duration{800}) == Duration{5});
+  CHECK(cost.add(Duration{850}) == Duration{800});
+}
+
 TEST_CASE("work pauses in proportion to the time that it took, within both bounds") {
   using namespace std::chrono_literals;
   const auto [took, pause] = GENERATE(table<Duration, Duration>({{0ms, 200ms}, {30ms, 300ms}, {1h, 5s}}));

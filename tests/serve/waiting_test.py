@@ -184,7 +184,8 @@ class Jobs(unittest.TestCase):
 
     def test_the_events_of_a_period_are_sent_again(self):
         self.assertIn("--again", self.world.waybill("send", "E1", status=1).stderr)
-        self.assertEqual(self.say("send", "--again", "--since", "2020-01-02", "--until", "2020-01-03"), "1 event queued")
+        period = ("--since", "2020-01-02", "--until", "2020-01-03")
+        self.assertEqual(self.say("send", "--again", *period), "1 event queued")
         sent = self.say("relay", "--drain", "--to", "stdout:", "--allow-destination", "exec:false")
         self.assertEqual([json.loads(line)["id"] for line in sent.splitlines()], ["E2"])
 
@@ -198,7 +199,7 @@ class Jobs(unittest.TestCase):
 
         self.assertEqual(ask("GET", "session").json["roles"], ["read", "operate", "manage"])
         self.assertEqual(ask("POST", "retry", {"filter": {"status": "dead"}}).json["changed"], 5)
-        replay = ask("POST", "subscriptions/billing/replay", {"filter": {"created_until": "2020-01-03"}, "dry_run": True})
+        replay = ask("POST", "subscriptions/billing/replay", {"filter": {"created_until": "2020-01-03"}})
         self.assertEqual(replay.json["queued"], 2)
         self.assertEqual(ask("POST", "events", event(9)).status, 403)
 

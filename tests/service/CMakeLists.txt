@@ -6,6 +6,7 @@ endif()
 waybill_test(service QUICK LIBS waybill::backends SOURCES
   change_test.cpp
   command_test.cpp
+  explain_test.cpp
   failure_test.cpp
   health_test.cpp
   history_test.cpp

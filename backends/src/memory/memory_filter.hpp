@@ -72,4 +72,20 @@ namespace waybill::in_memory {
   return ids;
 }
 
+[[nodiscard]] inline Stats stats_of(const MemoryTable& table, const StatsRequest& request, Timestamp now) {
+  EventFilter filter;
+  filter.event_type = request.event_type;
+  filter.topic = request.topic;
+  filter.created_from = request.created_from;
+  filter.created_until = request.created_until;
+  Stats stats;
+  for (const auto& [id, event] : table.rows()) {
+    if (!matches(filter, event, now)) continue;
+    ++stats.by_status[static_cast<std::size_t>(event.publish_status)];
+    if (is_dead(event)) ++stats.dead;
+    if (event.publish_status == Status::pending && !stats.oldest_pending) stats.oldest_pending = event.create_time;
+  }
+  return stats;
+}
+
 }  // namespace waybill::in_memory

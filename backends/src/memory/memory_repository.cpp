@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "common/requests.hpp"
+#include "memory_counts.hpp"
 #include "memory_database.hpp"
 #include "memory_filter.hpp"
 #include "memory_selection.hpp"
@@ -289,20 +290,8 @@ std::vector<Event> MemoryRepository::query(const EventFilter& filter, const Page
 }
 
 Stats MemoryRepository::stats(const StatsRequest& request) {
-  EventFilter filter;
-  filter.event_type = request.event_type;
-  filter.topic = request.topic;
-  filter.created_from = request.created_from;
-  filter.created_until = request.created_until;
   std::unique_lock lock(db_->mutex);
-  const Timestamp at = now();
-  Stats stats;
-  for (const auto& [id, event] : db_->table.rows()) {
-    if (!matches(filter, event, at)) continue;
-    ++stats.by_status[static_cast<std::size_t>(event.publish_status)];
-    if (is_dead(event)) ++stats.dead;
-    if (event.publish_status == Status::pending && !stats.oldest_pending) stats.oldest_pending = event.create_time;
-  }
+  Stats stats = in_memory::stats_of(db_->table, request, now());
   stats.archived = db_->archive.size();
   stats.purged = db_->purged;
   stats.dropped = db_->dropped;
@@ -318,40 +307,19 @@ std::vector<DailyCount> MemoryRepository::daily_stats(const DailyStatsRequest& r
 
 Backlog MemoryRepository::backlog() {
   std::unique_lock lock(db_->mutex);
-  Backlog backlog;
-  backlog.dead = db_->table.dead().size();
-  for (const auto& [id, event] : db_->table.rows()) {
-    if (is_final(event.publish_status) || is_dead(event)) continue;
-    if (event.publish_status == Status::pending) ++backlog.pending;
-    if (event.publish_status == Status::in_progress) ++backlog.in_progress;
-    if (event.publish_status == Status::failed) ++backlog.retryable;
-    if (!backlog.oldest) backlog.oldest = event.create_time;
-  }
+  const Backlog backlog = in_memory::backlog_of(db_->table);
   lock.unlock();
   return backends::with_true_oldest(backlog, *this);
 }
 
 std::vector<ChannelBacklog> MemoryRepository::backlog_by_channel() {
   const std::lock_guard lock(db_->mutex);
-  std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t> counts;
-  for (const auto& [id, event] : db_->table.rows())
-    if (!is_final(event.publish_status) && !is_dead(event)) ++counts[{event.publish_channel, event.topic}];
-  std::vector<ChannelBacklog> lines;
-  for (const auto& [destination, count] : counts) lines.push_back({destination.first, destination.second, count});
-  return lines;
+  return in_memory::backlog_by_channel(db_->table);
 }
 
 std::vector<Event> MemoryRepository::sample_backlog(std::size_t limit) {
   const std::lock_guard lock(db_->mutex);
-  const MemoryTable& table = db_->table;
-  MemoryTable::Ids ids;
-  std::copy_n(table.fresh().begin(), std::min(limit, table.fresh().size()), std::inserter(ids, ids.end()));
-  for (const IdsByTime* timed : {&table.scheduled(), &table.retries(), &table.leases()})
-    std::for_each_n(timed->begin(), std::min(limit, timed->size()), [&](const auto& one) { ids.insert(one.second); });
-  std::vector<Event> events;
-  events.reserve(ids.size());
-  for (const std::int64_t id : ids) events.emplace_back(table.at(id)).event_payload = {};
-  return events;
+  return in_memory::sample_of(db_->table, limit);
 }
 
 PublishedPage MemoryRepository::published(const PublishedRequest& request) {

@@ -12,7 +12,7 @@ namespace waybill::remote {
 /// One way to events of the page.
 struct Part {
   Conditions conditions;
-  std::string hint;  ///< The hint tells the server which index to use. If it is empty, the server chooses.
+  std::string hint;               ///< The hint tells the server which index to use. If it is empty, the server chooses.
   std::string_view text{"list"};  ///< The statement of this name reads the part.
 };
 

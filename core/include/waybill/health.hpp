@@ -23,7 +23,7 @@ struct StoreCounts {
   Backlog backlog{};
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
-  std::uint64_t unwritten{0};  ///< So many pending events of the whole store are delivered but not yet written.
+  std::uint64_t unwritten{0};       ///< So many pending events of the whole store are delivered but not yet written.
   std::vector<Finding> findings{};  ///< They say what other writers got wrong. count_store() leaves them to its caller.
   bool is_sampled{false};           ///< `by_channel` counts only the front of the backlog.
 };

@@ -24,9 +24,9 @@ struct Stats {
   std::uint64_t dead{0};                     ///< part of failed
   std::optional<Timestamp> oldest_pending;   ///< as Backlog::oldest, of the pending events
   // Of the whole store, whatever the request says:
-  std::uint64_t archived{0};  ///< rows in the archive table
-  std::uint64_t purged{0};    ///< removed for good by purge
-  std::uint64_t dropped{0};   ///< removed undelivered by a full buffer
+  std::uint64_t archived{0};             ///< rows in the archive table
+  std::uint64_t purged{0};               ///< removed for good by purge
+  std::uint64_t dropped{0};              ///< removed undelivered by a full buffer
   std::optional<Timestamp> last_drop{};  ///< The time is not set for drops by releases that did not record it.
 
   [[nodiscard]] std::uint64_t of(Status status) const { return by_status[static_cast<std::size_t>(status)]; }

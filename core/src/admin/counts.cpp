@@ -94,7 +94,7 @@ Backlog aged_backlog(IEventQueries& store) {
   Backlog backlog = store.backlog();
   if (backlog.depth() == 0) return backlog;
   auto* const with_clock = dynamic_cast<IDeliveryStore*>(&store);
-  const Timestamp now = with_clock != nullptr ? with_clock->now() : SystemClock{}.now();
+  const Timestamp now = with_clock != nullptr ? with_clock->now() : Timestamp::max();
   backlog.oldest = longest_wait(backlog.oldest, store.sample_backlog(admin::kBacklogSampled), now);
   return backlog;
 }

@@ -98,8 +98,8 @@ class CureWriter {
   }
   /// A delivery that has not failed waits for its event's own time.
   [[nodiscard]] std::string send_now() const {
-    return problem_.reason.empty() && problem_.until ? command("send", shell_operand(problem_.event_no))
-                                                     : command("retry", event_);
+    const bool is_scheduled = problem_.reason.empty() && (problem_.until || problem_.kind == Problem::Kind::not_due);
+    return is_scheduled ? command("send", shell_operand(problem_.event_no)) : command("retry", event_);
   }
 
   [[nodiscard]] std::string for_outage() const {
@@ -115,7 +115,7 @@ class CureWriter {
     if (destination_.is_subscription)
       return command("list", "--status dead --group-by reason --subscription " + key_) +
              " says why; then retry or cancel them";
-    return "waybill list --status dead --group-by reason,destination says why; then waybill retry, or waybill cancel";
+    return command("list", "--status dead --group-by reason,destination") + " says why; then retry or cancel them";
   }
 
   const Problem& problem_;

@@ -33,6 +33,14 @@ Json carry_out(const Context& context, Operation& operation, bool dry_run, Work 
           {"refused", Json::array()}};
 }
 
+/// Events that were sent again still match, so a second call for the rest would repeat them.
+void require_one_call(IEventRepository& store, ChangeRequest request) {
+  request.dry_run = true;
+  if (send_events(store, request).changed == kMostChanges)
+    throw ConfigError("one call sends fewer than " + std::to_string(kMostChanges) +
+                      " events again; narrow the filter, or use `waybill send --again`");
+}
+
 HttpResponse change_by_hand(const Context& context, const Call& call, std::string_view verb,
                             ChangeResult (*change)(IEventRepository&, const ChangeRequest&), Names known) {
   Json audited;
@@ -44,6 +52,7 @@ HttpResponse change_by_hand(const Context& context, const Call& call, std::strin
   request.progress = [&](std::size_t changed) { operation.count = changed; };
   ChangeResult result;
   Json answer = carry_out(context, operation, request.dry_run, [&](IEventRepository& store) {
+    if (request.again && !request.dry_run) require_one_call(store, request);
     result = change(store, request);
     operation.count = result.changed;
   });
