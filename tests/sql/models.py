@@ -13,7 +13,7 @@ TESTED_ELSEWHERE = {
     **dict.fromkeys(["lock_holders", "open_transactions", "stuck_commits"],
                     "tests/mysql/other_sessions_test.cpp, tests/postgres_operation/connecting_test.py"),
     **dict.fromkeys(["copy_new_row_if", "copy_rows", "copy_remove_originals", "copy_triggers", "create_copy_trigger",
-                     "copy_number_index"],
+                     "copy_number_index", "copy_with_original"],
                     "tests/adopted/shapes_test.cpp"),
     **dict.fromkeys(["copy_missed_rows", "copy_fill_column", "copy_any_pending", "create_copy_function"],
                     "tests/adopted/migration_test.cpp"),
@@ -30,6 +30,7 @@ MAKES_NO_DIFFERENCE = {
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
     "list_retries": "bound of next_retry_time", "list_scheduled": "bound of next_retry_time",
     "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": "bound of",
+    "has_deleted": "without deleted IS NULL",  # Only a table that a tool has altered can hold a NULL there.
     "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
     "unowed": ("without EXISTS", "without first.subscription", "without queue.subscription = busy"),
 }
@@ -115,6 +116,7 @@ case("count_leaseless", counts(lambda e: is_in(e, HELD) and e.lock_until is None
 case("add_attempts", rows(lambda e: e.id in SOME), mysql=["", "fail", "", 0, ""], shows="event_id")
 case("attempts", rows(lambda a: (a.event_id, a.event_table) == (ONE, "a"), lambda a: a.attempt_time, "attempt"),
      [ONE, "a"])
+case("recent_attempts", lambda w: [a.attempt_time for a in w.attempt if a.event_table == "a"][::-1][:2], ["a", 2])
 case("forget_attempts", rows(lambda a: a.attempt_time < NOW and a.event_table == "a", of="attempt"),
      sqlite=[NOW, "a", 99], mysql=[NOW, "a"])
 case("trim_attempts", rows(lambda a: a.id <= ONE, of="attempt"), [ONE])
@@ -140,6 +142,9 @@ case("restart_wait", rows(lambda e: (e.id, e.publish_status, e.next_retry_time) 
 
 change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
 change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
+case("reschedule_row", rows(lambda e: e.id == ONE and is_in(e, PENDING, DONE, FAILED, CANCELLED)), sqlite=[ONE, FAR],
+     names={"pending": "0"})
+case("reschedule_rows", rows(lambda e: e.id in SOME and is_in(e, DONE)), mysql=[DONE], names={"pending": "0"})
 change("delete_rows", lambda e: True, [], [99])
 change("archive_copy", lambda e: True, [NOW], [], after="DELETE FROM biz_outbox_event_archive")
 case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),
@@ -157,6 +162,7 @@ case("drop_candidates", rows(lambda e: is_in(e, PENDING, FAILED), limit=LIMIT), 
 case("inbox_forget", rows(lambda r: r.consume_time < LATER, lambda r: r.event_no, "inbox", limit=2), [LATER, 2],
      shows="event_no")
 case("counter", lambda w: [sum(r.value for r in w.counter if r.name == "b")], ["b"])
+case("set_counter", lambda w: [("b", 7)], sqlite=["b", 7], shows="name, value", columns=2)
 case("note", rows(lambda r: r.name == "a", lambda r: r.value, "note"), ["a"])
 case("forget_note", rows(lambda r: r.name == r.value == "a", lambda r: r.name, "note"), sqlite=["a", "a"], shows="name")
 case("add_note", lambda w: {"a"} - {r.name for r in w.note}, ["a", "c"], shows="name")
@@ -219,12 +225,26 @@ for number, (_, keep) in FILTER.items():
 for name, *numbers in [("id",), ("number", 6), ("aggregate", 7, 8), ("aggregate_type", 7), ("aggregate_id", 8),
                        ("type", 9, 13, 14), ("topic", 10, 13, 14), ("trace", 12), ("time", 13, 14)]:
     listing(f"by_{name}", *numbers)
+listing("unsettled_of_aggregate", 7, 8, keep=unsettled)
 listing("new", keep=new)
 listing("scheduled", keep=scheduled)
 listing("in_progress", keep=lambda e: is_in(e, HELD))
 listing("retries", keep=lambda e: is_in(e, FAILED) and timed(e))
 listing("given_up", keep=lambda e: is_in(e, FAILED) and not timed(e))
 listing("cancelled", keep=lambda e: is_in(e, CANCELLED))
+
+
+def retried(e):
+    return is_in(e, FAILED) and timed(e)
+
+
+def first_due(keep):
+    return rows(keep, lambda e: e.next_retry_time, by="next_retry_time", limit=1)
+
+
+case("sample_backlog", rows(lambda e: is_in(e, PENDING, HELD) or retried(e)), [99] * 4)
+case("sample_backlog", lambda w: first_due(scheduled)(w) + first_due(retried)(w), [0, 1, 1, 0],
+     names={"columns": "next_retry_time"})
 
 
 # --- counts
@@ -247,6 +267,48 @@ def of_status(*statuses):
     return lambda e: is_in(e, *statuses)
 
 
+def is_final(e):
+    return e.publish_status in (DONE, CANCELLED)
+
+
+def by_place(keep, has_no_place=is_final):
+    def place(e):
+        return e.publish_status, *((None, None) if has_no_place(e) else (e.publish_channel, e.topic))
+
+    def model(w):
+        for one in set(rows(keep, place)(w)):
+            kept = [e for e in w.event if keep(e) and place(e) == one]
+            yield *one, len(kept), sum(map(dead, kept)), min((e.id for e in kept if not dead(e)), default=None)
+    return model
+
+
+def finished_by_rest(w):
+    yield from by_place(unsettled)(w)
+    for status in (DONE, CANCELLED):
+        yield status, None, None, sum(map(of_status(status), w.event)), 0, None
+
+
+def finished_less_deleted(w):
+    yield from by_place(unsettled)(w)
+    for sign, keep in ((1, is_final), (-1, lambda e: is_final(e) and e.deleted)):
+        for status, count, *_ in by_status(keep)(w):
+            yield status, None, None, sign * count, 0, None
+
+
+def backlog_in_one_row(w):
+    (events,) = counts(of_status(PENDING), of_status(HELD), retryable, of_status(FAILED))(w)
+    yield *events, *least(of_status(HELD))(w), *least(retryable)(w)
+
+
+def total(status, ids):
+    return status, len(ids), 0, min(ids, default=None)
+
+
+def backlog_with_deleted(w):
+    yield total(PENDING, rows(lambda e: e.publish_status == PENDING)(w))
+    yield from by_status(lambda e: e.publish_status in (HELD, FAILED), lambda e: not dead(e))(w)
+
+
 for name in ("count_by_status", "count_type_by_status"):
     case(name, by_status(lambda e: not e.deleted and e.event_type == e.topic == "a" and recent(e)),
          sqlite=["a", "a", PAST, LATER], columns=4)
@@ -256,8 +318,16 @@ case("count_by_status", by_status(lambda e: e.version == 1), mysql=[], columns=4
 case("count_all", counts(of_status(PENDING), of_status(HELD), of_status(*range(5)), of_status(FAILED),
                          of_status(CANCELLED)), sqlite=[], columns=5)
 case("count_all", all_less_deleted, mysql=[], columns=4)
-case("count_backlog", counts(of_status(PENDING), of_status(HELD), retryable), sqlite=[], columns=3)
+case("count_backlog", backlog_in_one_row, sqlite=[], columns=6)
 case("count_backlog", by_status(unsettled, lambda e: not dead(e)), mysql=[], columns=4)
+case("count_backlog_by_index", backlog_with_deleted, mysql=[], columns=4)
+case("has_deleted", rows(lambda e: e.deleted, lambda e: 1, limit=1), mysql=[])
+case("count_in_one_pass", by_place(lambda e: not e.deleted), [], columns=6)
+case("count_slice", by_place(lambda e: not e.deleted and 4 <= e.id <= 9, lambda e: False), mysql=[4, 9], columns=6)
+case("next_slice", lambda w: [e.id for e in w.event if e.id >= ONE][2:3], mysql=[ONE, 2])
+case("has_more_unsettled", lambda w: [1 for e in w.event if not is_final(e)][4:5], mysql=[4])
+case("count_by_indexes", finished_by_rest, sqlite=[], columns=6)
+case("count_by_indexes", finished_less_deleted, mysql=[], columns=6)
 case("count_dead", counts(lambda e: dead(e) and not e.deleted), sqlite=[])
 case("count_unsettled", counts(unsettled), sqlite=[])
 case("count_of_aggregate_type", counts(lambda e: e.aggregate_type == "a"), sqlite=["a", PAST, LATER])
@@ -266,7 +336,6 @@ case("count_of_time", counts(recent), sqlite=[None, PAST, LATER])
 case("count_of_topic", counts(lambda e: recent(e) and e.topic == "a"), sqlite=["a", PAST, LATER])
 case("count_of_type", counts(lambda e: recent(e) and e.event_type == "a"), sqlite=["a", PAST, LATER])
 case("first_pending", least(of_status(PENDING)), sqlite=[])
-case("first_started", least(lambda e: is_in(e, HELD) or retryable(e)), sqlite=[])
 case("backlog_by_channel", groups(lambda e: unsettled(e) and not dead(e), lambda e: (e.publish_channel, e.topic)), [],
      columns=3)
 
@@ -347,6 +416,7 @@ case("has_table", lambda w: [0], sqlite=["partial"])
 TRIGGER = "CREATE TRIGGER told AFTER INSERT ON Sample BEGIN SELECT 1; END"
 case("has_trigger", lambda w: [1], sqlite=["sample"], after=TRIGGER)
 case("has_trigger", lambda w: [0], sqlite=["biz_outbox_event"], after=TRIGGER)
+case("guards_statuses", lambda w: [1], sqlite=[], after=TRIGGER.replace("told", "biz_outbox_event"))
 case("has_index", lambda w: [1], sqlite=["partial"])
 case("has_index", lambda w: [0], sqlite=["sample"])
 case("table_columns", lambda w: ["a", "b"], ["sample"])
@@ -367,10 +437,6 @@ case("inbox_find", rows(lambda r: (r.consumer, r.event_no) == ("a", f"E{NOW}"), 
 
 def latest(keep, show):
     return lambda w: [max(filter(None, rows(keep, show)(w)), default=None)]
-
-
-def is_final(e):
-    return e.publish_status in (DONE, CANCELLED)
 
 
 case("last_published", latest(lambda e: is_in(e, DONE) and e.id != ONE, lambda e: e.last_publish_time), sqlite=[],

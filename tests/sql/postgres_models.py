@@ -6,7 +6,7 @@ from dataclasses import replace
 from adopted_models import live, stale
 from cases import (CANCELLED, CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, counts, dead, due,
                    is_in, least, new, ours, ran_out, retryable, rows, scheduled, timed, unsettled)
-from models import MAKES_NO_DIFFERENCE, TESTED_ELSEWHERE, by_status, latest, waits
+from models import MAKES_NO_DIFFERENCE, TESTED_ELSEWHERE, by_status, latest, total, waits
 from subscription_models import NEW, marked, with_marks
 from world import EARLY, NOW, PAST
 from write_once_models import SKIPPED
@@ -85,6 +85,12 @@ def new_events(dead_blocks, floor):
     return model
 
 
+def backlog_by_index(w):
+    yield total(PENDING, rows(new)(w))
+    yield total(HELD, rows(lambda e: is_in(e, HELD))(w))
+    yield from by_status(waiting, lambda e: not dead(e))(w)
+
+
 def next_times(w):
     yield from {(row.subscription, 0) for row in w.queue}
     for one in w.subscription:
@@ -108,6 +114,8 @@ case("add_attempts", rows(lambda e: e.id in SOME), postgres=["", "fail", "", 0, 
 case("old_archived", rows(lambda e: e.update_time < NOW, of="archive", by="update_time", limit=LIMIT),
      postgres=[NOW, LIMIT])
 case("count_all", by_status(lambda e: not e.deleted), postgres=[], columns=4)
+case("count_backlog_by_index", backlog_by_index, postgres=[], columns=4)
+case("list_by_index", rows(lambda e: e.version == 1, limit=LIMIT), postgres=[LIMIT], names={"index": "id + 0"})
 case("counter", rows(lambda r: r.name == "b", lambda r: r.value, "counter"), postgres=["b"])
 case("last_published", latest(lambda e: is_in(e, DONE), lambda e: e.last_publish_time), postgres=[])
 case("pending_marks", with_marks(fresh), postgres=["a", ONE, LIMIT], **NEW)

@@ -25,6 +25,32 @@ Attempt read_attempt(const Statement& row) {
 /// Rows with no status, or with an unknown one, are in no count. Writer findings name them.
 bool has_known_status(const Statement& row) { return !row.is_null(0) && row.count(0) < kAllStatuses.size(); }
 
+/// Passes on the statements that count a huge backlog's table in slices of ids, and returns whether it has one. On a
+/// server that must look up each row of its index, a single statement would outlast the timeout.
+template <class Use>
+bool count_in_slices(Table& table, const Use& use) {
+  constexpr std::size_t kHugeBacklog = 500'000;
+  constexpr std::size_t kRowsOfSlice = 200'000;
+  if (table.rows().driver().text("count_slice").empty() || table.traits().signed_ids) return false;
+  Statements& all = table.view(View::all);
+  if (!all.texts().has_indexes) return false;
+  std::uint64_t from = 0;
+  std::uint64_t last = 0;
+  if (const Query ids(all.named("first_and_last_id")); ids->next() && !ids->is_null(0)) {
+    from = static_cast<std::uint64_t>(ids->integer(0));
+    last = static_cast<std::uint64_t>(ids->integer(1));
+  }
+  if (last - from < kHugeBacklog || !first_integer(all.named("has_more_unsettled").add(kHugeBacklog))) return false;
+  for (;;) {
+    const auto first = static_cast<std::int64_t>(from);
+    const auto next = first_integer(all.named("next_slice").add_id(first).add(kRowsOfSlice));
+    const std::uint64_t until = next ? std::min(static_cast<std::uint64_t>(*next) - 1, last) : last;
+    use(all.named("count_slice").add_id(first).add_id(static_cast<std::int64_t>(until)));
+    if (until == last) return true;
+    from = until + 1;
+  }
+}
+
 }  // namespace
 
 // The archive is searched last, so that an event that is being moved there is not missed.
@@ -96,16 +122,19 @@ EventCounts counts_of(Table& table, Statement& groups) {
   const auto keep_first = [&](std::optional<std::int64_t>& kept, std::int64_t id) {
     if (!kept || (table.traits().signed_ids ? id < *kept : table.rows().driver().id_before(id, *kept))) kept = id;
   };
-  for (const Query rows(groups); rows->next();) {
-    if (!has_known_status(*rows)) continue;
-    const auto status = static_cast<Status>(rows->integer(0));
-    stats.by_status[static_cast<std::size_t>(status)] += rows->count(3);
-    stats.dead += rows->count(4);
-    if (is_final(status) || rows->count(3) == rows->count(4)) continue;
-    by_channel[{std::string(rows->text(1)), rows->optional_text(2)}] += rows->count(3) - rows->count(4);
-    keep_first(first, rows->integer(5));
-    if (status == Status::pending) keep_first(first_pending, rows->integer(5));
-  }
+  const auto add = [&](Statement& some) {
+    for (const Query rows(some); rows->next();) {
+      if (!has_known_status(*rows)) continue;
+      const auto status = static_cast<Status>(rows->integer(0));
+      stats.by_status[static_cast<std::size_t>(status)] += rows->count(3);
+      stats.dead += rows->count(4);
+      if (is_final(status) || rows->count(3) == rows->count(4)) continue;
+      by_channel[{std::string(rows->text(1)), rows->optional_text(2)}] += rows->count(3) - rows->count(4);
+      keep_first(first, rows->integer(5));
+      if (status == Status::pending) keep_first(first_pending, rows->integer(5));
+    }
+  };
+  if (!count_in_slices(table, add)) add(groups);
   stats.oldest_pending = create_time_of(table, first_pending);
   counts.backlog = {stats.of(Status::pending), stats.of(Status::in_progress), stats.of(Status::failed) - stats.dead,
                     create_time_of(table, first), stats.dead};

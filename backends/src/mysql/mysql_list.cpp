@@ -20,6 +20,8 @@ using remote::conditions_of;
 using remote::may_have;
 using remote::Part;
 
+constexpr std::string_view kClaimIndex = "idx_status_retry_time";
+
 std::string hint_of(std::string_view index) { return index.empty() ? "" : "FORCE INDEX (" + std::string(index) + ")"; }
 
 /// How a page of biz_outbox_event is found. The server's own choice would often be to walk a table of any size.
@@ -43,7 +45,7 @@ class Listing {
       if (!has_more(*one, backends::kFewEvents)) return read(conditions_, one->index);
     const bool unfinished = !may_have(filter_, Status::succeeded);
     if (!unfinished && (!narrow.empty() || filter_.statuses.empty())) return by_id(narrow);
-    if (!indexes.contains("idx_status_lock_until")) return by_status("idx_status_retry_time", "next_retry_time");
+    if (!indexes.contains("idx_status_lock_until")) return by_status(kClaimIndex, "next_retry_time");
     for (const Narrow* one : narrow)
       if (!has_more(*one, kSome) && !bound_ids(*one)) return {};
     return by_status("idx_status_lock_until", "lock_until");
@@ -104,6 +106,18 @@ class Listing {
     return read(conditions_, "idx_aggregate");
   }
 
+  /// Whether the failed events are best found by their retry time, which dead ones lack. That index needs a sort, while
+  /// the `other` one walks past every dead event.
+  bool wants_few_retries(std::string_view other) {
+    constexpr std::int64_t kFewRetries = 1000;
+    if (!filter_.due && filter_.dead != false) return false;
+    if (other == kClaimIndex) return true;
+    const auto many = statements_.prepare(
+        texts::find_many,
+        {{"index", kClaimIndex}, {"conditions", "publish_status = 3 AND next_retry_time IS NOT NULL"}});
+    return !Query(many->add(kFewRetries))->next();
+  }
+
   /// The index has the status and perhaps a `time`. Events without that time are in id order within each status.
   std::vector<Event> by_status(std::string_view index, const std::string& time) {
     std::vector<Part> parts;
@@ -111,6 +125,11 @@ class Listing {
       if (!may_have(filter_, status)) continue;
       Part part{conditions_, hint_of(index)};
       part.conditions.add("publish_status = ?", static_cast<std::int64_t>(status));
+      if (status == Status::failed && !time.empty() && wants_few_retries(index)) {
+        part.conditions.add("next_retry_time IS NOT NULL");
+        parts.push_back({std::move(part.conditions), hint_of(kClaimIndex)});
+        continue;
+      }
       parts.push_back(part);
       if (time.empty()) continue;
       parts.back().conditions.add(time + " IS NULL");

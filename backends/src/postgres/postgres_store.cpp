@@ -9,6 +9,7 @@
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "remote/remote_list.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {
@@ -53,10 +54,25 @@ std::vector<remote::Part> unsettled_parts(const EventFilter& filter, const Page&
     add("{is_waiting} AND publish_status + 0 = 0", "id + 0", "");
   }
   if (remote::may_have(filter, Status::failed)) {
-    add("{is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NULL", "id", "next_retry_time {direction}, ");
+    if (!filter.due && filter.dead != false)
+      add("{is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NULL", "id", "next_retry_time {direction}, ");
     add("{is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NOT NULL", "id + 0", "");
   }
   return parts;
+}
+
+/// Events that wait for a time are indexed by that time, so a page has to sort them all. But where they are many, the
+/// table's newest rows mostly fill the first page. Returns the part that reads those, if it is worth trying.
+std::optional<remote::Part> newest_part(const EventFilter& filter, const Page& page) {
+  constexpr std::size_t kLargestPage = 1000;
+  constexpr std::size_t kRowsPerEvent = 4;
+  const bool may_wait = remote::may_have(filter, Status::pending) && !filter.aggregate_id;
+  if (!may_wait || !page.newest_first || page.after_id || page.limit > kLargestPage) return std::nullopt;
+  remote::Conditions conditions = remote::conditions_of(filter, {});
+  conditions.hide_from_planner();
+  conditions.add("id > (SELECT id FROM biz_outbox_event ORDER BY id DESC LIMIT 1 OFFSET ?)",
+                 static_cast<std::int64_t>(kRowsPerEvent * page.limit));
+  return remote::Part{std::move(conditions), "id DESC", "list_by_index"};
 }
 
 class Times final : public backends::StoreTimes {
@@ -115,6 +131,9 @@ std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filt
                                        std::string_view columns) {
   const bool has_own_index = filter.ids || filter.event_no || filter.trace_id;
   if (backends::is_about_unsettled(filter) && !has_own_index) {
+    if (const std::optional<remote::Part> newest = newest_part(filter, page))
+      if (std::vector<Event> events = remote::read_parts(view, {*newest}, page, columns); is_full(page, events))
+        return events;
     const std::vector<remote::Part> parts = unsettled_parts(filter, page);
     return parts.empty() ? std::vector<Event>{} : remote::read_parts(view, parts, page, columns);
   }

@@ -160,15 +160,15 @@ bool is_narrow(const EventFilter& filter) {
 }
 
 /// The first ids of the page, near which it mostly ends.
-Span first_ids(Statements& statements, const Page& page) {
+Span first_ids(Statements& statements, const Page& page, std::int64_t window) {
   Span span = span_of(page);
   const PageText& order = text_of(page);
   if (!page.after_id) {
     const Query end(statements.get(texts::end_of_ids, order.end, {{"end", order.end}}));
     if (end->next() && !end->is_null(0)) span.first = end->integer(0);
   }
-  span.last = page.newest_first ? std::max(span.first, span.last + kIdWindow) - kIdWindow
-                                : std::min(span.first, span.last - kIdWindow) + kIdWindow;
+  span.last = page.newest_first ? std::max(span.first, span.last + window) - window
+                                : std::min(span.first, span.last - window) + window;
   return span;
 }
 
@@ -194,6 +194,17 @@ std::string_view narrow_query(Statements& statements, const EventFilter& filter,
 
 bool may_narrow(const Statements& listed, const EventFilter& filter) {
   return driving_query(filter) == texts::list_by_id && listed.texts().has_indexes && is_narrow(filter);
+}
+
+/// Returns how many ids are worth reading in order before an index is asked, or 0. Events that wait for a time are
+/// indexed by that time, so a page has to sort them all. But where they are many, the newest rows mostly fill it.
+std::int64_t ids_to_try(const Statements& listed, const EventFilter& filter, const Page& page) {
+  constexpr std::size_t kLargestPage = 1000;
+  constexpr std::size_t kIdsPerEvent = 4;
+  if (may_narrow(listed, filter)) return kIdWindow;
+  const bool may_wait = driving_query(filter).empty() && backends::possible_statuses(filter).contains(Status::pending);
+  if (!may_wait || !listed.texts().has_indexes || !page.newest_first || page.limit > kLargestPage) return 0;
+  return static_cast<std::int64_t>(kIdsPerEvent * page.limit);
 }
 
 /// Together they have the page, and no event twice.
@@ -239,8 +250,8 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
   const Timestamp time = store.now();
   Statements& listed = store.table().view(View::listed);
   if (filter.ids) return list_among(listed, filter, page, time);
-  if (may_narrow(listed, filter)) {
-    run_list({&listed, texts::list_by_id, first_ids(listed, page)}, filter, page, time, events);
+  if (const std::int64_t window = ids_to_try(listed, filter, page); window > 0) {
+    run_list({&listed, texts::list_by_id, first_ids(listed, page, window)}, filter, page, time, events);
     if (is_full(page, events)) return events;
     events.clear();
   }
@@ -304,9 +315,9 @@ Backlog count_backlog(Store& store) {
   Statements& asked = store.table().view(View::unfinished);
   const Query counts(asked.get(texts::count_backlog));
   (void)counts->next();
-  const auto pending = first_integer(asked.get(texts::first_pending));
-  const auto started = first_integer(asked.get(texts::first_started));
-  const auto oldest = pending && started ? std::min(pending, started) : (pending ? pending : started);
+  std::optional<std::int64_t> oldest = first_integer(asked.get(texts::first_pending));
+  for (const int started : {4, 5})
+    if (!counts->is_null(started)) oldest = std::min(counts->integer(started), oldest.value_or(kHighestId));
   return {counts->count(0), counts->count(1), counts->count(2), create_time_of(store.table(), oldest),
           counts->count(3) - counts->count(2)};
 }

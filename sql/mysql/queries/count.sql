@@ -26,6 +26,24 @@ UNION ALL
 SELECT publish_status, NULL, NULL, -COUNT(*), 0, NULL FROM biz_outbox_event FORCE INDEX (idx_deleted_create_time)
 WHERE deleted <> 0 AND publish_status IN (2, 4) GROUP BY publish_status
 
+-- name: first_and_last_id
+SELECT MIN(id), MAX(id) FROM biz_outbox_event
+
+-- name: has_more_unsettled
+-- A row if more than ? events are unfinished or dead, deleted ones included.
+SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status IN (0, 1, 3) LIMIT 1 OFFSET ?
+
+-- name: next_slice
+-- ? the first id of a slice, ? its rows.
+SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id >= ? ORDER BY id LIMIT 1 OFFSET ?
+
+-- name: count_slice
+-- ? ? the first and the last id. The rows of count_in_one_pass, but finished events have their channel and topic too.
+SELECT publish_status, publish_channel, topic, COUNT(*), COUNT(CASE WHEN {dead} THEN 1 END),
+    MIN(CASE WHEN NOT {dead} THEN id END)
+FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id >= ? AND id <= ? AND deleted = 0
+GROUP BY publish_status, publish_channel, topic
+
 -- name: has_deleted
 SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_deleted_create_time) WHERE deleted <> 0 OR deleted IS NULL LIMIT 1
 

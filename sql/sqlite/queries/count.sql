@@ -16,12 +16,17 @@ SELECT
 SELECT count(*) FROM biz_outbox_event_archive
 
 -- name: count_backlog
+-- Pending, in progress, retryable, failed; the first id in progress, the first retryable one.
 SELECT
     (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_new WHERE publish_status = 0 AND deleted = 0),
-    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0),
-    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed
-     WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NOT NULL AND retry_count < max_retry_count),
-    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0)
+    held.events, retryable.events,
+    (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0),
+    held.first, retryable.first
+FROM (SELECT count(*) AS events, min(id) AS first FROM biz_outbox_event INDEXED BY idx_outbox_lease
+      WHERE publish_status = 1 AND deleted = 0) AS held,
+     (SELECT count(*) AS events, min(id) AS first FROM biz_outbox_event INDEXED BY idx_outbox_failed
+      WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NOT NULL
+        AND retry_count < max_retry_count) AS retryable
 
 -- name: count_by_indexes
 -- The rows of count_in_one_pass, without reading a finished event: "succeeded" is what is left of the total.
@@ -91,11 +96,3 @@ SELECT min(id) FROM (
     UNION ALL
     SELECT min(id) FROM biz_outbox_event INDEXED BY idx_outbox_new
     WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NOT NULL)
-
--- name: first_started
--- The oldest of the backlog beside the pending: in progress, failed and retryable.
-SELECT min(id) FROM (
-    SELECT min(id) AS id FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0
-    UNION ALL
-    SELECT min(id) FROM biz_outbox_event INDEXED BY idx_outbox_failed
-    WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NOT NULL AND retry_count < max_retry_count)

@@ -63,6 +63,10 @@ constexpr Measure kMeasures[] = {
 #endif
 #ifdef WAYBILL_WITH_SERVE
     {{"ingest", "waybill serve with 32 connections beside 32 threads and one Appender"}, measure_ingest, kSqlite},
+    {{"views", "the views with 4,000,000 pending events beside 4,000; only when named"},
+     measure_views,
+     "sqlite:, mysql: or postgres:",
+     true},
 #endif
 #if defined(WAYBILL_WITH_SQLITE) && defined(WAYBILL_WITH_ZMQ)
     {{"zmq", "a relay to zmq+pub with 1 and 4 subscribers, and a replay of 100,000 events"}, measure_zmq, kSqlite},

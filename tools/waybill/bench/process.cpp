@@ -200,7 +200,9 @@ ProgramRun run_program(const std::vector<std::string>& command, const std::files
       throw Interrupted();
     }
     run.peak_rss_bytes = std::max(run.peak_rss_bytes, peak_rss_of(pid));
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    // The end of a short run must not be seen much later than it comes.
+    std::this_thread::sleep_for(std::clamp<steady_clock::duration>(
+        (steady_clock::now() - start) / 50, std::chrono::microseconds(200), std::chrono::milliseconds(5)));
   }
   run.seconds = seconds_since(start);
   run.exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);

@@ -48,6 +48,8 @@ class Server {
   /// Opens a snapshot that lasts as long as the result.
   [[nodiscard]] virtual std::shared_ptr<void> hold_snapshot(const File& file) const = 0;
   [[nodiscard]] virtual std::uint64_t deadlocks(const File& file) const = 0;
+  /// Returns the seconds that a statement takes on a connection that is open already.
+  [[nodiscard]] virtual double seconds_of(const File& file, const std::string& sql) const = 0;
 
  protected:
   [[nodiscard]] static std::string name_of(const File& file);

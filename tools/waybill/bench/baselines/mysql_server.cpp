@@ -88,6 +88,13 @@ class MysqlServer final : public Server {
     return rows.empty() ? 0 : std::stoull(rows.front().front());
   }
 
+  [[nodiscard]] double seconds_of(const File& file, const std::string& sql) const override {
+    MysqlClient client(url_of(file));
+    const auto start = std::chrono::steady_clock::now();
+    client.run(sql);
+    return seconds_since(start);
+  }
+
  private:
   void create_named(const std::string& name) const override {
     admin().run("CREATE DATABASE " + name + " CHARACTER SET utf8mb4");

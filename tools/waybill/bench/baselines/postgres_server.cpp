@@ -148,6 +148,13 @@ class PostgresServer final : public Server {
         client.query("SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()").front().front());
   }
 
+  [[nodiscard]] double seconds_of(const File& file, const std::string& sql) const override {
+    PostgresClient client(url_of(file));
+    const auto start = std::chrono::steady_clock::now();
+    client.run(sql);
+    return seconds_since(start);
+  }
+
  private:
   void create_named(const std::string& name) const override { PostgresClient(url_).run("CREATE SCHEMA " + name); }
   void drop_named(const std::string& name) const override {

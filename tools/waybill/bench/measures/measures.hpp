@@ -40,6 +40,8 @@ void measure_wear(Context& context);
 void measure_brokers(Context& context);
 void measure_ingest(Context& context);  // Measuring ingest also needs HTTP.
 
+void measure_views(Context& context);  // This one runs on any store, in a build with SQLite, HTTP and `serve`.
+
 // These need ZeroMQ and a SQLite store:
 void measure_zmq(Context& context);
 void measure_zmq_latency(Context& context);

@@ -1,0 +1,23 @@
+# What each view reads, on each kind of database. With the system's Python, for which the drivers are installed.
+if(NOT TARGET waybill_command OR NOT WAYBILL_WITH_SUBSCRIPTIONS OR WAYBILL_SANITIZE)
+  return()
+endif()
+foreach(kind_and_switch IN ITEMS "sqlite;SQLITE" "mariadb;MYSQL" "mysql9;MYSQL" "postgres;POSTGRES")
+  list(POP_FRONT kind_and_switch kind switch)
+  if(WAYBILL_WITH_${switch})
+    add_test(NAME views.cost.${kind}
+      COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/cost_test.py $<TARGET_FILE:waybill_command> ${kind})
+    set_tests_properties(views.cost.${kind} PROPERTIES TIMEOUT 900 COST 40)
+  endif()
+endforeach()
+if(WAYBILL_WITH_MYSQL)
+  set_tests_properties(views.cost.mysql9 PROPERTIES LABELS mysql9)
+endif()
+if(WAYBILL_WITH_SQLITE)
+  waybill_quick(views.cost.sqlite)
+endif()
+if(WAYBILL_WITH_SQLITE AND WAYBILL_WITH_HTTP)
+  add_test(NAME views.bench
+    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/bench_test.py $<TARGET_FILE:waybill_command>)
+  set_tests_properties(views.bench PROPERTIES TIMEOUT 900)
+endif()

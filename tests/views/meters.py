@@ -1,0 +1,144 @@
+"""A database of each kind that tells how much has been read from it. Each server is the test's own, since its counters
+take in all that anybody reads."""
+
+import contextlib
+import re
+import sqlite3
+import subprocess
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import psycopg2
+import pymysql
+
+TOOLS = Path(__file__).parents[2] / "tools"
+
+
+def tool(name, *words):
+    return subprocess.run([TOOLS / name, *words], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+
+class Sqlite:
+    """SQLite counts no rows, so this counts the pages that a process reads from its files."""
+
+    unit, slack = "pages", 40  # A scan of the smallest index reads twice as many more.
+    PAGE = 4096
+    number = "'E' || n"
+    tomorrow = "(strftime('%s', 'now') + 86400 + n) * 1000000"
+
+    def __init__(self, folder, _end):
+        self.folder = folder
+
+    def create(self, name):
+        self.connection = sqlite3.connect(self.folder / name, isolation_level=None)
+        return f"sqlite:{self.folder / name}"
+
+    def run(self, text):
+        return self.connection.execute(text).fetchall()
+
+    def settle(self):
+        self.run("PRAGMA wal_checkpoint(TRUNCATE)")
+
+    def size(self, _rows):
+        return self.run("PRAGMA page_count")[0][0]
+
+    def forget(self):
+        """Another connection's commit empties the page cache of every reader."""
+        self.run("REPLACE INTO waybill_note (name, value) VALUES ('test', hex(randomblob(8)))")
+
+    def read(self, pid):
+        return int(re.search(r"rchar: (\d+)", Path(f"/proc/{pid}/io").read_text())[1]) // self.PAGE if pid else 0
+
+
+class Server:
+    unit, slack = "rows", 300
+    number = "CONCAT('E', n)"
+
+    def run(self, text):
+        self.cursor.execute(text)
+        return self.cursor.fetchall() if self.cursor.description else []
+
+    def size(self, rows):
+        return rows
+
+    def forget(self):
+        pass
+
+
+class Mysql(Server):
+    """MySQL has no counter for the index entries that a pushed-down condition skips, so nothing is pushed down."""
+
+    kind, counter = "mysql9", "Innodb_rows_read"
+    recursion = "cte_max_recursion_depth"
+    tomorrow = "UTC_TIMESTAMP() + INTERVAL (86400 + n) SECOND"
+
+    def __init__(self, folder, end):
+        end.callback(tool, "mysql-server", "kill", folder / "server")
+        self.url = urlsplit(tool("mysql-server", "start", self.kind, folder / "server", "--",
+                                 "--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync",
+                                 "--innodb-doublewrite=0", "--performance-schema=OFF", "--innodb-file-per-table=0",
+                                 "--optimizer-switch=index_condition_pushdown=off"))
+        self.cursor = pymysql.connect(host=self.url.hostname, port=self.url.port, user=self.url.username,
+                                      password=self.url.password, ssl={"check_hostname": False},
+                                      autocommit=True).cursor()
+        self.run(f"SET {self.recursion} = 1000000")
+
+    def create(self, name):
+        self.run(f"CREATE DATABASE {name} CHARACTER SET utf8mb4")
+        self.run(f"USE {name}")
+        return self.url._replace(path=f"/{name}").geturl()
+
+    def settle(self):
+        self.run("ANALYZE TABLE biz_outbox_event, waybill_subscription_queue, waybill_subscription_held"
+                 if self.run("SHOW TABLES LIKE 'waybill_subscription'") else "ANALYZE TABLE biz_outbox_event")
+
+    def read(self, _pid):
+        return int(self.run(f"SHOW GLOBAL STATUS LIKE '{self.counter}'")[0][1])
+
+
+class Mariadb(Mysql):
+    kind, counter = "mariadb", "Rows_read"
+    recursion = "max_recursive_iterations"
+
+
+class Postgres(Server):
+    """A session reports to pg_stat_* up to ten seconds late, so this adds up the plans that the server logs."""
+
+    tomorrow = "now() + (86400 + n) * interval '1 second'"
+    SCAN = re.compile(r"Scan .*\bon (?:biz|waybill)_.*actual rows=([\d.]+) loops=(\d+)")
+
+    def __init__(self, folder, end):
+        end.callback(tool, "postgres-server", "kill", folder / "server")
+        self.url = tool("postgres-server", "start", folder / "server", "--", "--fsync=off", "--autovacuum=off",
+                        "--shared-preload-libraries=auto_explain", "--auto_explain.log_min_duration=0",
+                        "--auto_explain.log_analyze=on", "--auto_explain.log_timing=off",
+                        "--auto_explain.log_nested_statements=on", "--max-parallel-workers-per-gather=0")
+        self.log = end.enter_context(open(folder / "server/log", errors="replace"))
+        self.rows = 0
+        self.connect(self.url)
+
+    def connect(self, url):
+        connection = psycopg2.connect(url, options="-c auto_explain.log_min_duration=-1")
+        connection.autocommit = True
+        self.cursor = connection.cursor()
+        return url
+
+    def create(self, name):
+        self.run(f"CREATE DATABASE {name}")
+        return self.connect(urlsplit(self.url)._replace(path=f"/{name}").geturl())
+
+    def settle(self):
+        self.run("ANALYZE")
+
+    def read(self, _pid):
+        for node in re.split("->|Query Text", self.log.read()):
+            if scan := self.SCAN.search(node):
+                skipped = sum(map(int, re.findall(r"Rows Removed by [\w ]+: (\d+)", node)))
+                self.rows += round((float(scan[1]) + skipped) * int(scan[2]))
+        return self.rows
+
+
+@contextlib.contextmanager
+def started(kind, folder):
+    with contextlib.ExitStack() as end:
+        yield {"sqlite": Sqlite, "mariadb": Mariadb, "mysql9": Mysql, "postgres": Postgres}[kind](folder, end)
