@@ -5,11 +5,11 @@ namespace {
 
 using Catch::Matchers::Contains;
 
-/// The last line: where the event is and what happens next.
+/// The last paragraph: where the event is and what happens next.
 std::string sentence(const Cli& cli, const std::string& event_no) {
   const std::string text = cli.ok({"show", event_no});
-  const auto start = text.rfind('\n', text.size() - 2);
-  return text.substr(start + 1);
+  const auto start = text.rfind("\n\n");
+  return text.substr(start + 2);
 }
 
 TEST_CASE("show has every column and keeps the payload back unless asked") {

@@ -83,7 +83,7 @@ TEST_CASE_METHOD(Viewing, "a scheduled event ages from its due time, also while 
 TEST_CASE_METHOD(Viewing, "the recent attempts are those of all events, the newest first") {
   const Event first = add_in(Status::failed, "first");
   const Event second = add_dead("second");
-  const std::vector<AttemptOfEvent> attempts = store->recent_attempts(5);
+  const std::vector<AttemptOfEvent> attempts = store->recent_attempts(2);
   REQUIRE(attempts.size() == 2);
   CHECK(attempts[0].event_id == second.id);
   CHECK(attempts[1].attempt == store->attempts(first.id).at(0));

@@ -156,6 +156,9 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   filter.aggregate_type = "ORDER";
   filter.aggregate_id = "hot";
   (void)store.query(filter, {});
+  filter.statuses = {Status::pending};
+  (void)store.query(filter, {});
+  filter.statuses.clear();
   filter.aggregate_type.reset();
   filter.aggregate_id = "none";
   (void)store.query(filter, {});
@@ -181,6 +184,9 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   for (const StatsRequest& request : {StatsRequest{}, by_type, by_topic}) (void)store.stats(request);
   (void)store.backlog();
   (void)store.backlog_by_channel();
+  (void)store.count_all();
+  (void)store.sample_backlog(10);
+  (void)store.recent_attempts(10);
   (void)store.published({});
   (void)store.diagnose();
   keep_notes(store);
@@ -190,6 +196,7 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   (void)store.rollup(1);  // the other day waits
   (void)store.rollup(10);
   (void)store.requeue({}, 10);
+  (void)store.make_due({}, 1);
   (void)store.cancel({}, "not wanted", 10);
   (void)store.rollup(10);
   (void)store.daily_stats({});
@@ -242,6 +249,7 @@ void adopt_in_every_way(const std::function<std::unique_ptr<IEventRepository>(co
   run("INSERT INTO pair VALUES (1, 'a', 1, '2020-01-01 00:00:00'), (1, 'b', 0, '2020-01-01 00:00:00')");
   const auto pairs = adopt(model_of("pair", "", "pair_delivery"));
   (void)pairs->backlog();
+  (void)pairs->count_all();
   (void)pairs->purge(pairs->now(), 1);
   for (const std::string filter : {"", "t.id > 0"}) {
     TableModel model = model_of("pair", filter, "copied_" + std::to_string(filter.size()));

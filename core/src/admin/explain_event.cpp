@@ -68,21 +68,25 @@ class EventExplainer {
     add(outage_of(own, situation_.now()));
   }
 
-  void add_no_relay() { add(Problem::Kind::no_relay, "no relay or consumer is seen that would deliver it"); }
+  void add_no_relay() {
+    add(Problem::Kind::no_relay,
+        (all_.empty() ? "due now, but " : "") + ("no relay or consumer is seen that would take " + place()));
+  }
 
   /// If nothing else holds the event, it waits for its turn.
   void finish(std::vector<Explanation>& explanations) {
     const auto holds = [](const Explanation& one) { return one.kind != Problem::Kind::partition; };
     if (std::none_of(all_.begin(), all_.end(), holds)) {
-      const std::string place = event_.publish_channel + ":" + event_.topic.value_or("");
       const bool is_route = !destination_ || !destination_->is_subscription;
       add(Problem::Kind::queued, (event_.retry_count > 0 ? failures_text(event_) + ", " : "") + "due now" +
-                                     (is_route ? ", the next relay with a route for " + place + " takes it" : ""));
+                                     (is_route ? ", the next relay with a route for " + place() + " takes it" : ""));
       std::rotate(all_.begin(), all_.end() - 1, all_.end());
       if (destination_) add(rate_of(*destination_, true));
     }
     explanations.insert(explanations.end(), all_.begin(), all_.end());
   }
+
+  [[nodiscard]] std::string place() const { return event_.publish_channel + ":" + event_.topic.value_or(""); }
 
  private:
   Situation& situation_;
@@ -104,7 +108,7 @@ void explain_for_route(Situation& situation, const Event& event, std::vector<Exp
     explainer.add_outage();
     if (is_due(event, situation.now())) explainer.add(situation.explain_partition(event, *route));
   } else if (!situation.routes().empty()) {
-    explainer.add(Problem::Kind::no_route, "no route takes " + event.publish_channel + ":" + event.topic.value_or(""));
+    explainer.add(Problem::Kind::no_route, "no route takes " + explainer.place());
   }
   const bool is_served = route != nullptr ? situation.is_served(route) : !situation.routes().empty();
   if (!is_served && !situation.do_unlisted_relays_deliver()) explainer.add_no_relay();

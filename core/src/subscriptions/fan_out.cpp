@@ -146,7 +146,9 @@ class FanOut {
       item.takers = Takers(item.mark).restore();
     }
     if (is_withdrawn(event)) item.cancellers = item.is_new ? item.takers : Takers(*mark).given();
-    if (!item.is_new && !item.is_restored && asked_.contains(event.id)) item.waiters = Takers(*mark).given();
+    // An event that an operator has sent now comes with the changed ones, and has a time.
+    if (!item.is_new && !item.is_restored && (asked_.contains(event.id) || event.next_retry_time))
+      item.waiters = Takers(*mark).given();
     item.bytes = event.event_payload.size();
     std::string().swap(event.event_payload);
     item.event = std::move(event);
