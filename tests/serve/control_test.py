@@ -81,7 +81,7 @@ class Orders(Controlled):
         drained = self.world.waybill("relay", "--drain", "--to", "stdout:")
         self.assertEqual(drained.stdout, "")
         self.assertIn("*=stdout: is paused", drained.stderr)
-        self.assertIn("the route is paused", self.say("show", "E1"))
+        self.assertIn("*=stdout: is paused", self.say("show", "E1"))
         self.assertIn("waybill resume --store sqlite:events.db '*'", self.say("check", "--down-warn", "1us"))
         self.say("try", "*", status=1)
         self.say("relay", "--drain", "--to", "other=stdout:")

@@ -46,7 +46,7 @@ class Destinations(unittest.TestCase):
         self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db", "--allow-destination", receiver.url,
                          stderr=subprocess.DEVNULL)
         eventually(lambda: self.subscription("hook")["figures"]["down_since"])
-        self.assertNotIn("no running relay", self.say("show", "E1"))
+        self.assertNotIn("no relay or consumer", self.say("show", "E1"))
         receiver.status = 200
         self.assertIn("is tried now", self.say("try", "hook"))
         eventually(lambda: self.subscription("hook")["figures"]["delivered"] == 1)
@@ -57,13 +57,13 @@ class Destinations(unittest.TestCase):
         self.world.put([event(1), event(2)])
         self.say("relay", "--drain", "--allow-destination", "exec:false")
         self.assertIn("not delivered to a.b (dead), c (dead)", self.say("show", "E1"))
-        self.assertNotIn("no running relay", self.say("show", "E1"))
+        self.assertNotIn("no relay or consumer", self.say("show", "E1"))
         groups = {one["subscription"]: one for one in self.world.lines("list", "--group-by", "reason")}
         self.assertEqual({name: (one["count"], one["destination"]["values"]) for name, one in groups.items()},
                          {name: (2, [f"subscription:{name}"]) for name in ("a.b", "c")})
         self.say("retry", "--group", groups["a.b"]["group"], "--subscription", "c", status=2)
         self.assertEqual(self.say("retry", "--group", groups["a.b"]["group"]), "2 events requeued for a.b\n")
-        self.assertRegex(self.say("show", "E1"), r"(?s)a.b \(waiting\), c \(dead\).*no running relay")
+        self.assertRegex(self.say("show", "E1"), r"(?s)a.b \(waiting\), c \(dead\).*no relay or consumer")
 
     def test_show_list_and_cancel_agree_on_many_events_that_no_relay_has_seen(self):
         self.say("subscriptions", "add", "a", "--to", "stdout:", "--topic", "late")

@@ -53,7 +53,7 @@ class Health(unittest.TestCase):
         relay.kill()
         relay.wait()
         self.assertEqual(self.statuses() + self.statuses("subscriptions"), ["no_relay"] * 2)
-        self.assertEqual(self.kinds(), ["no_relay", "relay_lost"])
+        self.assertEqual(self.kinds(), ["no_relay", "relay_lost", "stale_lease", "stale_lease"])
         self.assertIn("no_relay", json.loads(self.say("check", "--json")))
 
     def test_doctor_counts_dead_deliveries_as_dead_events(self):

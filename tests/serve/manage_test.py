@@ -186,7 +186,7 @@ class QueueTest(Case):
         self.manage("add", "a", "--to", "stdout:", "--from", "start")
         self.world.waybill("subscriptions", "pause", "a", "--reason", "moving \x1b[2Jhouse", SUDO_USER="alice")
         self.assertRegex(self.world.waybill("stats").stdout, r"(?m)^a +4 .*paused by alice .*moving \?\[2Jhouse")
-        self.assertRegex(self.world.waybill("show", "E3").stdout, r"(?m)^a +waiting .*the subscription is paused")
+        self.assertRegex(self.world.waybill("show", "E3").stdout, r"(?m)^a +waiting .*subscription a is paused")
         for verb in ("check", "doctor"):
             self.assertIn("subscription a is paused by alice", self.world.waybill(verb, status=None).stdout)
         self.assertEqual([self.manage("resume", "a")["changed"] for _ in range(2)], [True, False])
@@ -202,7 +202,7 @@ class RelayTest(Case):
         states = lambda: [one["state"] for one in self.world.lines("show", "E1")[0]["deliveries"]]  # noqa: E731
         eventually(lambda: states() == ["delivered", "dead"])
         self.assertEqual([self.numbers(name, "--status", "dead") for name in ("good", "hook")], [[], ["E1"]])
-        self.assertRegex(self.world.waybill("show", "E1").stdout, r"hook +dead .*HTTP 400.*--subscription hook E1`")
+        self.assertRegex(self.world.waybill("show", "E1").stdout, r"hook +dead .*HTTP 400.*\n.*--subscription hook E1`")
         self.assertIn("HTTP 400", self.world.waybill("list", "--subscription", "hook", "--group-by", "reason").stdout)
         self.assertIn("dead 1 with 1 of subscription hook (WARNING)", self.world.waybill("check", status=1).stdout)
         self.assertEqual([one["figures"]["dead"] for one in self.world.stats()["subscriptions"]], [0, 1])
@@ -215,7 +215,7 @@ class RelayTest(Case):
         self.manage("add", "a", "--to", "exec:true")
         self.world.put([event(1)])
         self.world.waybill("relay", "--drain", status=1)
-        self.assertRegex(self.world.waybill("show", "E1").stdout, "waiting .*is down: .*not an allowed destination")
+        self.assertRegex(self.world.waybill("show", "E1").stdout, "waiting .*is down .*not an allowed destination")
         self.assertIn("subscription a is down", self.world.waybill("check", "--down-crit", "1us", status=2).stdout)
         self.world.serve()
         eventually(lambda: self.world.get("events/E1")["deliveries"][0]["down"])

@@ -32,6 +32,14 @@ void keep_notes(IEventRepository& store) {
   }
 }
 
+void ask_as_views_do(IEventRepository& store, EventFilter of_aggregate) {
+  of_aggregate.statuses = {Status::pending};
+  (void)store.query(of_aggregate, {});
+  (void)store.count_all();
+  (void)store.sample_backlog(10);
+  (void)store.recent_attempts(10);
+}
+
 }  // namespace
 
 void write_once_in_every_way(IEventRepository& store) {
@@ -156,9 +164,7 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   filter.aggregate_type = "ORDER";
   filter.aggregate_id = "hot";
   (void)store.query(filter, {});
-  filter.statuses = {Status::pending};
-  (void)store.query(filter, {});
-  filter.statuses.clear();
+  ask_as_views_do(store, filter);
   filter.aggregate_type.reset();
   filter.aggregate_id = "none";
   (void)store.query(filter, {});
@@ -184,9 +190,6 @@ void ask_in_every_way(IEventRepository& store, ManualClock& clock) {
   for (const StatsRequest& request : {StatsRequest{}, by_type, by_topic}) (void)store.stats(request);
   (void)store.backlog();
   (void)store.backlog_by_channel();
-  (void)store.count_all();
-  (void)store.sample_backlog(10);
-  (void)store.recent_attempts(10);
   (void)store.published({});
   (void)store.diagnose();
   keep_notes(store);
@@ -249,7 +252,6 @@ void adopt_in_every_way(const std::function<std::unique_ptr<IEventRepository>(co
   run("INSERT INTO pair VALUES (1, 'a', 1, '2020-01-01 00:00:00'), (1, 'b', 0, '2020-01-01 00:00:00')");
   const auto pairs = adopt(model_of("pair", "", "pair_delivery"));
   (void)pairs->backlog();
-  (void)pairs->count_all();
   (void)pairs->purge(pairs->now(), 1);
   for (const std::string filter : {"", "t.id > 0"}) {
     TableModel model = model_of("pair", filter, "copied_" + std::to_string(filter.size()));

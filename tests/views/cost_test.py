@@ -64,8 +64,6 @@ UNBOUNDED = [
      "a row that has a retry time is dead too if its budget is used up, and no index has that"),
     (["sqlite", "postgres"], ["scheduled", "retrying"], ["GET oldest waiting"],
      "no index has the events that wait for a time in the order of their ids"),
-    (["sqlite"], ["scheduled"], ["show"], "ZoneWatch::findings() asks for the pending event with the least id"),
-    (["postgres"], ["scheduled"], ["show", *COUNTS], "the same"),
 ]
 # `check` also reads ClockWatch::kMostPerLook waits at most, to see whether the clock was set back.
 WAITS_READ = 20_000

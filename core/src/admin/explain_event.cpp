@@ -69,17 +69,16 @@ class EventExplainer {
   }
 
   void add_no_relay() {
-    add(Problem::Kind::no_relay,
-        (all_.empty() ? "due now, but " : "") + ("no relay or consumer is seen that would take " + place()));
+    add(Problem::Kind::no_relay, (all_.empty() ? "due now, but " : "") +
+                                     ("no relay or consumer is seen that would take " + (is_route() ? place() : "it")));
   }
 
   /// If nothing else holds the event, it waits for its turn.
   void finish(std::vector<Explanation>& explanations) {
     const auto holds = [](const Explanation& one) { return one.kind != Problem::Kind::partition; };
     if (std::none_of(all_.begin(), all_.end(), holds)) {
-      const bool is_route = !destination_ || !destination_->is_subscription;
       add(Problem::Kind::queued, (event_.retry_count > 0 ? failures_text(event_) + ", " : "") + "due now" +
-                                     (is_route ? ", the next relay with a route for " + place() + " takes it" : ""));
+                                     (is_route() ? ", the next relay with a route for " + place() + " takes it" : ""));
       std::rotate(all_.begin(), all_.end() - 1, all_.end());
       if (destination_) add(rate_of(*destination_, true));
     }
@@ -89,6 +88,8 @@ class EventExplainer {
   [[nodiscard]] std::string place() const { return event_.publish_channel + ":" + event_.topic.value_or(""); }
 
  private:
+  [[nodiscard]] bool is_route() const { return !destination_ || !destination_->is_subscription; }
+
   Situation& situation_;
   const Event& event_;
   std::optional<DestinationHealth> destination_;

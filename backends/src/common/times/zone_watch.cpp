@@ -199,9 +199,8 @@ bool ZoneWatch::is_first_report(const Shift& shift) const {
 std::vector<Finding> ZoneWatch::findings() {
   std::vector<Finding> findings = store_.guarded("time zone", [&] { return times_.findings(); });
   if (!real_time_) return findings;
-  EventFilter pending;
-  pending.statuses = {Status::pending};
-  const std::vector<Event> first = front_.query(pending, {.limit = 1, .after_id = {}, .payloads = false});
+  std::vector<Event> first = front_.sample_backlog(kNewestLookedAt);
+  std::erase_if(first, [](const Event& event) { return event.publish_status != Status::pending; });
   const Sample sample = look();
   if (const auto shift = shift_in(sample, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
     (void)is_first_report(*shift);
