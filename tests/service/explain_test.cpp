@@ -3,6 +3,7 @@
 #include "service/service_fixture.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/admin.hpp"
+#include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
 #include "waybill/partition_lease.hpp"
 
@@ -214,6 +215,15 @@ TEST_CASE_METHOD(Explaining, "dead means events and deliveries together for a se
   CHECK(std::pair{cancelled.changed, cancelled.left_out} == std::pair<std::size_t, std::size_t>{2, 2});
   CHECK(retry_events(*store, request).deliveries == 2);
   CHECK(totals_of(count_store(*store)).dead == 0);
+}
+
+TEST_CASE_METHOD(Explaining, "the backlog has an age although its first event was delivered during the count") {
+  struct LosingTheFirst final : ForwardingRepository {
+    using ForwardingRepository::ForwardingRepository;
+    Backlog backlog() override { return {1, 0, 0, std::nullopt, 0}; }
+  } racing(make_memory_repository(database));
+  append_numbered({"e1"});
+  CHECK(count_unfinished(racing).backlog.oldest == kNow);
 }
 
 TEST_CASE_METHOD(Explaining, "a loss is a problem for a day") {

@@ -16,13 +16,13 @@ namespace waybill {
 namespace {
 
 /// Returns since when the first of some events has waited. `counted` is the store's answer, which is the create_time
-/// of the smallest id, and `sample` has the front of those events.
+/// of the smallest id, and is empty if that event was delivered during the count. `sample` has the front of them.
 std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const std::vector<Event>& sample,
                                       Timestamp now) {
-  if (!counted || sample.empty()) return counted;
+  if (sample.empty()) return counted;
   // A store that finds its writers west of the zone in which it reads them has moved the first event's time by that.
   const Timestamp first = sample.front().create_time;
-  Duration moved = *counted > first && first > Timestamp{} ? *counted - first : Duration{0};
+  Duration moved = counted && *counted > first && first > Timestamp{} ? *counted - first : Duration{0};
   if (moved % std::chrono::minutes{15} != Duration{0}) moved = {};
   // The smallest id may lie beyond the sample. Its time counts unless it may be that of a scheduled event.
   const auto is_timed = [](const Event& one) { return one.publish_status == Status::pending && one.next_retry_time; };
