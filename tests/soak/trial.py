@@ -416,7 +416,7 @@ class Trial:
     def inquire(self):
         """Asks `show` about the delivery that has waited longest, of those whose destination has got nothing lately."""
         ledger, start = self.ledger, time.monotonic()
-        busy = {name for (_, name), arrivals in list(ledger.arrivals.items())
+        busy = {name for (_, name), arrivals in ledger.arrivals.copy().items()
                 if arrivals and arrivals[-1].time > start - STANDSTILL}
         waiting = [(event, destination) for event, destination in ledger.missing(ledger.owed())
                    if destination.acknowledges and destination.name not in busy and event.deleted is None
