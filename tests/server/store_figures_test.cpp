@@ -57,9 +57,9 @@ class SlowRepository final : public ForwardingRepository {
  public:
   SlowRepository(std::unique_ptr<IEventRepository> inner, std::latch& may_count)
       : ForwardingRepository(std::move(inner)), may_count_(may_count) {}
-  Stats stats(const StatsRequest& request) override {
+  EventCounts count_all() override {
     may_count_.wait();
-    return ForwardingRepository::stats(request);
+    return ForwardingRepository::count_all();
   }
 
  private:
