@@ -160,6 +160,39 @@ TEST_CASE_METHOD(Blaming, "an event that a gateway refuses lets others pass, and
   CHECK(get("bad").retry_count == 1);
 }
 
+TEST_CASE_METHOD(Blaming, "what one endpoint takes is no proof against an event that another refuses") {
+  append(make_event("bad", "orders"));
+  refuse({"bad"}, {.topic = true});
+  Relay routes = make_relay();
+  run_for(routes, 10s);
+  append(make_event("good", "invoices"));
+  run_for(routes, 10min);
+  CHECK(get("good").publish_status == Status::succeeded);
+  CHECK(get("bad").retry_count == 0);
+}
+
+TEST_CASE_METHOD(Blaming, "an event that was in doubt is dead at its first rejection") {
+  bool has_passed = false;
+  int rejections = 0;
+  destination->answer = [&](std::span<const Event> events) {
+    return answer_each(events, [&](const Event& event) {
+      has_passed = has_passed || event.event_no == "good";
+      if (event.event_no == "good") return Outcome::delivered();
+      rejections += has_passed ? 1 : 0;
+      Outcome outcome = has_passed ? Outcome::rejected("HTTP 400") : Outcome::unavailable("HTTP 502");
+      outcome.in_doubt = events.size() == 1;
+      return outcome;
+    });
+  };
+  append({"bad"});
+  Relay routes = make_relay();
+  run_for(routes, 10s);
+  append({"good"});
+  run_for(routes, 10min);
+  CHECK(is_dead(get("bad")));
+  CHECK(rejections == 1);
+}
+
 TEST_CASE_METHOD(Blaming, "an event steps back more and more rarely, since that is a write") {
   append({"e"});
   refuse({});

@@ -140,6 +140,25 @@ TEST_CASE_METHOD(Succession, "a restarted relay takes the partitions of a predec
   CHECK(log.count("has died, so its partitions are free") == 1);
 }
 
+TEST_CASE_METHOD(Succession, "a restarted relay says nothing of a dead predecessor that held no partitions") {
+  const TempDir folder;
+  traits.file = folder.path();
+  options.write_once = GENERATE(false, true);
+  RelayService killed(options, connectors);
+  killed.start();
+  REQUIRE(eventually([&] { return !listed_relays(*plain).empty(); }));
+  const std::string entry = plain->note("relays").value();
+  stop_and_wait(killed);
+  plain->set_note("relays", entry);
+  REQUIRE(listed_relays(*watched.connect()).at(0).is_dead);
+
+  calls.reset_counts();
+  (void)plain->append(make_events("after", 6));
+  CHECK(drain().summary.total.delivered == 6);
+  CHECK(log.count("has died") == 0);
+  CHECK(calls.count("read partitions ") == 0);  // A relay without partitions has no such note.
+}
+
 TEST_CASE_METHOD(Succession, "a relay leaves the partitions of a predecessor that may be alive") {
   (void)leave_a_killed_relay();
   const ListedRelay silent = holder();
