@@ -142,9 +142,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   else if (one.outage)
     destination.paused = pause_of(*one.outage);
   destination.rate = subscription.rate;
-  if (one.down_since) destination.status = DestinationStatus::down;
-  if (destination.paused) destination.status = DestinationStatus::paused;
-  return destination;
+  return admin::with_status(std::move(destination));
 }
 
 std::vector<Problem> dead_problems(const StoreCounts& counts) {

@@ -268,6 +268,12 @@ void Situation::add_holdups(const subscribed::Condition& subscription, const Des
   speak_of_all(blocked, destination);
 }
 
+DestinationHealth with_status(DestinationHealth one) {
+  if (one.state.down_since) one.status = DestinationHealth::Status::down;
+  if (one.paused) one.status = DestinationHealth::Status::paused;
+  return one;
+}
+
 DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timestamp now) {
   estimate_next_tries(route, now);
   if (route.paused && !route.paused->down_since) route.destination.next_try.reset();
@@ -276,9 +282,7 @@ DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timest
       route.paused};
   if (route.target().find(':') == std::string::npos) one.label = route.target();
   one.rate = route.rate;
-  if (one.state.down_since) one.status = DestinationHealth::Status::down;
-  if (one.paused) one.status = DestinationHealth::Status::paused;
-  return one;
+  return with_status(std::move(one));
 }
 
 // A destination that Waybill has paused for being down counts as down, so that `pause_after` silences no check.

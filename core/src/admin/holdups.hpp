@@ -73,6 +73,8 @@ class Situation {
   std::map<const RouteState*, std::vector<PartitionLease::Holder>> partitions_;
 };
 
+/// Gives a route or a subscription the status `down` or `paused` if its state says so.
+[[nodiscard]] DestinationHealth with_status(DestinationHealth one);
 /// Describes a route without asking who serves it, so the status is never `no_relay`.
 [[nodiscard]] DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timestamp now);
 /// Returns the problem `down` or `paused`, if the destination or one of its endpoints is so.
