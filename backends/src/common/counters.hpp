@@ -11,7 +11,7 @@ inline constexpr std::string_view kLastDropCounter = "last_drop";
 /// Returns a counter of the table that the statements work on, or 0 if it was never raised.
 [[nodiscard]] std::int64_t counter(Statements& statements, std::string_view name);
 void add_to_counter(Statements& statements, std::string_view name, std::int64_t by);
-/// Only SQLite supports it.
+/// Only the SQLite store has the statement for a counter of time.
 void set_counter_to_now(Statements& statements, std::string_view name);
 
 /// Returns the name under which a note of this table is stored.

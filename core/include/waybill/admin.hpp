@@ -132,7 +132,7 @@ struct ChangeResult {
   /// The list has each number that was not changed, and why.
   std::vector<std::pair<std::string, std::string>> refused{};
   std::size_t deliveries{0};  ///< So many of the changed are deliveries that Search::with_deliveries has added.
-  std::size_t left_out{0};    ///< So many dead deliveries match too, and are unchanged for lack of it.
+  std::size_t left_out{0};    ///< So many dead deliveries match too, but Search::with_deliveries is off.
 };
 /// Makes failed events or deliveries, dead or not, due now with all their attempts.
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request);
