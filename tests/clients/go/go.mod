@@ -16,7 +16,7 @@ require (
 	go.opentelemetry.io/otel/trace v1.17.0
 	gorm.io/driver/sqlite v1.5.6
 	gorm.io/gorm v1.25.12
-	waybill v0.2.0
+	waybill v0.0.0
 )
 
 require (

@@ -52,7 +52,7 @@ import ("fmt"; "waybill")
 func main() { fmt.Println(waybill.Version, waybill.Postgres.Schema()) }`
 	check(t, os.WriteFile(filepath.Join(project, "main.go"), []byte(program), 0o644))
 	run(t, project, "go", "mod", "init", "shop")
-	run(t, project, "go", "mod", "edit", "-require=waybill@v0.2.0",
+	run(t, project, "go", "mod", "edit", "-require=waybill@v0.0.0",
 		"-replace=waybill="+address+"/tools/clients/go@"+commit)
 	run(t, project, "go", "mod", "tidy")
 	output := run(t, project, "go", "run", ".")

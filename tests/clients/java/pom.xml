@@ -5,7 +5,7 @@
   <!-- `run fetch` builds everything with one start of Maven, in a copy of the sources. -->
   <groupId>waybill</groupId>
   <artifactId>waybill-all</artifactId>
-  <version>0.2.0</version>
+  <version>1</version>
   <packaging>pom</packaging>
 
   <modules>

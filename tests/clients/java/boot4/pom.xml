@@ -11,13 +11,13 @@
   <!-- The libraries on which the tests of ../programs run a second time, without being compiled again. -->
   <groupId>waybill</groupId>
   <artifactId>waybill-tests-boot4</artifactId>
-  <version>0.2.0</version>
+  <version>1</version>
 
   <dependencies>
     <dependency>
       <groupId>waybill</groupId>
       <artifactId>waybill-example-boot4</artifactId>
-      <version>0.2.0</version>
+      <version>1</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -5,7 +5,7 @@
   <!-- This only downloads Checkstyle, without the libraries that build its web site. -->
   <groupId>waybill</groupId>
   <artifactId>waybill-lint</artifactId>
-  <version>0.2.0</version>
+  <version>1</version>
 
   <dependencies>
     <dependency>

@@ -10,13 +10,13 @@
 
   <groupId>waybill</groupId>
   <artifactId>waybill-tests</artifactId>
-  <version>0.2.0</version>
+  <version>1</version>
 
   <dependencies>
     <dependency>
       <groupId>waybill</groupId>
       <artifactId>waybill-example</artifactId>
-      <version>0.2.0</version>
+      <version>1</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

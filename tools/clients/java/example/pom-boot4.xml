@@ -11,7 +11,7 @@
   <!-- The order service on Spring Boot 4. -->
   <groupId>waybill</groupId>
   <artifactId>waybill-example-boot4</artifactId>
-  <version>0.2.0</version>
+  <version>1</version>
 
   <dependencies>
     <dependency>

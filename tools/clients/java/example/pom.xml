@@ -11,7 +11,7 @@
   <!-- The order service on Spring Boot 3. pom-boot4.xml builds the same sources for Spring Boot 4. -->
   <groupId>waybill</groupId>
   <artifactId>waybill-example</artifactId>
-  <version>0.2.0</version>
+  <version>1</version>
 
   <dependencies>
     <dependency>
