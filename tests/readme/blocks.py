@@ -45,8 +45,22 @@ class Block:
         return self.language == "mysql" or (self.runs and "SHOP" in self.text)
 
 
-def pages():
+def manual() -> list[Path]:
+    """The pages for users, the root README first."""
     return [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
+
+
+def internals() -> list[Path]:
+    return sorted(ROOT.glob("docs/internals/*.md"))
+
+
+def pages() -> list[Path]:
+    return manual() + internals()
+
+
+def name_of(page: Path) -> str:
+    """A page for contributors has the file name of the user's page that it explains, so its test needs a prefix."""
+    return f"internals_{page.stem}" if page in internals() else page.stem
 
 
 def read_blocks(path):
@@ -63,4 +77,4 @@ def read_prose(path):
 def programs(page):
     """The name of the executable for each C++ program of the page."""
     blocks = [block for block in read_blocks(page) if block.is_program]
-    return {block: f"readme_{page.stem}_{number}" for number, block in enumerate(blocks, 1)}
+    return {block: f"readme_{name_of(page)}_{number}" for number, block in enumerate(blocks, 1)}

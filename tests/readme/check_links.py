@@ -6,8 +6,9 @@ Also, no link leads out of docs/, which is installed alone, and the C++ referenc
 
 import re
 import sys
+from pathlib import Path
 
-from blocks import ROOT, pages, read_prose
+from blocks import ROOT, internals, manual, pages, read_prose
 
 FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
 MANUAL = ROOT / "docs"
@@ -39,14 +40,20 @@ def check_page(page):
                 yield f"{where}: no file {path}"
 
 
+def linked_from(sources: list[Path]) -> set[Path]:
+    return {(page.parent / path).resolve() for page in sources for path, _ in LINK.findall(read_prose(page))}
+
+
 def check_index():
-    readme, *others = pages()
-    linked = {ROOT / path for path, _ in LINK.findall(read_prose(readme))}
-    return [f"README.md: no link to {page.relative_to(ROOT)}" for page in others if page not in linked]
+    readme, *others = manual()
+    from_readme, from_manual = linked_from([readme]), linked_from(others)
+    return ([f"README.md: no link to {page.relative_to(ROOT)}" for page in others if page not in from_readme]
+            + [f"{page.relative_to(ROOT)}: no page of docs/ links to it" for page in internals()
+               if page not in from_manual])
 
 
 def check_headers():
-    reference = read_prose(MANUAL / "cpp.md")
+    reference = read_prose(MANUAL / "cpp.md") + read_prose(MANUAL / "internals/cpp.md")
     headers = [path.relative_to(folder) for folder in ROOT.glob("*/include") for path in folder.rglob("*.hpp")]
     return [f"docs/cpp.md: the public header {header} is not named" for header in sorted(headers)
             if "detail" not in header.parts and f"`{header}`" not in reference]

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from blocks import pages, read_prose
+from blocks import manual, read_prose
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from testkit import PATIENCE  # noqa: E402
@@ -56,7 +56,7 @@ def check_verbs(program, text):
 
 def main():
     program = sys.argv[1]
-    text = "\n".join(read_prose(page) for page in pages())
+    text = "\n".join(read_prose(page) for page in manual())
     sys.exit("\n".join([*check_urls(program, text), *check_verbs(program, text)]) or 0)
 
 

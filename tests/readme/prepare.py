@@ -4,7 +4,7 @@
 import sys
 from pathlib import Path
 
-from blocks import pages, programs, read_blocks
+from blocks import name_of, pages, programs, read_blocks
 
 
 def main():
@@ -17,7 +17,7 @@ def main():
                 path.write_text(text, encoding="utf-8")
             print(f"readme_program({name})")
         if any(block.runs for block in read_blocks(page)):
-            print(f"readme_page({page.stem} [[{page}]])")
+            print(f"readme_page({name_of(page)} [[{page}]])")
 
 
 if __name__ == "__main__":
