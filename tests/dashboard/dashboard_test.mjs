@@ -64,7 +64,7 @@ test("a wrong token is told, a right one opens, a link may bring it", async () =
 test("every view is fit for a phone, the dark and Chinese", async () => {
   const kinds = { phone: kPhone, dark: { colorScheme: "dark" }, chinese: { locale: "zh-CN" } };
   const views = { now: "#/now", events: "#/events?aggregate=ORDER/3", dead: "#/dead", event: "#/event/E1" };
-  const look = async ([kind, options]) => {
+  for (const [kind, options] of Object.entries(kinds)) {
     const page = await open("", options);
     for (const [view, hash] of Object.entries(views)) {
       await page.evaluate((text) => (location.hash = text), hash);
@@ -75,8 +75,7 @@ test("every view is fit for a phone, the dark and Chinese", async () => {
       await (kind === "dark" ? inspect : picture)(page, `${view}-${kind}`);
     }
     await close(page);
-  };
-  await Promise.all(Object.entries(kinds).map(look));
+  }
 });
 
 test("language and colours are chosen in the page and kept", async () => {

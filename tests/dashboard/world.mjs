@@ -13,7 +13,8 @@ const require = createRequire(join(WAYBILL_DASHBOARD_NODE, "package.json"));
 const { chromium } = require("playwright-core");
 const axe = require("axe-core").source;
 
-const kPatience = 20_000; // ms
+// As in testkit/waiting.py: only a test that fails waits so long.
+const kPatience = 120_000 * Number(process.env.WAYBILL_TEST_PATIENCE || 1); // ms
 
 export const kTokens = {
   operate: "an-operator's-token",
