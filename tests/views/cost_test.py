@@ -114,7 +114,8 @@ class Store:
         return cost
 
     def cost_of_page(self, server, path):
-        """The server counts in the background now and then, so the page is asked for until it costs the same twice."""
+        """The server's count in the background adds to a page's cost, and adds about the same to requests that take
+        equally long. So the page is asked for until its cost repeats, and the least cost is the page's own."""
         costs = []
 
         def is_steady():
@@ -122,10 +123,10 @@ class Store:
             before = self.database.read(server.pid)
             server.get(path)
             costs.append(self.database.read(server.pid) - before)
-            return len(costs) > 1 and abs(costs[-1] - costs[-2]) <= 1
+            return len(costs) >= 3 and max(costs[-3:]) - min(costs[-3:]) <= 1
 
         eventually(is_steady, lambda: f"a steady cost of {path}: {costs[-9:]}", step=lambda: None)
-        return costs[-1]
+        return min(costs)
 
     @contextlib.contextmanager
     def serving(self):
