@@ -117,7 +117,6 @@ export async function badMorning(context) {
   waybill("cancel", ["--status", "dead"]);
   put(Array.from({ length: 420 }, made));
   const page = await open("#/relays");
-  page.setDefaultTimeout(90_000); // some steps wait for hundreds of deliveries
   const hook = await deliverTo();
   try {
     await context.test("why are 420 events dead? one look, two clicks", () => oneLookTwoClicks(page, hook));

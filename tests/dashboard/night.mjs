@@ -7,7 +7,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { close, event, folder, inspect, kTokens, open, picture, run, see, Server } from "./world.mjs";
+import { close, event, folder, inspect, kPatience, kTokens, open, picture, run, see, Server } from "./world.mjs";
 
 const kStore = "sqlite:night.db";
 const kBoth = kTokens["operate,manage"];
@@ -56,7 +56,7 @@ async function startHook(context) {
   context.after(() => server.close().closeAllConnections());
   hook.url = `http://127.0.0.1:${server.address().port}`;
   hook.hasGot = async (number, times = 1) => {
-    const end = Date.now() + 20_000;
+    const end = Date.now() + kPatience;
     while (hook.got.filter((one) => one === number).length < times) {
       assert.ok(Date.now() < end, `${number} is not ${times} times among ${hook.got}`);
       await setTimeout(50);

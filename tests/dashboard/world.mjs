@@ -14,7 +14,7 @@ const { chromium } = require("playwright-core");
 const axe = require("axe-core").source;
 
 // As in testkit/waiting.py: only a test that fails waits so long.
-const kPatience = 120_000 * Number(process.env.WAYBILL_TEST_PATIENCE || 1); // ms
+export const kPatience = 120_000 * Number(process.env.WAYBILL_TEST_PATIENCE || 1); // ms
 
 export const kTokens = {
   operate: "an-operator's-token",
