@@ -25,6 +25,10 @@
 #include "waybill/options.hpp"
 
 namespace waybill::cli {
+
+/// Returns "" for sources that were no clone. The build writes this function: commit.cmake.
+const char* source_commit();
+
 namespace {
 
 constexpr std::string_view kSetUp = "Set up";
@@ -259,7 +263,8 @@ int run(const std::vector<std::string>& arguments) {
   }
   const std::string& name = arguments.front();
   if (name == "--version") {
-    print_line("waybill " WAYBILL_VERSION);
+    const std::string commit = source_commit();
+    print_line("waybill " WAYBILL_VERSION + (commit.empty() ? "" : " (" + commit + ")"));
     finish_output();
     return kDone;
   }
