@@ -6,3 +6,16 @@ if(TARGET waybill_manual AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_SERVE AND WAYB
     add_test(NAME container COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/container_test.sh ${PROJECT_BINARY_DIR})
   endif()
 endif()
+
+# The portable program, which has every store and transport. With the system's Python, like the other tests of servers.
+set(is_whole ON)
+foreach(part IN ITEMS SQLITE MYSQL POSTGRES HTTP ZMQ SERVE KAFKA AMQP MQTT NATS)
+  if(NOT WAYBILL_WITH_${part})
+    set(is_whole OFF)
+  endif()
+endforeach()
+if(is_whole AND WAYBILL_BUILD_COMMAND AND WAYBILL_INSTALL AND NOT WAYBILL_SANITIZE)
+  add_dependencies(test_packages waybill_portable)
+  add_test(NAME portable COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/portable_test.py ${PROJECT_BINARY_DIR})
+  set_tests_properties(portable PROPERTIES TIMEOUT 900 COST 100)
+endif()

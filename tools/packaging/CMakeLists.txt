@@ -1,3 +1,5 @@
+add_subdirectory(release)
+
 # What makes a service of the command: units, their user, a configuration to begin with.
 install(FILES systemd/waybill-relay@.service DESTINATION lib/systemd/system COMPONENT command)
 if(WAYBILL_WITH_SERVE)

@@ -1,0 +1,12 @@
+# What the portable archive has beside the command. Built only when asked for, since few systems have a static libc.
+add_executable(waybill_launcher EXCLUDE_FROM_ALL launcher.cpp)
+waybill_target(waybill_launcher)
+target_link_options(waybill_launcher PRIVATE -static-pie)
+
+add_library(waybill_defaults MODULE EXCLUDE_FROM_ALL defaults.cpp)
+waybill_target(waybill_defaults)
+set_target_properties(waybill_defaults PROPERTIES
+  OUTPUT_NAME waybill-defaults LIBRARY_OUTPUT_DIRECTORY "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+target_link_libraries(waybill_defaults PRIVATE ${CMAKE_DL_LIBS})
+
+add_custom_target(waybill_portable DEPENDS waybill_command waybill_launcher waybill_defaults)

@@ -1,0 +1,111 @@
+// Preloaded into the portable program. The bundled libraries are Debian's, and look for their modules and data at
+// Debian's paths. This library leads them to the bundled files, and to the certificates of the system that it runs on.
+//
+// Environment variables could do most of that, but programs that waybill starts would inherit them, and load modules
+// that were made for another C library. So getenv() answers with these defaults, and the environment stays as it is.
+
+#include <curl/curl.h>
+#include <dlfcn.h>
+#include <iconv.h>
+#include <nss.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace {
+
+/// Returns the function of that name in the libraries that were loaded after this one.
+template <class Function>
+Function* original(const char* name) {
+  return reinterpret_cast<Function*>(::dlsym(RTLD_NEXT, name));
+}
+
+/// Returns the path of `name` in lib/waybill. The text is never freed, because exit handlers still call getenv().
+const char* bundled(const char* name) {
+  Dl_info own{};
+  ::dladdr(reinterpret_cast<const void*>(&bundled), &own);
+  const std::string_view file = own.dli_fname;
+  return (new std::string(std::string(file.substr(0, file.rfind('/') + 1)) + name))->c_str();
+}
+
+/// The system's file has the authorities that its operator has added or removed, so the bundled one comes last.
+const char* find_authorities() {
+  for (const char* file : {"/etc/ssl/certs/ca-certificates.crt",                 // Debian, Ubuntu, Alpine, Arch
+                           "/etc/pki/tls/certs/ca-bundle.crt",                   // Red Hat, Amazon Linux
+                           "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Fedora
+                           "/etc/ssl/ca-bundle.pem",                             // SUSE
+                           "/etc/ssl/cert.pem"})
+    if (::access(file, F_OK) == 0) return file;
+  return bundled("ca-certificates.crt");
+}
+
+const char* default_of(std::string_view name) {
+  if (name == "SSL_CERT_FILE") {
+    static const char* const authorities = find_authorities();
+    return authorities;
+  }
+  if (name == "TZDIR") {
+    static const char* const zones = ::access("/usr/share/zoneinfo/UTC", F_OK) == 0 ? nullptr : bundled("zoneinfo");
+    return zones;
+  }
+  if (name == "MARIADB_PLUGIN_DIR" || name == "OPENSSL_MODULES" || name == "SASL_PATH") {
+    static const char* const modules = bundled("modules");
+    return modules;
+  }
+  return nullptr;
+}
+
+char* value_or_default(char* value, const char* name) {
+  return value != nullptr ? value : const_cast<char*>(default_of(name));
+}
+
+/// The C library's own calls of getenv() can't be answered. It reads this variable once, for the first conversion.
+void use_bundled_encodings() {
+  constexpr const char* kVariable = "GCONV_PATH";
+  const char* const given = std::getenv(kVariable);
+  const std::optional<std::string> before = given != nullptr ? std::optional<std::string>(given) : std::nullopt;
+  ::setenv(kVariable, bundled("gconv"), 1);
+  ::iconv_close(::iconv_open("UTF-8", "ASCII"));
+  if (before)
+    ::setenv(kVariable, before->c_str(), 1);
+  else
+    ::unsetenv(kVariable);
+}
+
+[[gnu::constructor]] void set_up() {
+  use_bundled_encodings();
+  // These sources are part of the C library. The others in nsswitch.conf are modules for the system's own C library.
+  ::__nss_configure_lookup("hosts", "files dns");
+  for (const char* database : {"passwd", "group", "services"}) ::__nss_configure_lookup(database, "files");
+}
+
+}  // namespace
+
+#pragma GCC visibility push(default)
+extern "C" {
+
+char* getenv(const char* name) noexcept {
+  static auto* const next = original<char*(const char*)>("getenv");
+  return value_or_default(next(name), name);
+}
+
+char* secure_getenv(const char* name) noexcept {
+  static auto* const next = original<char*(const char*)>("secure_getenv");
+  return value_or_default(next(name), name);
+}
+
+/// Unlike OpenSSL, libcurl asks no variable for its authorities.
+CURL* curl_easy_init() {
+  static auto* const next = original<CURL*()>("curl_easy_init");
+  static auto* const set = original<CURLcode(CURL*, CURLoption, ...)>("curl_easy_setopt");
+  CURL* const easy = next();
+  if (easy == nullptr) return nullptr;
+  for (const CURLoption option : {CURLOPT_CAINFO, CURLOPT_PROXY_CAINFO}) set(easy, option, getenv("SSL_CERT_FILE"));
+  return easy;
+}
+
+}  // extern "C"
+#pragma GCC visibility pop

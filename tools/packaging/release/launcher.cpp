@@ -1,0 +1,135 @@
+// bin/waybill of the portable archive: a static program that starts lib/waybill/waybill with the libraries beside it.
+//
+// The kernel finds a program's dynamic loader only by an absolute path, which an archive can't know. Executing the
+// bundled loader would work, but /proc would then show the loader's name, file and arguments. Reloading, `--check` and
+// users' own scripts rely on those. So the launcher maps the loader into its own process and enters it.
+
+#include <fcntl.h>
+#include <link.h>
+#include <sys/auxv.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <climits>
+#include <cstdint>
+#include <cstdio>
+#include <cstring>
+#include <span>
+
+namespace {
+
+using Path = std::array<char, PATH_MAX + 64>;
+using Segment = ElfW(Phdr);
+using Word = std::uintptr_t;
+
+/// The exit status is the one that a shell gives for a program that can't be started.
+[[noreturn]] void fail(const char* file, const char* advice) {
+  std::fprintf(stderr, "waybill: can't use %s: %s; %s\n", file, std::strerror(errno), advice);
+  ::_exit(127);
+}
+
+/// Returns the path of `name` in lib/waybill. A symbolic link to the launcher leads there too.
+Path bundled(const char* name) {
+  Path own{};
+  if (::readlink("/proc/self/exe", own.data(), PATH_MAX) < 0) fail("/proc/self/exe", "mount /proc");
+  for (int level = 0; level < 2; ++level)
+    if (char* slash = std::strrchr(own.data(), '/')) *slash = '\0';
+  const std::size_t length = std::strlen(own.data());
+  std::snprintf(own.data() + length, own.size() - length, "/lib/waybill/%s", name);
+  return own;
+}
+
+int protection_of(const Segment& segment) {
+  return ((segment.p_flags & PF_R) != 0 ? PROT_READ : 0) | ((segment.p_flags & PF_W) != 0 ? PROT_WRITE : 0) |
+         ((segment.p_flags & PF_X) != 0 ? PROT_EXEC : 0);
+}
+
+/// The pages from `base` on are anonymous, so those behind the file's part are zero already.
+bool map_segment(char* base, const Segment& segment, int file) {
+  const Word page = ::getauxval(AT_PAGESZ);
+  const Word before = segment.p_vaddr % page;
+  char* const begin = base + segment.p_vaddr - before;
+  const Word in_file = before + segment.p_filesz;
+  if (::mprotect(begin, before + segment.p_memsz, protection_of(segment)) != 0 ||
+      ::mmap(begin, in_file, protection_of(segment), MAP_PRIVATE | MAP_FIXED, file,
+             static_cast<off_t>(segment.p_offset - before)) == MAP_FAILED)
+    return false;
+  if (segment.p_memsz > segment.p_filesz) std::memset(begin + in_file, 0, (page - in_file % page) % page);
+  return true;
+}
+
+/// Maps the loader as the kernel would. Returns its entry point, or 0 with errno set.
+Word map_loader(int file) {
+  ElfW(Ehdr) header{};
+  std::array<Segment, 32> table{};
+  errno = ENOEXEC;
+  if (::pread(file, &header, sizeof header, 0) != sizeof header || std::memcmp(header.e_ident, ELFMAG, SELFMAG) != 0 ||
+      header.e_phnum > table.size() ||
+      ::pread(file, table.data(), sizeof table, static_cast<off_t>(header.e_phoff)) != sizeof table)
+    return 0;
+  const std::span segments(table.data(), header.e_phnum);
+  Word size = 0;
+  for (const Segment& segment : segments)
+    if (segment.p_type == PT_LOAD) size = std::max<Word>(size, segment.p_vaddr + segment.p_memsz);
+  void* const base = ::mmap(nullptr, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (base == MAP_FAILED) return 0;
+  for (const Segment& segment : segments)
+    if (segment.p_type == PT_LOAD && !map_segment(static_cast<char*>(base), segment, file)) return 0;
+  return reinterpret_cast<Word>(base) + header.e_entry;
+}
+
+[[noreturn]] void enter(Word entry, const Word* stack) {
+#if defined(__x86_64__)
+  asm volatile("mov %1, %%rsp; jmp *%0" : : "r"(entry), "r"(stack) : "memory");
+#elif defined(__aarch64__)
+  asm volatile("mov sp, %1; br %0" : : "r"(entry), "r"(stack) : "memory");
+#elif defined(__arm__)
+  asm volatile("mov sp, %1; bx %0" : : "r"(entry), "r"(stack) : "memory");
+#else
+#error "The portable archive is for amd64, arm64 and armhf."
+#endif
+  __builtin_unreachable();
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  const Path loader = bundled("ld.so");
+  const Path program = bundled("waybill");
+  const int file = ::open(loader.data(), O_RDONLY | O_CLOEXEC);
+  const Word entry = file < 0 ? 0 : map_loader(file);
+  if (entry == 0) fail(loader.data(), "keep bin/ and lib/ of the archive together, and link to bin/waybill");
+  ::close(file);
+
+  // The loader's lists are split at colons and blanks, which a folder's name may have. $ORIGIN is replaced later.
+  const std::array<const char*, 8> options{loader.data(),
+                                           "--library-path",
+                                           "$ORIGIN",
+                                           "--preload",
+                                           "libwaybill-defaults.so",
+                                           "--argv0",
+                                           argc > 0 ? argv[0] : "waybill",
+                                           program.data()};
+
+  // The kernel has left the arguments, the environment and the auxiliary vector one after the other on the stack.
+  const auto* const given = reinterpret_cast<const Word*>(argv + std::min(argc, 1));
+  const auto* vector = reinterpret_cast<const Word*>(argv + argc + 1);
+  while (*vector++ != 0) continue;
+  const Word* end = vector;
+  while (*end != AT_NULL) end += 2;
+  end += 2;
+
+  constexpr unsigned kStackAlignmentBits = 128;
+  const std::size_t words = 1 + options.size() + static_cast<std::size_t>(end - given);
+  auto* const stack = static_cast<Word*>(__builtin_alloca_with_align(words * sizeof(Word), kStackAlignmentBits));
+  stack[0] = options.size() + static_cast<Word>(std::max(argc, 1) - 1);
+  std::memcpy(stack + 1, options.data(), sizeof options);
+  Word* const copy_end = std::copy(given, end, stack + 1 + options.size());
+  // By its own entry point in the vector the loader knows that it runs as a command, and reads its options.
+  for (Word* pair = copy_end - (end - vector); pair != copy_end; pair += 2)
+    if (pair[0] == AT_ENTRY) pair[1] = entry;
+  enter(entry, stack);
+}
