@@ -37,6 +37,8 @@ foreach(language IN LISTS client_languages)
   client_test(${language} ${run} test ${client_work}/${language})
   client_test(${language}.vectors ${vectors} ${language} ${client_work}/${language})
   client_test(${language}.receiving ${receiving} ${language} ${client_work}/${language})
+  client_test(${language}.deliver
+    Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/deliver_test.py ${language} ${client_work}/${language})
 endforeach()
 client_test(between_languages
   Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/between_languages_test.py $<TARGET_FILE:waybill_client_agent> ${client_work})

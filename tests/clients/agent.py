@@ -29,6 +29,7 @@ class Agent:
             self.process.wait(timeout=PATIENCE)
         finally:
             self.process.kill()
+            self.process.stdout.close()
 
     def ask(self, op, **members):
         print(json.dumps({"op": op, **members}), file=self.process.stdin, flush=True)

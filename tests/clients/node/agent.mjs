@@ -1,6 +1,7 @@
 // The program that vectors_test.py and bench.py talk to. tests/clients/README.md has the protocol.
 import { createInterface } from "node:readline";
 import { InvalidEventError, RawJson, receive, RefusedRequestError, schemaStatements } from "waybill";
+import { deliver } from "waybill/testing";
 import { connect, dialectOf, DRIVERS, kindOf, OUTBOXES } from "./connections.mjs";
 
 let url, connection, outbox;
@@ -96,6 +97,9 @@ const OPERATIONS = {
   receive({ headers, body_base64, secrets, now, tolerance, unverified }) {
     const options = { secrets, now: () => now * 1000, toleranceMs: ifGiven(tolerance, (s) => s * 1000), unverified };
     return { result: receive(headers, Buffer.from(body_base64, "base64"), options).map(receivedOf) };
+  },
+  async deliver({ store, program, timeout_ms }) {
+    return { result: (await deliver(store, { program, timeoutMs: timeout_ms })).map(receivedOf) };
   },
   async events() {
     const answerOf = ({ no, json, notBefore }) =>

@@ -11,7 +11,7 @@ const EVERYWHERE = ["prisma", "drizzle", "kysely", "knex", "typeorm", "sequelize
 
 /** The drivers that meet the shared vectors. orms.test.mjs has some more. */
 export const DRIVERS = {
-  sqlite: [NATIVE.sqlite, ...EVERYWHERE],
+  sqlite: [NATIVE.sqlite, "libsql", ...EVERYWHERE],
   mysql: [NATIVE.mysql, ...EVERYWHERE],
   postgres: [NATIVE.postgres, ...EVERYWHERE, "postgres.js"],
 };
@@ -61,16 +61,18 @@ function withCallbackTransactions(orm) {
   };
 }
 
+function onSqlite(db) {
+  const prepare = (sql) => {
+    const statement = db.prepare(sql);
+    return (values) => (statement.reader ? statement.all(values) : statement.run(values));
+  };
+  const run = (sql) => prepare(sql)([]);
+  return withPlainTransactions({ handle: db, run, prepare, close: () => db.close() }, () => run("BEGIN IMMEDIATE"));
+}
+
 const OPENERS = {
-  "better-sqlite3"(url) {
-    const db = openSqlite(url);
-    const prepare = (sql) => {
-      const statement = db.prepare(sql);
-      return (values) => (statement.reader ? statement.all(values) : statement.run(values));
-    };
-    const run = (sql) => prepare(sql)([]);
-    return withPlainTransactions({ handle: db, run, prepare, close: () => db.close() }, () => run("BEGIN IMMEDIATE"));
-  },
+  "better-sqlite3": (url) => onSqlite(openSqlite(url)),
+  libsql: async (url) => onSqlite(openSqlite(url, await load("libsql"))),
 
   async mysql2(url, options) {
     const connection = await (await load("mysql2/promise")).createConnection({ uri: url, ...options });

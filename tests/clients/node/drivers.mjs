@@ -8,8 +8,8 @@ export const fileOf = (url) => url.slice("sqlite:".length);
 // The drivers are loaded on demand, because most processes need only one.
 export const load = async (name) => (await import(name)).default;
 
-export function openSqlite(url) {
-  const db = new Database(fileOf(url));
+export function openSqlite(url, Driver = Database) {
+  const db = new Driver(fileOf(url));
   configureSqlite(db, { busyTimeoutMs: 60_000 });
   return db;
 }

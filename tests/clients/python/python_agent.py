@@ -11,6 +11,7 @@ from datetime import UTC, datetime, timedelta
 
 from clients import client_for, complete
 from waybill import Event, InvalidEventError, RawJSON, RefusedRequestError, receive
+from waybill.testing import deliver
 
 DRIVERS = {"sqlite": ["sqlite3", "django", "sqlalchemy-async"], "mysql": ["pymysql", "django", "sqlalchemy"],
            "postgres": ["psycopg", "asyncpg", "sqlalchemy-async"]}
@@ -91,6 +92,14 @@ def received(op, headers, body_base64, secrets, now, **options):
         events = receive(headers, base64.b64decode(body_base64), secrets, clock=lambda: now, **options)
     except RefusedRequestError as error:
         return {"refused": error.reason, "status": error.status, "message": str(error)}
+    return listed(events)
+
+
+def delivered(op, store, program=None, timeout_ms=None):
+    return listed(deliver(store, program=program, **({"timeout": timeout_ms * MILLISECOND} if timeout_ms else {})))
+
+
+def listed(events):
     same = ("aggregate_type", "aggregate_id", "topic", "content_type", "attributes")
     return {"result": [{"event_no": one.no, "event_type": one.type, "event_source": one.source,
                         "body_base64": base64.b64encode(one.body).decode(),
@@ -135,6 +144,8 @@ def main():
                     reply = ALL_DRIVERS if os.environ.get("WAYBILL_ALL_DRIVERS") else DRIVERS
                 elif request["op"] == "receive":
                     reply = received(**request)
+                elif request["op"] == "deliver":
+                    reply = delivered(**request)
                 elif request["op"] == "connect":
                     if client:
                         complete(runner, client, client.close())

@@ -26,6 +26,7 @@ type request struct {
 	Count                                   int
 	PerTransaction                          int `json:"per_transaction"`
 	webhook
+	delivery
 }
 
 type answer = map[string]any
@@ -95,6 +96,8 @@ func (a *agent) handle(r *request) (answer, error) {
 		return a.events()
 	case "receive":
 		return r.receive()
+	case "deliver":
+		return r.deliver()
 	case "time":
 		return a.measure(r)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"waybill"
+	"waybill/waybilltest"
 )
 
 type webhook struct {
@@ -28,6 +29,21 @@ func (w *webhook) receive() (answer, error) {
 	if refused := new(waybill.RefusedError); errors.As(err, &refused) {
 		return answer{"refused": refused.Reason, "status": refused.Status(), "message": err.Error()}, nil
 	}
+	return list(events), err
+}
+
+type delivery struct {
+	Store, Program string
+	TimeoutMs      int64 `json:"timeout_ms"`
+}
+
+func (d *delivery) deliver() (answer, error) {
+	options := waybilltest.Options{Program: d.Program, Timeout: time.Duration(d.TimeoutMs) * time.Millisecond}
+	events, err := waybilltest.Deliver(ctx, d.Store, options)
+	return list(events), err
+}
+
+func list(events []waybill.ReceivedEvent) answer {
 	listed := []answer{}
 	for _, e := range events {
 		listed = append(listed, answer{
@@ -36,5 +52,5 @@ func (w *webhook) receive() (answer, error) {
 			"body_base64": append([]byte{}, e.Body...), "attributes": e.Attributes,
 		})
 	}
-	return answer{"result": listed}, err
+	return answer{"result": listed}
 }

@@ -12,12 +12,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/mattn/go-sqlite3"
+	_ "modernc.org/sqlite"
 	"waybill"
 )
 
 // Drivers names the ways to connect to each kind of database.
 var Drivers = map[string][]string{
-	"sqlite":   {"sqlite3", "sqlite3 prepared"},
+	"sqlite":   {"sqlite3", "sqlite3 prepared", "modernc"},
 	"mysql":    {"mysql", "mysql prepared", "mysql local interpolate"},
 	"postgres": {"pgx stdlib", "pgx"},
 }
@@ -37,7 +38,11 @@ func Open(ctx context.Context, driver, storeURL string, options ...string) (*Sto
 	switch scheme, path, _ := strings.Cut(storeURL, ":"); scheme {
 	case "sqlite":
 		s.Dialect = waybill.SQLite
-		s.DB, err = waybill.OpenSQLite("sqlite3", path)
+		name := "sqlite3"
+		if driver == "modernc" {
+			name = "sqlite"
+		}
+		s.DB, err = waybill.OpenSQLite(name, path)
 	case "mysql":
 		if strings.Contains(driver, "local") {
 			options = append(options, "loc=Local", "parseTime=true", "interpolateParams=true", "clientFoundRows=true")

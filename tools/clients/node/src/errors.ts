@@ -1,4 +1,4 @@
-export type WaybillErrorCode = "invalid" | "no_transaction" | "no_tables" | "character_set" | "busy";
+export type WaybillErrorCode = "invalid" | "no_transaction" | "no_tables" | "character_set" | "busy" | "relay";
 
 /** An error of this package. Other errors, such as a deadlock, reach the caller as the driver threw them. */
 export class WaybillError extends Error {

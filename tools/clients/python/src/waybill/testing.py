@@ -1,10 +1,11 @@
-"""Lists what a test has appended."""
+"""Lists what a test has appended, and delivers it with the real program."""
 
 from . import _steps
+from ._deliver import deliver
 from ._run import run, run_async
 from ._types import StoredEvent
 
-__all__ = ["StoredEvent", "events", "events_async"]
+__all__ = ["StoredEvent", "deliver", "events", "events_async"]
 
 
 def events(connection: object) -> list[StoredEvent]:

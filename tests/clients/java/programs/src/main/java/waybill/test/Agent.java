@@ -5,6 +5,7 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
@@ -34,9 +35,10 @@ import waybill.RefusedRequestException;
 import waybill.Schema;
 import waybill.Sqlite;
 import waybill.StoredEvent;
+import waybill.TestRelay;
 import waybill.WebhookReceiver;
 
-/** Does what tests/clients/vectors_test.py, receiving_test.py and bench.py ask, a line at a time. */
+/** Does what tests/clients/vectors_test.py and the other scripts there ask, a line at a time. */
 public final class Agent {
     private static final ObjectMapper JSON = new ObjectMapper();
 
@@ -81,6 +83,7 @@ public final class Agent {
                 yield Map.of("result", events.stream().map(event -> describe(event, results.next())).toList());
             }
             case "receive" -> Map.of("result", receive(request).stream().map(Agent::describe).toList());
+            case "deliver" -> Map.of("result", deliver(request).stream().map(Agent::describe).toList());
             case "consume_once" ->
                 Map.of("result", Inbox.consumeOnce(connection, text(request, "consumer"), text(request, "event_no")));
             case "events" -> Map.of("result", Outbox.events(connection).stream().map(Agent::describe).toList());
@@ -133,6 +136,15 @@ public final class Agent {
         Instant now = Instant.ofEpochSecond(((Number) request.get("now")).longValue());
         return receiver.withClock(Clock.fixed(now, ZoneOffset.UTC))
                 .receive(headers, Base64.getDecoder().decode(text(request, "body_base64")));
+    }
+
+    private static List<ReceivedEvent> deliver(Map<?, ?> request) {
+        TestRelay relay = TestRelay.on(text(request, "store"));
+        if (request.get("program") instanceof String program) relay = relay.withProgram(Path.of(program));
+        if (request.get("timeout_ms") instanceof Number millis) {
+            relay = relay.withTimeout(Duration.ofMillis(millis.longValue()));
+        }
+        return relay.deliver();
     }
 
     private static Event eventOf(Object members) {
