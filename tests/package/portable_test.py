@@ -208,7 +208,7 @@ class Portable(unittest.TestCase):
                 run("tar", "-C", folder, "--strip-components=1", "-xf", tarball)
                 (folder / "events.ndjson").write_text(json.dumps(event, ensure_ascii=False), "gbk")
                 command = [*emulators[tarball.name[-12:-7]], folder / "bin/waybill"]
-                for words in ("init", "put --encoding gbk events.ndjson", "relay --to mqtt://127.0.0.1:1/orders --check",
+                for words in ("init", "put --encoding gbk events.ndjson", "relay --to mqtt://127.0.0.1:1/t --check",
                               "relay --to stdout: --drain"):
                     printed = run(*command, *words.split(), "--store", "sqlite:events.db", cwd=folder)
                 self.assert_delivered([printed], [event])
