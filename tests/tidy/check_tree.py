@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """check_tree.py [ROOT]: the house rules over the source tree. Exit status 1 when one is broken."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -11,6 +12,8 @@ import rules
 # The whole tree but what is built, downloaded or hidden.
 SKIPPED = ("build", "__pycache__", "node_modules", "dist", "target")
 GENERATED = "tools/clients/go/sql"
+# Versions of clang-format break some lines differently, so only one of them can judge the tree: that of Debian 12.
+FORMAT_VERSION = "14"
 
 
 def read_tree(root):
@@ -29,10 +32,18 @@ def root_folders(root):
             if path.is_dir() and not path.name.startswith(".") and path.name not in SKIPPED}
 
 
+def major_version(program: str) -> str:
+    found = re.search(r"version (\d+)", subprocess.check_output([program, "--version"], text=True))
+    return found[1] if found else "unknown"
+
+
 def check_format(root, sources):
-    program = shutil.which("clang-format")
+    program = shutil.which(f"clang-format-{FORMAT_VERSION}") or shutil.which("clang-format")
     if program is None:
         yield rules.Finding(".", 1, "clang-format is missing: run tools/setup quick")
+        return
+    if (version := major_version(program)) != FORMAT_VERSION:
+        print(f"The layout is not checked: that takes clang-format {FORMAT_VERSION}, and this is {version}.")
         return
     files = [source.path for source in sources if source.is_cpp]
     result = subprocess.run([program, "--dry-run", "-Werror", *files], cwd=root, capture_output=True, text=True,
@@ -41,7 +52,7 @@ def check_format(root, sources):
         return
     lines = [line for line in result.stderr.splitlines() if ": error:" in line]
     for path in sorted({line.split(":", 1)[0] for line in lines}):
-        yield rules.Finding(path, 1, f"not formatted: clang-format -i {path}")
+        yield rules.Finding(path, 1, f"not formatted: {Path(program).name} -i {path}")
     if not lines:
         yield rules.Finding(".", 1, f"clang-format failed: {result.stderr.strip()}")
 
