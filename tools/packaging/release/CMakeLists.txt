@@ -1,7 +1,11 @@
 # What the portable archive has beside the command. Built only when asked for, since few systems have a static libc.
 add_executable(waybill_launcher EXCLUDE_FROM_ALL launcher.cpp)
 waybill_target(waybill_launcher)
-target_link_options(waybill_launcher PRIVATE -static-pie)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL arm) # Its C library has no start file for a static PIE.
+  target_link_options(waybill_launcher PRIVATE -static)
+else()
+  target_link_options(waybill_launcher PRIVATE -static-pie)
+endif()
 
 add_library(waybill_defaults MODULE EXCLUDE_FROM_ALL defaults.cpp)
 waybill_target(waybill_defaults)

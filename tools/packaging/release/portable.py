@@ -88,15 +88,17 @@ class Debian:
         if self.root == Path("/"):
             source = output("dpkg-query", "--show", "--showformat=${source:Package} ${source:Version}\n", package)
         else:  # A sysroot has no database of packages.
-            source = re.sub(r" \((.*?)\).*", r" \1", gzip.decompress((documents / "changelog.Debian.gz").read_bytes())
-                            .decode(errors="replace"), count=1)
+            changes = gzip.decompress((documents / "changelog.Debian.gz").read_bytes()).decode(errors="replace")
+            source = re.sub(r" \((.*?)\).*", r" \1", changes, count=1)
         return source.partition("\n")[0], (documents / "copyright").read_bytes()
 
 
-def package_of(library: str) -> str:
+def packages_of(libraries: Iterable[str]) -> dict[str, str]:
     """A sysroot is of this system's release, so its libraries belong to packages of the same names."""
-    name = "libc.so.6" if stem(library) == "ld" else library
-    return output("dpkg-query", "--search", f"*-linux-gnu*/{name}").partition(":")[0]
+    here = {name: "libc.so.6" if stem(name) == "ld" else name for name in sorted(libraries)}
+    lines = output("dpkg-query", "--search", *(f"*/lib/{TRIPLETS['amd64']}/{name}" for name in here.values()))
+    owners = {line.rpartition("/")[2]: line.partition(":")[0] for line in lines.splitlines()}
+    return {name: owners[file] for name, file in here.items()}
 
 
 def tree(folder: Path, target: str, left_out: tuple[str, ...]) -> Files:
@@ -109,7 +111,7 @@ def licenses(debian: Debian, libraries: Iterable[str]) -> Files:
     listed, host = listed_licenses(), Debian("amd64", Path("/"))
     if unknown := sorted({stem(name) for name in libraries} - set(listed)):
         raise ReleaseError(f"read the license of {', '.join(unknown)}, and add it to {HERE / 'licenses.txt'}")
-    parts = [(name, listed[stem(name)], package_of(name), debian) for name in sorted(libraries)]
+    parts = [(name, listed[stem(name)], package, debian) for name, package in packages_of(libraries).items()]
     parts += [(name[1:], terms, name[1:], host) for name, terms in listed.items() if name.startswith("+")]
     files = tree(Path("/usr/share/common-licenses"), f"{DOCUMENTS}/licenses/common", ())
     notice = NOTICE.format(system="Debian " + Path("/etc/debian_version").read_text().strip())
