@@ -75,8 +75,13 @@ void Connection::set_session(const MysqlOptions& options) {
   if (!attempt(backends::render_sql(texts::set_session, {{"lock_wait", lock_wait}})))
     throw_last_error(handle_.get(), "begin a session (the server ends it here if its init_connect fails)");
   execute(kIsolation);
-  // Our statements check a row again once it is locked. Older servers don't know the variable.
-  if (is_mariadb(handle())) (void)attempt("SET innodb_snapshot_isolation = OFF");
+  if (is_mariadb(handle())) {
+    // A parameter has the client's collation and a literal the connection's, and MariaDB can't compare two that differ.
+    // They do in 11.8, whose default for utf8mb4 is another. Only SET NAMES gives both the same.
+    execute("SET NAMES utf8mb4");
+    // Our statements check a row again once it is locked. Older servers don't know the variable.
+    (void)attempt("SET innodb_snapshot_isolation = OFF");
+  }
   in_galera_ = is_galera_node(statements_);
   if (in_galera_) {
     execute("DO 0");  // a node that is not ready says so now; later it would speak of a lock
