@@ -3,6 +3,8 @@
 //
 // Not catch_all.hpp: its Contains() looks for an element of a range, and that of v2 for a part of a string.
 
+#if __has_include(<catch2/catch_all.hpp>)  // The linter reads this header also where v2 is installed.
+
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators_all.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
@@ -19,3 +21,5 @@ inline auto Contains(const std::string& part) { return ContainsSubstring(part); 
 using namespace Matchers;
 
 }  // namespace Catch
+
+#endif
