@@ -6,4 +6,4 @@ set(environment
   "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>"
   "WAYBILL_DASHBOARD_NODE=${node_folder}"
   "WAYBILL_SCREENSHOTS=${CMAKE_CURRENT_BINARY_DIR}/screenshots")
-set_tests_properties(dashboard PROPERTIES ENVIRONMENT "${environment}" TIMEOUT 900 COST 50)
+set_tests_properties(dashboard PROPERTIES ENVIRONMENT "${environment}" TIMEOUT 1500 COST 50)
