@@ -29,6 +29,7 @@ from testkit import PATIENCE, Receiver, eventually  # noqa: E402
 
 TOOLS = Path(__file__).resolve().parents[2] / "tools"
 NAME = "hooks.shop.test"
+INSTALLED = "/my tools:waybill"  # The C library splits its lists of folders at blanks and colons.
 NUMBERS = itertools.count()
 
 
@@ -90,7 +91,7 @@ class World:
         self.kafka = run(TOOLS / "broker-server", "start", "kafka", folder / "kafka")
 
     def new_folder(self):
-        folder = self.folder / f"a folder:{next(NUMBERS)}"  # The dynamic loader splits its lists at both.
+        folder = self.folder / f"a folder:{next(NUMBERS)}"
         folder.mkdir()
         return folder
 
@@ -119,8 +120,8 @@ class Root:
             changes, work = (tempfile.mkdtemp(dir=world.folder) for _ in range(2))
             run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={base},upperdir={changes},workdir={work}", path)
             (path / "etc/resolv.conf").unlink(missing_ok=True)
-        shutil.copytree(world.top, path / world.top.name)
-        return cls(path, [f"/{world.top.name}/bin/waybill"])
+        shutil.copytree(world.top, path / INSTALLED[1:])
+        return cls(path, [f"{INSTALLED}/bin/waybill"])
 
     def write(self, name, data):
         file = self.path / name.lstrip("/")
@@ -214,7 +215,7 @@ class Portable(unittest.TestCase):
                 self.assert_delivered([printed], [event])
 
     def test_the_authorities_are_those_of_the_system_and_else_the_bundled_ones(self):
-        root, bundled = Root.with_tarball(), f"/{world.top.name}/lib/waybill/ca-certificates.crt"
+        root, bundled = Root.with_tarball(), f"{INSTALLED}/lib/waybill/ca-certificates.crt"
         public = (root.path / bundled[1:]).read_text()
         self.assertGreater(public.count("BEGIN CERTIFICATE"), 100)
         with Receiver(tls=world.tls) as receiver:

@@ -6,11 +6,13 @@
 
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <iconv.h>
 #include <nss.h>
 #include <unistd.h>
 
 #include <cstdlib>
+#include <cstring>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -62,12 +64,21 @@ char* value_or_default(char* value, const char* name) {
   return value != nullptr ? value : const_cast<char*>(default_of(name));
 }
 
+/// A list of folders is split at colons, so a folder that has one in its path is named by a descriptor.
+std::string as_list_item(const char* folder) {
+  if (std::strchr(folder, ':') == nullptr) return folder;
+  const int opened = ::open(folder, O_PATH | O_CLOEXEC);
+  const int kept = ::fcntl(opened, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  ::close(opened);
+  return "/proc/self/fd/" + std::to_string(kept);
+}
+
 /// The C library's own calls of getenv() can't be answered. It reads this variable once, for the first conversion.
 void use_bundled_encodings() {
   constexpr const char* kVariable = "GCONV_PATH";
   const char* const given = std::getenv(kVariable);
   const std::optional<std::string> before = given != nullptr ? std::optional<std::string>(given) : std::nullopt;
-  ::setenv(kVariable, bundled("gconv"), 1);
+  ::setenv(kVariable, as_list_item(bundled("gconv")).c_str(), 1);
   ::iconv_close(::iconv_open("UTF-8", "ASCII"));
   if (before)
     ::setenv(kVariable, before->c_str(), 1);
