@@ -1,7 +1,7 @@
 # What the portable archive has beside the command. Built only when asked for, since few systems have a static libc.
 add_executable(waybill_launcher EXCLUDE_FROM_ALL launcher.cpp)
 waybill_target(waybill_launcher)
-if(CMAKE_SYSTEM_PROCESSOR STREQUAL arm) # Its C library has no start file for a static PIE.
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL arm) # glibc for 32-bit ARM has no start file for a static PIE.
   target_link_options(waybill_launcher PRIVATE -static)
 else()
   target_link_options(waybill_launcher PRIVATE -static-pie)

@@ -73,7 +73,7 @@ std::string as_list_item(const char* folder) {
   return "/proc/self/fd/" + std::to_string(kept);
 }
 
-/// The C library's own calls of getenv() can't be answered. It reads this variable once, for the first conversion.
+/// glibc bypasses this library's getenv(), but reads GCONV_PATH only once, so the variable is set for one conversion.
 void use_bundled_encodings() {
   constexpr const char* kVariable = "GCONV_PATH";
   const char* const given = std::getenv(kVariable);

@@ -132,13 +132,14 @@ def portable_files(build: Path, debian: Debian) -> Files:
     files = {name: debian.stripped(path) for name, path in own.items()}
     program = files[f"{LIBRARIES}/waybill"].data
     on_demand = [debian.library(f"{name}.so.*") for name in ON_DEMAND if f"{name}.so".encode() in program]
-    linked = {stem(name) for name in debian.with_needed([*own.values(), *on_demand])}
-    modules = [path for name in linked & set(MODULES) for path in (debian.folder / MODULES[name]).glob("*.so")]
-    libraries = debian.with_needed([*own.values(), *on_demand, *modules])
+    libraries = debian.with_needed([*own.values(), *on_demand])
+    folders = [debian.folder / MODULES[stem(name)] for name in libraries if stem(name) in MODULES]
+    modules = [path for folder in folders for path in folder.glob("*.so")]
+    libraries |= debian.with_needed(modules)
     for path in (*own.values(), *modules):
         del libraries[path.name]
 
-    # The loader answers to its own name too when the C library asks for it.
+    # The launcher knows the loader as ld.so on every architecture. libc finds the running loader by its soname.
     files |= {f"{LIBRARIES}/{'ld.so' if stem(name) == 'ld' else name}": File(path.read_bytes())
               for name, path in libraries.items()}
     files |= {f"{LIBRARIES}/modules/{path.name}": File(path.read_bytes()) for path in modules}
