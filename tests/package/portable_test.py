@@ -259,12 +259,12 @@ class Portable(unittest.TestCase):
             root.write("/tmp/relay.toml", f'to = "{first.url}"\n')
             words = ["relay", "--store", store, "--config", "relay.toml", "--listen", "127.0.0.1:9464"]
             with root.running(*words) as relay:
-                eventually(lambda: "9464" in relay.log(), relay.log)
+                eventually(lambda: "port 9464" in relay.log(), relay.log)
                 self.assertEqual(Path(f"/proc/{relay.pid}/cmdline").read_text(), "\0".join([*root.command, *words, ""]))
                 self.assertEqual(Path(f"/proc/{relay.pid}/comm").read_text(), "waybill\n")
                 root.write("/tmp/relay.toml", f'to = "{second.url}/?mode=structured"\n')
                 relay.send_signal(signal.SIGHUP)
-                eventually(lambda: relay.log().count("9464") == 2, relay.log)
+                eventually(lambda: relay.log().count("port 9464") == 2, relay.log)
                 root.store_with(events)
                 self.assert_delivered([eventually(lambda: second.requests, relay.log)[0].body], events)
 
