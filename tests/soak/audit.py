@@ -128,7 +128,7 @@ def stored_as_published(ledger):
         copies, places = Counter(numbers), {number: place for place, number in enumerate(numbers)}
         ahead = None
         for event in ledger.published[store]:
-            if event.committed == math.inf:
+            if ledger.has_broker and event.committed == math.inf:
                 yield f"{event.number} was never acknowledged to its broker", event.number
             if copies[event.number] > 1 or (ledger.keeps_all and not copies[event.number]):
                 yield f"{event.number} is stored {copies[event.number]} times", event.number

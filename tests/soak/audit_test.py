@@ -243,9 +243,11 @@ class Sources(History):
             self.ledger.rows["a"] = rows
             self.expect("source")
 
-    def test_each_has_to_be_acknowledged(self):
+    def test_each_has_to_be_acknowledged_unless_it_comes_from_a_log(self):
         self.second.committed = math.inf
         self.expect("source")
+        self.ledger.has_broker = False
+        self.expect()
 
     def test_only_what_was_purged_and_offered_again_may_be_stored_and_sent_anew(self):
         self.ledger.rows["a"] = ["E2", "E1"]

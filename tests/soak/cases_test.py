@@ -6,6 +6,7 @@ import unittest
 from cases import EXCLUDED, VALUES, case_of, covering_cases, fits, name_of
 from factors import EXISTING_TABLES, FACTORS, INFEASIBLE, LONG_CASES, PREFERRED
 from incidents import INCIDENTS
+from logs import LOGS
 from producers import STYLES
 from receivers import RECEIVERS
 from stores import ZONES
@@ -48,6 +49,7 @@ class Cases(unittest.TestCase):
         for factor, table in {"zone": ZONES, "writes": STYLES, "transport": RECEIVERS, "incident": INCIDENTS}.items():
             self.assertEqual(set(FACTORS[factor].split()), set(table))
         self.assertEqual(set(EXISTING_TABLES.split()), set(EXISTING))
+        self.assertEqual(set(FACTORS["source"].split()), {"no-source", "source", *LOGS})
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ A case is a set with one value of each factor. No two factors share a value's na
 """
 
 EXISTING_TABLES = "number-keys uuid-keys two-column-keys time-status no-status deleted-at-once"
+SOURCES = "source postgres-log mariadb-log"
 
 # The first value of a factor is its default, which the name of a case leaves out.
 FACTORS = {
@@ -13,7 +14,7 @@ FACTORS = {
     "ids": "database-ids own-ids",
     "zone": "utc east west east-untold",
     "writes": "plain long rolled-back delayed put-back key-reused put package snowflake",
-    "source": "no-source source",
+    "source": f"no-source {SOURCES}",
     "bodies": "json binary",
     "order": "unordered ordered",
     "overlap": "no-overlap overlap",
@@ -42,7 +43,7 @@ INFEASIBLE = [
     ("damage", "mariadb mysql9 postgres", "a server repairs its own files"),
     ("put", "own-ids uuid-keys two-column-keys", "`put` leaves keys and their order to the database"),
     ("put", "no-status deleted-at-once", "`put` is refused, since copies need not have unique numbers"),
-    ("source", "uuid-keys two-column-keys no-status deleted-at-once two-filters", "`consume` appends as `put` does"),
+    (SOURCES, "uuid-keys two-column-keys no-status deleted-at-once two-filters", "`consume` appends as `put` does"),
     ("package", f"own-ids two-filters jobs {EXISTING_TABLES}", "the client packages write to the outbox, without ids"),
     ("package", "east-untold clock-back clock-forward", "they leave zone and clock to the database"),
     ("snowflake", "database-ids", "a Snowflake id is the application's own"),

@@ -166,6 +166,7 @@ class Ledger:
     keeps_all: bool = True         # No retention and no bound removes rows.
     may_drop: bool = False
     keeps_copies: bool = False     # Each INSERT is copied, so deleting its row takes no event back.
+    has_broker: bool = True        # A source acknowledges to a broker, and not to a log.
     stepped_back: float = math.inf  # Then the clock of the stores was set back.
     events: dict = field(default_factory=dict)
     destinations: list = field(default_factory=list)
@@ -173,7 +174,7 @@ class Ledger:
     causes: list = field(default_factory=list)
     replays: list = field(default_factory=list)
     pauses: list = field(default_factory=list)
-    published: dict = field(default_factory=lambda: defaultdict(list))  # The events of each store's broker, in order.
+    published: dict = field(default_factory=lambda: defaultdict(list))  # The events of each store's source, in order.
     rows: dict = field(default_factory=dict)  # The numbers in a store with a source at the end, in the order of ids.
     outages: list = field(default_factory=list)
     announcements: list = field(default_factory=list)  # These CloudEvents about outages have arrived anywhere.

@@ -29,7 +29,7 @@ class Process:
     def __init__(self, trial, name, words, output):
         self.trial, self.name, self.words, self.output = trial, name, words, output
         self.log = trial.folder / f"{name}.log"
-        self.program, self.process = trial.options.waybill, None
+        self.program, self.process, self.old_threads = trial.options.waybill, None, set()
         trial.processes.append(self)
         trial.stack.callback(self.kill)
 
@@ -62,6 +62,17 @@ class Process:
             process.kill()
             process.wait()
 
+    def threads(self):
+        try:
+            return set(os.listdir(f"/proc/{self.process.pid}/task")) - {str(self.process.pid)}
+        except (OSError, AttributeError):
+            return set()
+
+    def is_up(self):
+        """A relay logs no start. But it prepares for signals before it has threads, and a reload replaces those."""
+        threads = self.threads()
+        return not self.process or (threads and threads.isdisjoint(self.old_threads))
+
     def watch(self):
         process = self.process
         if process and process.poll() is not None and process is self.process:
@@ -80,7 +91,7 @@ class Relay(Process):
     def __init__(self, trial, name, is_unlike):
         super().__init__(trial, name, ["relay", "--config", f"{name}.toml"], trial.folder / "stdout.ndjson")
         self.is_unlike = is_unlike
-        self.batch, self.old_threads, self.has_idle_route = BATCH, set(), False
+        self.batch, self.has_idle_route = BATCH, False
         self.is_embedded = "embedded" in trial.case and not trial.relays
         if self.is_embedded:
             self.program = Path(self.program).with_name(EMBEDDED)
@@ -143,18 +154,7 @@ class Relay(Process):
         path.touch(mode=0o600)
         path.write_text(text)
 
-    def threads(self):
-        try:
-            return set(os.listdir(f"/proc/{self.process.pid}/task")) - {str(self.process.pid)}
-        except (OSError, AttributeError):
-            return set()
-
     def reload(self):
         self.old_threads = self.threads()
         self.configure(BATCH - 1 if self.batch == BATCH else BATCH)
         self.signal(signal.SIGHUP)
-
-    def is_up(self):
-        """It logs no start. But it prepares for signals before it has threads, and a reload replaces those."""
-        threads = self.threads()
-        return not self.process or (threads and threads.isdisjoint(self.old_threads))

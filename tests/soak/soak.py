@@ -21,6 +21,7 @@ from pathlib import Path
 import audit
 from cases import VALUES, case_of, covering_cases, name_of
 from factors import FACTORS, LONG_CASES
+from logs import LOGS
 from processes import EMBEDDED, Abandoned
 from stores import ON_SERVERS, kind_of
 from trial import Trial
@@ -34,6 +35,7 @@ MYSQL_OPTIONS = ["--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=no
 EXPLANATION = "The factors and their values, of which the first is the default:\n" + "".join(
     f"  {factor:<12}{values}\n" for factor, values in FACTORS.items()) + """
 It starts the servers that it needs, unless WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES have their URLs.
+The log that a source follows is always that of a server which the trial has started.
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
@@ -68,7 +70,7 @@ def parser_of_arguments():
     add("--pause-delay", type=float, default=0, metavar="SECONDS",
         help="how long a pause may take to hold, once its command has returned (default: 0)")
     add("--given-servers", action="store_true",
-        help="start no server: WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES have to name them")
+        help="start no server for stores: WAYBILL_TEST_MYSQL and WAYBILL_TEST_POSTGRES have to name them")
     add("--keep", action="store_true", help="keep the folders of all cases, with their logs")
     return parser
 
@@ -112,10 +114,20 @@ def start_server(kind, folder, stack, *more):
 
 
 def find_servers(options, folder, stack):
-    """The URLs by kind."""
+    """The URLs by kind, and by the name of a log. A given server has no log, and a private one serves for both."""
     servers = {kind_of(url): url for url in os.environ.get("WAYBILL_TEST_MYSQL", "").split()}
     if url := os.environ.get("WAYBILL_TEST_POSTGRES"):
         servers["postgres"] = url
+    for log, (kind, more) in LOGS.items():
+        if not any(log in case for case in options.cases):
+            continue
+        if options.given_servers and servers and kind not in servers and not os.environ.get("CI"):
+            print(f"Not tested: {log}")
+            options.cases = [case for case in options.cases if log not in case]
+            continue
+        servers[log] = start_server(kind, folder, stack, *more)
+        if not options.given_servers:
+            servers.setdefault(kind, servers[log])
     for kind in sorted(SERVERS.intersection(set().union(*options.cases)) - servers.keys()):
         if not options.given_servers:
             url = start_server(kind, folder, stack)
@@ -151,7 +163,7 @@ def run_case(case, options, folder, servers, interrupted):
     """Returns "passed" or "FAILED", and the text to print."""
     folder.mkdir()
     started = time.monotonic()
-    trial = Trial(case, options, folder, next((servers[kind] for kind in case & SERVERS), None), interrupted)
+    trial = Trial(case, options, folder, servers, interrupted)
     try:
         findings = trial.run()
     except Abandoned:

@@ -124,6 +124,10 @@ class Publisher(Producer):
         super().__init__(trial, store, "source", "put")
         self.broker = Broker(trial)
 
+    def section(self, in_flight, _parent):
+        """The settings of its source in the reader's file."""
+        return f'url = "{self.broker.url}&in_flight={in_flight}"\n'
+
     def write(self):
         self.publish()
         time.sleep(0.1)
@@ -141,17 +145,20 @@ class Reader(Process):
 
     def __init__(self, trial, publishers):
         super().__init__(trial, "reader", ["consume", "--config", "reader.toml"], trial.folder / "reader.out")
-        self.publishers, self.brokers = publishers, [publisher.broker for publisher in publishers]
-        self.in_flight = IN_FLIGHT
+        self.publishers, self.in_flight = publishers, IN_FLIGHT
         self.configure()
 
+    @property
+    def brokers(self):
+        return [publisher.broker for publisher in self.publishers]
+
     def configure(self):
-        sections = [f'url = "{broker.url}&in_flight={self.in_flight}"\n' for broker in self.brokers]
-        if len(sections) == 1:
-            text = f"{self.trial.stores[0].config.read_text()}[[source]]\n{sections[0]}"
+        first, *others = self.publishers
+        if others:
+            text = "".join(f"{one.store.section()}[[store.source]]\n{one.section(self.in_flight, 'store.source')}"
+                           for one in self.publishers)
         else:
-            text = "".join(f"{store.section()}[[store.source]]\n{section}"
-                           for store, section in zip(self.trial.stores, sections, strict=True))
+            text = f"{first.store.config.read_text()}[[source]]\n{first.section(self.in_flight, 'source')}"
         path = self.trial.folder / "reader.toml"
         path.touch(mode=0o600)
         path.write_text(text)

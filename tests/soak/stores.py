@@ -20,7 +20,7 @@ from tables import ATTEMPTS, EXISTING, FEW_ATTEMPTS
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/clients/python/src"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 import waybill  # noqa: E402
-from testkit import PATIENCE  # noqa: E402
+from testkit import PATIENCE, eventually  # noqa: E402
 
 # InternalError is what a session that is killed during its handshake raises.
 ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError,
@@ -137,7 +137,9 @@ class Postgres:
         self.administer(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{self.name}'")
 
     def close(self):
-        self.administer(f"DROP DATABASE {self.name} WITH (FORCE)")
+        """Even FORCE is refused until the server has noticed that the reader of a replication slot is gone."""
+        eventually(lambda: self.administer(f"DROP DATABASE {self.name} WITH (FORCE)") or True,
+                   f"the end of {self.name}", despite=psycopg2.errors.ObjectInUse)
 
 
 # These are the values of the factor "store" that need a server.
@@ -157,7 +159,7 @@ class Store:
         # releases know no other way.
         self.has_bytes = bool(self.existing) and "binary" in case and not is_mixed
         # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
-        self.has_media_type = self.has_bytes and case.isdisjoint({"put", "source", "outage"})
+        self.has_media_type = self.has_bytes and "no-source" in case and case.isdisjoint({"put", "outage"})
         is_untyped = self.has_bytes and not self.has_media_type
         self.media_type = "application/octet-stream" if is_untyped else "application/x-protobuf"
         self.attempts = FEW_ATTEMPTS if "outage" in case else ATTEMPTS

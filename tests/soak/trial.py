@@ -16,6 +16,7 @@ from cases import fits, name_of
 from gauges import Gauges, use_of
 from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS, causes_of_mixed_versions
 from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Inquiry, Ledger, Probe, announcement_number
+from logs import LogReader, LogWriter
 from processes import BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain, eventually
 from producers import STYLES, Producer
 from receivers import RECEIVERS, HttpReceiver
@@ -38,13 +39,15 @@ NAMES = {"route": ["route"], "subscriptions": ["all", "late"], "both": ["route",
 class Trial:
     """Its methods belong to the thread of run(), but for those that producers and receivers call."""
 
-    def __init__(self, case, options, folder, server, interrupted):
-        self.case, self.options, self.folder, self.server, self.interrupted = case, options, folder, server, interrupted
+    def __init__(self, case, options, folder, servers, interrupted):
+        self.case, self.options, self.folder, self.interrupted = case, options, folder, interrupted
+        self.servers, self.server = servers, next((servers[kind] for kind in case & ON_SERVERS.keys()), None)
         self.seed = f"{options.seed}/{name_of(case)}"
         self.chance = random.Random(self.seed)
         self.ledger = Ledger(ordered="ordered" in case, keeps_all={"no-retention", "unbounded"} <= case,
                              may_drop="drop" in case or "max-bytes" in case,
-                             keeps_copies="no-status" in case or "deleted-at-once" in case)
+                             keeps_copies="no-status" in case or "deleted-at-once" in case,
+                             has_broker="source" in case)
         self.is_mixed = bool(options.previous) and "one-relay" not in case
         if self.is_mixed:
             self.ledger.causes += causes_of_mixed_versions(case)
@@ -98,9 +101,10 @@ class Trial:
         if "one-relay" not in self.case:
             self.relays.append(Relay(self, "relay-2", "unlike-relays" in self.case))
         self.writer = Producer(self, self.stores[0], "incident")
-        if "source" in self.case:
-            self.publishers = [Publisher(self, store) for store in self.stores]
-            self.readers = [Reader(self, self.publishers)]
+        if "no-source" not in self.case:
+            publisher, reader = (Publisher, Reader) if "source" in self.case else (LogWriter, LogReader)
+            self.publishers = [publisher(self, store) for store in self.stores]
+            self.readers = [reader(self, self.publishers)]
 
     def add_store(self, name):
         is_second_filter = bool(self.stores) and "two-filters" in self.case
@@ -361,7 +365,7 @@ class Trial:
 
     def patience(self):
         """A stale lease restarts once after a step of the clock, and a partition's may be waited for in addition."""
-        backoff = LONGEST_BACKOFF if {"source", "reject"} <= self.case else 0
+        backoff = LONGEST_BACKOFF if self.readers and "reject" in self.case else 0
         return self.slack + backoff + (2 * self.lease if self.loses_leases else 0)
 
     def await_delivery(self, circumstance, events=None, destinations=None):
