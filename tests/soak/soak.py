@@ -118,10 +118,11 @@ def find_servers(options, folder, stack):
     servers = {kind_of(url): url for url in os.environ.get("WAYBILL_TEST_MYSQL", "").split()}
     if url := os.environ.get("WAYBILL_TEST_POSTGRES"):
         servers["postgres"] = url
+    may_skip = bool(servers) and not os.environ.get("CI")  # That is `tools/test --without-mysql9`, which says the same.
     for log, (kind, more) in LOGS.items():
         if not any(log in case for case in options.cases):
             continue
-        if options.given_servers and servers and kind not in servers and not os.environ.get("CI"):
+        if options.given_servers and may_skip and kind not in servers:
             print(f"Not tested: {log}")
             options.cases = [case for case in options.cases if log not in case]
             continue
@@ -132,7 +133,7 @@ def find_servers(options, folder, stack):
         if not options.given_servers:
             url = start_server(kind, folder, stack)
             servers[kind if kind == "postgres" else kind_of(url)] = url
-        elif servers and not os.environ.get("CI"):  # That is `tools/test --without-mysql9`, which says the same.
+        elif may_skip:
             print(f"Not tested: {kind}")
             options.cases = [case for case in options.cases if kind not in case]
         else:
